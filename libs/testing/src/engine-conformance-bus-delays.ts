@@ -3,21 +3,27 @@ import { type Bus, type Recurrence, every, json, queue } from '@trunkline/bus';
 import { type Kit, WAIT_MS, atLeast } from './engine-conformance-kit.js';
 import { until } from './until.js';
 
+const HOUR_MS = 3_600_000;
+
 export function describeBusDelays(kit: Kit): void {
   const reminders = () => queue(kit.name('remind'), json<number>(), { partitions: 2 });
 
   describe('delayed jobs', () => {
-    it('come in the order of their times, none too early, and hold up no other', async () => {
+    // Jobs that are overdue together come in any order, and a busy machine makes them so: how punctual they are is
+    // proven in virtual time.
+    it('come none too early, and one that is due later holds up none that was sent behind it', async () => {
       const remind = reminders();
       const bus = kit.bus('clock');
       const seen: { readonly job: number; readonly atMs: number }[] = [];
       bus.work(remind, (job) => void seen.push({ job, atMs: Date.now() }));
       await bus.start();
+      await bus.enqueue(remind, HOUR_MS, { delayMs: HOUR_MS, key: 'ada' });
       const beganMs = Date.now();
-      const later = [900, 150, 500].map((delayMs) => bus.enqueue(remind, delayMs, { delayMs }));
-      await Promise.all([...later, bus.enqueue(remind, 0)]);
-      await atLeast(4, seen);
-      expect(seen.map(({ job }) => job)).toEqual([0, 150, 500, 900]);
+      const later = [900, 150, 500].map((delayMs) => bus.enqueue(remind, delayMs, { delayMs, key: 'ada' }));
+      await Promise.all([...later, bus.enqueue(remind, 0, { key: 'ada' })]);
+      const jobs = (): Set<number> => new Set(seen.map(({ job }) => job));
+      await until('four jobs', () => jobs().size >= 4, WAIT_MS);
+      expect(jobs()).toEqual(new Set([0, 150, 500, 900]));
       for (const { job, atMs } of seen) expect(atMs - beganMs).toBeGreaterThanOrEqual(job);
     });
 
