@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import type { Epoch, Offset } from '@trunkline/kernel';
 import { RecordBatch } from '@trunkline/records';
@@ -41,6 +43,18 @@ describe('the tail cache', () => {
     expect(cache.read(4, 10, 1, true)).toMatchObject({ sizeBytes: size, nextOffset: 5 });
     expect(cache.read(4, 10, 1, false)).toMatchObject({ chunks: [], sizeBytes: 0, nextOffset: 4 });
     expect(cache.read(4, 6, 1e6, true)).toMatchObject({ nextOffset: 6 });
+  });
+
+  it('lets go of the memory of what it has forgotten', async () => {
+    const cache = new TailCache(25_000, new TailBudget(1e6));
+    const memories = Array.from({ length: 50 }, () => {
+      return new WeakRef(cache.add(batchOf([{ value: new Uint8Array(10_000) }])).chunk.buffer);
+    });
+    await new Promise(setImmediate); // A WeakRef holds on until the end of its turn.
+    setFlagsFromString('--expose-gc');
+    (runInNewContext('gc') as () => void)();
+    expect(memories.filter((memory) => memory.deref() !== undefined).length).toBe(2);
+    expect(cache.sizeBytes).toBeGreaterThan(20_000);
   });
 
   it('forgets the oldest beyond its limit', () => {

@@ -21,6 +21,9 @@ interface TailEntry extends Piece {
   readonly nextOffset: number;
 }
 
+/** Stands where an entry was until the list is compacted: its bytes count no more, so nothing may hold them. */
+const DROPPED: TailEntry = { baseOffset: -1, nextOffset: -1, chunk: new Uint8Array(0), start: 0, end: 0 };
+
 /** What all tail caches of a process may hold together. Over it, the ones that were filled first give up half. */
 export class TailBudget {
   #usedBytes = 0;
@@ -130,7 +133,8 @@ export class TailCache {
   shrinkTo(bytesMax: number): void {
     let freed = 0;
     while (this.#sizeBytes - freed > bytesMax && this.#head < this.#entries.length) {
-      const { start, end } = this.#entries[this.#head++]!;
+      const { start, end } = this.#entries[this.#head]!;
+      this.#entries[this.#head++] = DROPPED;
       freed += end - start;
     }
     if (this.#head > 64 && this.#head * 2 > this.#entries.length) this.#compact();
