@@ -16,7 +16,7 @@ import {
 import { startTrunkline } from './trunkline-process.js';
 
 const WORKER = 'test/conformance/engines/kafka-worker.mjs';
-const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 90;
+const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 120;
 const WAIT_MS = 120_000;
 /** One that nobody recorded, one among others, and those that count. */
 const DEATHS_MAX = 8;

@@ -14,7 +14,7 @@ import {
 } from '@trunkline/testing';
 import { startTrunkline } from './trunkline-process.js';
 
-const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 80;
+const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 110;
 const WAIT_MS = 90_000;
 
 interface Order {

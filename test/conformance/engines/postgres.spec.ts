@@ -19,7 +19,7 @@ import {
 import pg from 'pg';
 import { startTrunkline } from './trunkline-process.js';
 
-const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 70;
+const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 100;
 
 interface Step {
   readonly account: string;

@@ -8,8 +8,8 @@ import { KafkaTools } from './kafka-tools.js';
 
 const jars = apacheKafkaJars();
 const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
-/** What the brokers of the client's behaviours leave free. */
-const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 80;
+/** What the brokers of the client's behaviours, and those of the engines, leave free. */
+const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 130;
 const SETTINGS = {
   'broker.rack': 'here',
   'auto.leader.rebalance.enable': 'false',

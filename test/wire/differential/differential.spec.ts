@@ -12,6 +12,7 @@ import {
   startBrokerProcess,
   whyLeftOut,
 } from '@trunkline/testing';
+import { freePortPair } from '../../conformance/client/brokers.js';
 import { Conversation } from './conversation.js';
 import type { Scenario } from './scenario.js';
 import { SCENARIOS } from './scenarios/index.js';
@@ -37,7 +38,7 @@ describeUnless(leftOut, 'asked the same, Apache Kafka 4.3.1 and our broker', () 
   let ports: { readonly kafka: number; readonly ours: number };
 
   beforeAll(async () => {
-    ports = { kafka: await freePort(), ours: await freePort() };
+    ports = { kafka: await freePortPair(), ours: await freePort() };
     broker = await startBrokerProcess(ports.ours, dataDir, { ...SETTINGS, 'http.listener': 'off' });
     kafka = await startApacheKafka({ port: ports.kafka, properties: SETTINGS });
   });

@@ -15,6 +15,7 @@ import {
   until,
   whyLeftOut,
 } from '@trunkline/testing';
+import { freePortPair } from '../../conformance/client/brokers.js';
 import { batch, fill } from './batches.js';
 import { Conversation } from './conversation.js';
 import { makeTopic } from './topics.js';
@@ -80,7 +81,7 @@ describeUnless(leftOut, 'two data directories, in Apache Kafka 4.3.1 and in our 
 
   beforeAll(async () => {
     places = {
-      kafka: { port: await freePort(), root: join(root, 'kafka') },
+      kafka: { port: await freePortPair(), root: join(root, 'kafka') },
       ours: { port: await freePort(), root: join(root, 'ours') },
     };
     mkdirSync(places.kafka.root);
