@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { call, callError, json } from '@trunkline/bus';
-import { type Kit, WAIT_MS, rejection, turns } from './engine-conformance-kit.js';
+import { type Kit, PATIENT, WAIT_MS, rejection, turns } from './engine-conformance-kit.js';
 import { until } from './until.js';
 
 /** A caller that does not wait until a group would have found its members again. */
@@ -16,6 +16,7 @@ export function describeBusAnswers(kit: Kit): void {
       timeoutMs: 20_000,
       errors: [NoFunds],
       everyone,
+      ...(everyone && { partitions: 1 }),
     });
 
   describe('answers', () => {
@@ -29,9 +30,10 @@ export function describeBusAnswers(kit: Kit): void {
 
       it('come from whoever starts in time, and never to who gave up before', async () => {
         const [patient, hasty] = [ask(), ask()];
-        const [caller, other] = [kit.bus('caller'), kit.bus('other', HASTY)];
+        const [caller, other] = [kit.bus('caller', PATIENT), kit.bus('other', HASTY)];
         await Promise.all([caller.start(), other.start()]);
         expect(await rejection(other.request(hasty, 1))).toMatchObject({ code: 'NO_RESPONDER' });
+        await other.close(); // That it gave up is written by then.
         const answer = caller.request(patient, 2);
         const seen: number[] = [];
         const responder = kit.bus('responder');
@@ -97,8 +99,9 @@ export function describeBusAnswers(kit: Kit): void {
 
     it('of everybody are gathered: enough of them, or those that come in time', async () => {
       const health = ask(true);
+      const clock = kit.clock();
       const buses = [1, 2, 3].map((factor) => {
-        const bus = kit.bus(`part${factor}`);
+        const bus = kit.bus(`part${factor}`, { clock });
         bus.respond(health, (question) => {
           if (question === 0 && factor === 2) throw NoFunds({ missing: 1 });
           return question * factor;
@@ -113,7 +116,10 @@ export function describeBusAnswers(kit: Kit): void {
       expect((await first.gather(health, 5, { replies: 1 })).replies).toHaveLength(1);
       const some = await first.gather(health, 0, { replies: 3 });
       expect([some.replies.length, some.failures.length]).toEqual([2, 1]);
-      expect((await first.gather(health, 5, { timeoutMs: 1_500 })).replies).toHaveLength(3);
+      const inTime = first.gather(health, 5, { timeoutMs: 1_500 });
+      await first.gather(health, 5, { replies: 3 }); // In one partition: these answers come behind the others.
+      clock.advance(1_500);
+      expect((await inTime).replies).toHaveLength(3);
       expect(await rejection(first.gather(ask(), 1))).toMatchObject({ code: 'MISUSE' });
       await until('nothing is left', () => first.health().pendingRequests === 0, WAIT_MS);
     });

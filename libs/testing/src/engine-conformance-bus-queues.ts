@@ -70,7 +70,8 @@ export function describeBusQueues(kit: Kit): void {
         { concurrency: 1, retry: { backoff: fixed(200) } },
       );
       await bus.start();
-      for (const to of ['greylisted', 'a', 'b']) await bus.enqueue(send, { to, number: 0 }, { key: to });
+      // Together: one after the other may take longer than all the attempts.
+      await Promise.all(['greylisted', 'a', 'b'].map((to) => bus.enqueue(send, { to, number: 0 }, { key: to })));
       await atLeast(3, seen);
       expect(seen).toEqual(['a 1', 'b 1', 'greylisted 4']);
       await until('it is counted', () => lane.health().handled === 3, WAIT_MS);

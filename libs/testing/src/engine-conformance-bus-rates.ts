@@ -3,9 +3,6 @@ import { type Message, json, queue } from '@trunkline/bus';
 import { type Kit, WAIT_MS, atLeast } from './engine-conformance-kit.js';
 import { until } from './until.js';
 
-/** What lies between a place and the first line of its handler, ms. */
-const LATE_MS = 50;
-
 export function describeBusRates(kit: Kit): void {
   const jobsOf = (partitions = 1) => queue(kit.name('jobs'), json<number>(), { partitions });
   const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -13,16 +10,18 @@ export function describeBusRates(kit: Kit): void {
   describe('rates', () => {
     it('are kept, and a message that waited for its place has its first attempt all the same', async () => {
       const jobs = jobsOf();
-      const bus = kit.bus('shop');
+      const clock = kit.clock();
+      clock.run(); // No stall comes between a place and the first line of its handler.
+      const bus = kit.bus('shop', { clock });
       const seen: { readonly atMs: number; readonly attempt: number }[] = [];
       const rate = { count: 5, perMs: 200 };
-      bus.work(jobs, (_, { attempt }) => void seen.push({ atMs: Date.now(), attempt }), { rate, order: 'none' });
+      bus.work(jobs, (_, { attempt }) => void seen.push({ atMs: clock.nowMs(), attempt }), { rate, order: 'none' });
       await bus.start();
       await Promise.all(numbers(15).map((job) => bus.enqueue(jobs, job)));
       await atLeast(15, seen);
       expect(seen.every(({ attempt }) => attempt === 1)).toBe(true);
       for (const [at, { atMs }] of seen.slice(5).entries()) {
-        expect(atMs - seen[at]!.atMs).toBeGreaterThanOrEqual(rate.perMs - LATE_MS);
+        expect(atMs - seen[at]!.atMs).toBeGreaterThanOrEqual(rate.perMs);
       }
     });
 
@@ -41,20 +40,22 @@ export function describeBusRates(kit: Kit): void {
 
     it('are kept after a pause: nobody saves up places', async () => {
       const jobs = jobsOf();
-      const bus = kit.bus('shop');
+      const clock = kit.clock();
+      clock.run();
+      const bus = kit.bus('shop', { clock });
       const seenMs: number[] = [];
       const rate = { count: 2, perMs: 300 };
-      const lane = bus.work(jobs, () => void seenMs.push(Date.now()), { rate, order: 'none' });
+      const lane = bus.work(jobs, () => void seenMs.push(clock.nowMs()), { rate, order: 'none' });
       await bus.start();
       await Promise.all(numbers(8).map((job) => bus.enqueue(jobs, job)));
       await atLeast(2, seenMs);
       lane.pause();
-      const pausedMs = Date.now();
-      await until('three more rounds could have been', () => Date.now() - pausedMs > 3 * rate.perMs, WAIT_MS);
+      const pausedMs = clock.nowMs();
+      await until('three more rounds could have been', () => clock.nowMs() - pausedMs > 3 * rate.perMs, WAIT_MS);
       lane.resume();
       await atLeast(8, seenMs);
       for (const [at, atMs] of seenMs.slice(2).entries()) {
-        expect(atMs - seenMs[at]!).toBeGreaterThanOrEqual(rate.perMs - LATE_MS);
+        expect(atMs - seenMs[at]!).toBeGreaterThanOrEqual(rate.perMs);
       }
     });
 

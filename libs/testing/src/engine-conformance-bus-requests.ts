@@ -118,17 +118,22 @@ export function describeBusRequests(kit: Kit): void {
 
     it('time out, and the responder hears of it', async () => {
       const sum = add(1_000);
-      const [front, back] = pair();
+      const clock = kit.clock();
+      const [front, back] = [kit.bus('front', { clock }), kit.bus('back', { clock })];
+      const begun: string[] = [];
       const aborted: unknown[] = [];
       const gate = new Gate();
       back.respond(sum, async (_, { signal }) => {
+        begun.push('one');
         signal.addEventListener('abort', () => aborted.push(signal.reason));
         await gate.passed;
         return 1;
       });
       await Promise.all([front.start(), back.start()]);
-      const error = await rejection(front.request(sum, { left: 1, right: 1 }));
-      expect(error).toMatchObject({ code: 'TIMED_OUT', retriable: true });
+      const asked = rejection(front.request(sum, { left: 1, right: 1 }));
+      await atLeast(1, begun);
+      clock.advance(1_000);
+      expect(await asked).toMatchObject({ code: 'TIMED_OUT', retriable: true });
       await atLeast(1, aborted, 'aborts');
       expect(aborted[0]).toBeInstanceOf(TrunklineError);
       gate.open();

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { CallFailed, RemoteError, bytes, call, json } from '@trunkline/bus';
 import { type Kit, PATIENT, WAIT_MS, atLeast, rejection, turns } from './engine-conformance-kit.js';
+import { inStep } from './engine-conformance-time.js';
 import { until } from './until.js';
 
 interface Range {
@@ -16,7 +17,7 @@ async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
 
 const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, index) => from + index);
 
-/** Long enough that a loaded machine does not fall silent by itself. */
+/** On a clock that the test moves: a loaded machine falls silent for longer by itself. */
 const SILENCE_MS = 1_000;
 
 export function describeBusStreams(kit: Kit): void {
@@ -166,15 +167,16 @@ export function describeBusStreams(kit: Kit): void {
 
     it('stay open for a caller that takes its time', async () => {
       const count = rows(SILENCE_MS);
-      const [front, back] = [kit.bus('front'), kit.bus('back')];
+      const clock = kit.clock();
+      const [front, back] = [kit.bus('front', { clock }), kit.bus('back', { clock })];
+      const pass = inStep(kit.name('roll'), clock, [front, back]);
       back.respondStream(count, async function* ({ from, to }) {
         for (let at = from; at < to; at++) yield at;
       });
       await Promise.all([front.start(), back.start()]);
       const items = front.requestStream(count, { from: 0, to: 20 }, { creditItems: 2, timeoutMs: SILENCE_MS });
       expect(await items.next()).toEqual({ done: false, value: 0 });
-      const beganMs = performance.now();
-      await until('longer than the silence', () => performance.now() - beganMs > SILENCE_MS * 2, WAIT_MS);
+      await pass(SILENCE_MS * 2);
       const rest: number[] = [];
       for await (const each of items) rest.push(each);
       expect(rest).toEqual(numbers(1, 20));
@@ -182,7 +184,8 @@ export function describeBusStreams(kit: Kit): void {
 
     it('time out when the responder falls silent, or never was there', async () => {
       const count = rows(1_000);
-      const [front, back] = [kit.bus('front', PATIENT), kit.bus('back')];
+      const clock = kit.clock();
+      const [front, back] = [kit.bus('front', { ...PATIENT, clock }), kit.bus('back', { clock })];
       const aborted: unknown[] = [];
       back.respondStream(count, async function* (_, { signal }) {
         yield 1;
@@ -192,6 +195,7 @@ export function describeBusStreams(kit: Kit): void {
       await Promise.all([front.start(), back.start()]);
       const items = front.requestStream(count, { from: 0, to: 1 });
       expect(await items.next()).toEqual({ done: false, value: 1 });
+      clock.run();
       // Both ends watch the silence: the one that notices it first says so.
       const silence = await rejection(items.next());
       expect(silence instanceof RemoteError ? silence.remote : silence).toMatchObject({ code: 'TIMED_OUT' });

@@ -11,6 +11,7 @@ import {
   rejection,
   turns,
 } from './engine-conformance-kit.js';
+import { inStep } from './engine-conformance-time.js';
 import { until } from './until.js';
 
 async function* numbers(from: number, to: number): AsyncGenerator<number> {
@@ -19,7 +20,7 @@ async function* numbers(from: number, to: number): AsyncGenerator<number> {
 
 const sumOf = (from: number, to: number): number => ((to - from) * (from + to - 1)) / 2;
 
-/** Long enough that a loaded machine does not fall silent by itself. */
+/** On a clock that the test moves: a loaded machine falls silent for longer by itself. */
 const SILENCE_MS = 1_000;
 
 export function describeBusUploads(kit: Kit): void {
@@ -211,20 +212,28 @@ export function describeBusUploads(kit: Kit): void {
 
     it('time out when their responder stands still, or never was there', async () => {
       const sum = add(1_000);
-      const [front, back] = [kit.bus('front', PATIENT), kit.bus('back')];
+      const clock = kit.clock();
+      const [front, back] = [kit.bus('front', { ...PATIENT, clock }), kit.bus('back', { clock })];
+      const pass = inStep(kit.name('roll'), clock, [front, back]);
+      let standsStill = false;
       const aborted: unknown[] = [];
       back.respondUpload(sum, async (_, { parts, signal }) => {
         for await (const part of parts) if (part === 3) break;
+        standsStill = true;
         await new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
         aborted.push(signal.reason);
         return 'late';
       });
       await Promise.all([front.start(), back.start()]);
-      expect(await rejection(front.upload(sum, '', numbers(0, 1_000)))).toMatchObject({
+      const answer = rejection(front.upload(sum, '', numbers(0, 1_000)));
+      await until('it stands still', () => standsStill, WAIT_MS);
+      await pass(2_000); // The caller hears of the last parts that were taken, and then of no more.
+      expect(await answer).toMatchObject({
         code: 'TIMED_OUT',
         detail: expect.stringContaining('neither took a part nor answered within 1000 ms'),
       });
       await atLeast(1, aborted);
+      clock.run();
       expect(await rejection(front.upload(add(100), '', numbers(0, 10)))).toMatchObject({
         code: 'TIMED_OUT',
         detail: expect.stringContaining('nobody took it within 100 ms'),
@@ -233,16 +242,14 @@ export function describeBusUploads(kit: Kit): void {
 
     it('stay open while either end takes its time', async () => {
       const sum = add(SILENCE_MS);
-      const front = kit.bus('front');
-      const back = kit.bus('back', { limits: { streamCreditItems: 4 } });
-      const pause = async (ms: number): Promise<void> => {
-        const untilMs = performance.now() + ms;
-        await until('some time went by', () => performance.now() > untilMs, WAIT_MS);
-      };
+      const clock = kit.clock();
+      const front = kit.bus('front', { clock });
+      const back = kit.bus('back', { clock, limits: { streamCreditItems: 4 } });
+      const pass = inStep(kit.name('roll'), clock, [front, back]);
       back.respondUpload(sum, async (_, { parts }) => {
         let total = 0;
         for await (const part of parts) {
-          if (part >= 1) await pause(SILENCE_MS / 3);
+          if (part >= 1) await pass(SILENCE_MS / 3);
           total += part;
         }
         return `${total}`;
@@ -250,7 +257,7 @@ export function describeBusUploads(kit: Kit): void {
       await Promise.all([front.start(), back.start()]);
       const source = async function* () {
         yield 0;
-        await pause(SILENCE_MS * 2);
+        await pass(SILENCE_MS * 2);
         yield* numbers(1, 9);
       };
       expect(await front.upload(sum, '', source())).toBe(`${sumOf(0, 9)}`);

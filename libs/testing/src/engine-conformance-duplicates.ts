@@ -126,7 +126,11 @@ export function describeDuplicates(kit: Kit): void {
       });
       await Promise.all([front.start(), back.start()]);
       const items: number[] = [];
-      for await (const item of front.requestStream(count, 500)) items.push(item);
+      for await (const item of front.requestStream(count, 500)) {
+        // A caller that is through refuses nobody: the second stream would wait until its time is over.
+        if (item === 0) await until('both have begun', () => begun === 2, WAIT_MS);
+        items.push(item);
+      }
       expect(items).toEqual(Array.from({ length: 500 }, (_, at) => at));
       await until('nobody sends to nobody', () => begun === 2 && ended === 2, WAIT_MS);
     });

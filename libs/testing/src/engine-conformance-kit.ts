@@ -11,6 +11,7 @@ import {
   type SubscriptionOptions,
 } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { HeldClock } from './engine-conformance-time.js';
 import { until } from './until.js';
 
 /** Where engines under test keep their messages: a store in memory, a broker in the process, a cluster. */
@@ -43,6 +44,7 @@ let names = 0;
 /** What the tests of one suite share: a world, and everything that must be closed after each test. */
 export class Kit {
   readonly #stamp = `${Date.now().toString(36)}${Math.floor(Math.random() * 1e6).toString(36)}`;
+  readonly #clocks: HeldClock[] = [];
   #world: EngineWorld | undefined;
   #opened: (() => Promise<void>)[] = [];
 
@@ -53,7 +55,13 @@ export class Kit {
     afterEach(async () => {
       const opened = this.#opened;
       this.#opened = [];
-      await Promise.all(opened.map((close) => close()));
+      const clocks = this.#clocks.splice(0);
+      for (const clock of clocks) clock.run(); // Closing has deadlines.
+      try {
+        await Promise.all(opened.map((close) => close()));
+      } finally {
+        for (const clock of clocks) clock.hold();
+      }
     }, HOOK_MS);
     afterAll(async () => {
       await this.#world?.close();
@@ -83,6 +91,13 @@ export class Kit {
     const channel = this.name('channel');
     await engine.ensure([{ channel, partitions }]);
     return channel;
+  }
+
+  /** A time for buses of this test, which stands still. */
+  clock(): HeldClock {
+    const clock = new HeldClock();
+    this.#clocks.push(clock);
+    return clock;
   }
 
   /** A bus with an engine of its own, not started, closed after the test. */
