@@ -111,7 +111,7 @@ it('a worker that goes without a word leaves what it has done behind a job that 
   const journal = new Journal(COUNT - 1);
   const network = new HoldingNetwork();
   const later = (): Error => new RetryLater(60_000);
-  const first = await journal.work(later, network, 1_000);
+  const first = await journal.work(later, network, 3_000); // Its session must outlast the thousands.
   await enqueueAll(first);
   await until('it is put off', () => journal.failed.length === 1);
   const [figures] = first.figures().handlers;

@@ -46,8 +46,8 @@ it(
     const behind = await begin(first, ENDLESS, 'greedy');
     const modest = await begin(second, 'SELECT count(*) AS n FROM orders', 'modest');
     await ended(first, modest, 'DONE');
-    expect((await look(second, runaway)).step).toBe('RUNNING');
-    expect((await look(second, behind)).step).toBe('QUEUED');
+    await ended(second, runaway, 'RUNNING');
+    await ended(second, behind, 'QUEUED');
     const lines = await (await fetch(`${first.url}/queries/${modest}/rows`)).text();
     expect(lines).toBe(`[{"name":"n","type":"BIGINT"}]\n["${ROWS}"]\n`);
     expect((await fetch(`${first.url}/queries/${runaway}/rows`)).status).toBe(409);

@@ -163,6 +163,8 @@ export function describeFailures(name: string, open: () => Promise<FragileServer
       );
       await engine.publish([message(channel, 'before')]);
       await until('it comes', () => seen.length === 1, WAIT_MS);
+      // Else it comes again, should the session end meanwhile.
+      await until('it is committed', async () => (await engine.lag(channel, `${channel}-g`)) === 0, WAIT_MS);
       process.kill(server.pid, 'SIGSTOP');
       let published: Promise<void>;
       try {

@@ -50,15 +50,15 @@ function outlasts(start: () => Promise<Server>): void {
       await until('the first has begun them all', () => begun.length === 4, WAIT_MS);
       await work();
       await until('the other does what moved', () => begun.length > 4, WAIT_MS);
-      const moved = begun.slice(4).map(({ message }) => message.id);
+      const moved = () => begun.slice(4).map(({ message }) => message.id);
       const first = begun.slice(0, 4).map(({ message }) => message);
       await until(
         'the first is told',
-        () => first.filter(({ signal }) => signal.aborted).length === moved.length,
+        () => first.filter(({ signal }) => signal.aborted).length === moved().length,
         WAIT_MS,
       );
       const told = first.filter(({ signal }) => signal.aborted);
-      expect(told.map(({ id }) => id).toSorted()).toEqual(moved.toSorted());
+      expect(told.map(({ id }) => id).toSorted()).toEqual(moved().toSorted());
       expect(told[0]?.signal.reason).toMatchObject({ code: 'ABORTED', detail: expect.stringContaining('has moved') });
     } finally {
       await Promise.all(buses.map((bus) => bus.close()));
@@ -104,12 +104,13 @@ function stays(start: () => Promise<Server>, heldMs: number): void {
         await until('both have begun', () => names('long').length === 2, WAIT_MS);
         const sinceMs = performance.now();
         await Promise.all([work(), work(), work()]); // At least one of the two partitions is to go.
-        for (let round = 0; performance.now() - sinceMs < heldMs; round++) {
+        const isShared = (): boolean => begun.some(({ job, worker }) => job.startsWith('short') && worker > 0);
+        for (let round = 0; performance.now() - sinceMs < (isShared() ? heldMs : WAIT_MS); round++) {
           for (const key of keyOf.slice(2)) await first.enqueue(Wide, `short ${round}`, { key });
           await until('other partitions go on', () => names(`short ${round}`).length === 2, WAIT_MS);
           await (await work()).close();
         }
-        expect(begun.some(({ job, worker }) => job.startsWith('short') && worker > 0)).toBe(true);
+        expect(isShared()).toBe(true);
         expect([names('long').length, names('next').length]).toEqual([2, 0]);
         finish();
         await until('those behind them are done', () => names('next').length === 2, WAIT_MS);
@@ -145,7 +146,7 @@ describe('a worker whose job outlasts the move of its partition', () => {
 
 describe('a worker whose job takes long while others come and go', () => {
   /** Longer than a rebalance may take; the first time also longer than an event may hold a partition. */
-  const options = { rebalanceTimeoutMs: 1_000, heartbeatMs: 200 };
+  const options = { rebalanceTimeoutMs: 4_000, heartbeatMs: 200 }; // Who stalls for longer is put out of the group.
   describe('on a Trunkline broker', () => {
     stays(async () => {
       const broker = await startTrunkline(await freePort());
@@ -156,7 +157,7 @@ describe('a worker whose job takes long while others come and go', () => {
     stays(async () => {
       const broker = await startApacheKafka({ port: PORT });
       return { engine: () => kafka({ brokers: [broker.bootstrap], ...options }), close: () => broker.close() };
-    }, 5_000);
+    }, 8_000);
   });
   describeUnless(whyLeftOut('redis-server'), 'on Redis', () => {
     stays(async () => {

@@ -4,6 +4,8 @@ import { type RedisOptions, redis } from '@trunkline/engine-redis';
 import { type Clock, type Timer, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { Redis } from 'ioredis';
+import { type Elapsed, withoutStalls } from './stalls.js';
 
 const WAIT_MS = 60_000;
 const LEASE_MS = 3_000;
@@ -93,6 +95,15 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
       { channels: [channel], mode: { kind: 'group', group: 'g' }, order: 'key', concurrency: 8, from: 'earliest' },
       deliver,
     );
+  /** Waits, and asks the server meanwhile, past the engine, whether it runs. */
+  const watched = async (what: string, condition: () => boolean): Promise<Elapsed> => {
+    const witness = new Redis(server.url);
+    try {
+      return await withoutStalls(until(what, condition, WAIT_MS), () => witness.ping());
+    } finally {
+      witness.disconnect();
+    }
+  };
 
   it('writes every acknowledged message once and in order, and reads on, while its server is killed and begins again', async () => {
     const engine = await started();
@@ -140,7 +151,6 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
     const victim = await startProcess(MEMBER, [server.url, channel, 'g', String(LEASE_MS)]);
     const saidBy = (word: string): string[] =>
       victim.lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
-    let killedMs: number;
     try {
       await until('both have partitions', () => first.status().assigned.length === 2, WAIT_MS);
       const jobs = Array.from({ length: 12 }, (_, at) => [
@@ -153,11 +163,12 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
       const open = (): number => 24 - seen.length - saidBy('finished').length;
       await until('what is finished is noted', async () => (await survivor.lag(channel, 'g')) === open(), WAIT_MS);
     } finally {
-      killedMs = performance.now();
       await victim.kill();
     }
-    await until('all were done', () => new Set([...seen.map(valueOf), ...saidBy('finished')]).size === 24, WAIT_MS);
-    expect(performance.now() - killedMs).toBeLessThan(LEASE_MS + 1_000);
+    const killedMs = Date.now();
+    const isDone = (): boolean => new Set([...seen.map(valueOf), ...saidBy('finished')]).size === 24;
+    const elapsed = await watched('all were done', isDone);
+    expect(elapsed(killedMs, Date.now())).toBeLessThan(LEASE_MS + 1_000);
     expect(first.status()).toMatchObject({ state: 'running' });
     await until('it has all partitions', () => first.status().assigned.length === 4, WAIT_MS);
     expect(new Set(seen.map(valueOf)).size).toBe(seen.length);
@@ -170,7 +181,7 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
     const seen: string[] = [];
     const first = await read(engine, channel, async (delivery) => void seen.push(valueOf(delivery)));
     const second = await read(other, channel, async () => {});
-    await until('each has two', () => first.status().assigned.length + second.status().assigned.length === 4, WAIT_MS);
+    await until('each has two', () => [first, second].every((each) => each.status().assigned.length === 2), WAIT_MS);
     server.cli('acl', 'setuser', 'default', '-subscribe'); // As while one of its connections is back, and another not.
     try {
       await second.close(0);
@@ -245,12 +256,14 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
     const channel = await channelOf(engine, 1);
     const subscription = await read(engine, channel, async () => {});
     const refused = async (): Promise<TrunklineError> => {
-      const beganMs = performance.now();
-      const error = await engine.publish([message(channel, 'x')]).then(
+      const beganMs = Date.now();
+      const refusal = engine.publish([message(channel, 'x')]).then(
         () => undefined,
         (reason: unknown) => (reason instanceof TrunklineError ? reason : undefined),
       );
-      expect(performance.now() - beganMs).toBeLessThan(2_500);
+      const elapsed = await withoutStalls(refusal);
+      const error = await refusal;
+      expect(elapsed(beganMs, Date.now())).toBeLessThan(2_500);
       expect(error).toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
       return error!;
     };
@@ -271,17 +284,22 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
   it('brings delayed messages in time, also over a crash of the server', async () => {
     const engine = await started();
     const channel = await channelOf(engine, 2);
-    const late: number[] = [];
-    await read(engine, channel, async (delivery) => void late.push(Date.now() - Number(valueOf(delivery))));
+    const came: { readonly dueMs: number; readonly atMs: number }[] = [];
+    await read(
+      engine,
+      channel,
+      async (delivery) => void came.push({ dueMs: Number(valueOf(delivery)), atMs: Date.now() }),
+    );
     const now = Date.now();
     const times = Array.from({ length: 500 }, (_, at) => now + 3_000 + 4 * at);
     await engine.publish(times.map((at) => ({ ...message(channel, String(at)), notBeforeMs: at })));
     await server.kill();
     await server.start();
-    await until('all came', () => late.length >= 500, WAIT_MS);
-    expect(late.length).toBe(500);
-    expect(Math.min(...late)).toBeGreaterThanOrEqual(0);
-    const inTime = late.filter((ms) => ms <= 150);
+    const backMs = Date.now();
+    const elapsed = await watched('all came', () => came.length >= 500);
+    expect(came.length).toBe(500);
+    expect(came.filter(({ dueMs, atMs }) => atMs < dueMs)).toEqual([]);
+    const inTime = came.filter(({ dueMs, atMs }) => elapsed(Math.max(dueMs, backMs), atMs) <= 150);
     expect(inTime.length).toBeGreaterThan(450); // The others fell on a busy moment of the machine.
   }, 120_000);
 

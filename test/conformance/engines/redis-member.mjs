@@ -6,18 +6,19 @@ import { redis } from '@trunkline/engine-redis';
 const [url, channel, group, leaseMs] = process.argv.slice(2);
 const engine = redis({ url, leaseMs: Number(leaseMs) });
 const released = new Promise((resolve) => process.once('SIGUSR2', resolve));
+let had = 0;
 await engine.start();
 const subscription = await engine.subscribe(
   { channels: [channel], mode: { kind: 'group', group }, order: 'key', concurrency: 8, from: 'earliest' },
   async ({ value }) => {
     const text = Buffer.from(value).toString();
+    had ||= 1; // It may be stopped before it has looked.
     console.log(`begun ${text}`);
     if (!text.startsWith('quick')) await released;
     console.log(`finished ${text}`);
   },
 );
 console.log('ready');
-let had = 0;
 setInterval(() => {
   const has = subscription.status().assigned.length;
   if (had > 0 && has === 0) console.log('has nothing');

@@ -51,7 +51,9 @@ describeUnless(whyLeftOut('redis-server'), 'a job that is retried on redis', () 
       await until('it has failed once more', () => failed.length >= attempt);
       await bus.close();
       bus = await work();
-      expect((await bus.figures().handlers[0]?.lag()) ?? 0).toBe(1); // What is done behind it does not wait.
+      const lag = await bus.figures().handlers[0]?.lag();
+      // What is done behind it does not wait. After a start that took longer than its pause, it may be given up itself.
+      expect(failed.length < 3 ? [1] : [0, 1]).toContain(lag);
     }
     await until('it is given up', () => bus.health().lanes[0]?.deadLettered === 1);
     expect(failed.map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
