@@ -1,4 +1,4 @@
-import { type AssignedPartition, GrowingPause, type Progress, within } from '@trunkline/bus';
+import { type AssignedPartition, GrowingPause, type PendingRetry, type Progress, within } from '@trunkline/bus';
 import {
   type Cluster,
   type GroupMetadata,
@@ -13,7 +13,7 @@ import {
 import { type Timer, asError } from '@trunkline/kernel';
 import type { DeathWatch } from './death-watch.js';
 import type { KafkaSettings } from './options.js';
-import { NO_PROGRESS, progressOf, withProgress } from './progress-text.js';
+import { progressOf, withProgress } from './progress-text.js';
 import type { PartitionReader } from './reader.js';
 import type { TransactionalDeliveries, TransactionalMember } from './transactional.js';
 
@@ -112,6 +112,10 @@ export class Membership implements TransactionalMember {
     return found?.offset;
   }
 
+  metadataOf(partition: TopicPartition, retry: PendingRetry): string {
+    return withProgress(this.options.watch?.words(partition) ?? '', retry.offset, { finished: [], retries: [retry] });
+  }
+
   /** Commits the position of a partition, moved or not, for what stands beside it. Rejects when that fails. */
   async mark(partition: TopicPartition): Promise<void> {
     const assigned = this.reader.assignedOf(partition);
@@ -177,10 +181,7 @@ export class Membership implements TransactionalMember {
       if (!wanted.has(partition)) return;
       const name = nameOfPartition(partition);
       const { offset = starts.get(name)!, metadata = '' } = committed[index] ?? {};
-      const place = placeAt(
-        offset,
-        this.options.transactions === undefined ? progressOf(offset, metadata) : NO_PROGRESS,
-      );
+      const place = this.#placeOf({ position: offset, progress: progressOf(offset, metadata) });
       this.#committed.set(name, place);
       const words = this.options.watch?.take(partition, offset, metadata);
       // From now on the group has read nothing but what is written later, whoever reads the partition then.
@@ -217,15 +218,17 @@ export class Membership implements TransactionalMember {
     const words = watch?.left(partition);
     const isInDoubt = transactions?.isInDoubt(partition) === true;
     await transactions?.leave([partition]);
-    const now = transactions === undefined && assigned !== undefined ? this.#placeOf(assigned) : before;
+    if (transactions !== undefined && words === undefined) return; // They have committed all there is to say.
+    const now = assigned === undefined ? before : this.#placeOf(assigned);
     const last = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
     if (last === undefined || isInDoubt || (words === undefined && !isNews(last, before))) return;
     // Not known to be committed: another handles it again.
     await this.#commit([this.#offsetOf(partition, last, words ?? '')]).catch(() => {});
   }
 
-  #placeOf({ position, progress }: AssignedPartition): Place {
-    return placeAt(position, this.options.transactions === undefined ? progress : NO_PROGRESS);
+  /** With transactions nothing is finished but what lies before the position. */
+  #placeOf({ position, progress }: Pick<AssignedPartition, 'position' | 'progress'>): Place {
+    return placeAt(position, this.options.transactions === undefined ? progress : { ...progress, finished: [] });
   }
 
   /** As it is committed. `words`: what stands beside it, beside its progress. */

@@ -3,9 +3,18 @@ import {
   type Delivery,
   type DeliveryTransaction,
   type OutgoingMessage,
+  type PendingRetry,
+  RedeliverAfter,
   TrunklineError,
 } from '@trunkline/bus';
-import { type Cluster, type GroupMetadata, Producer, type TopicPartition, nameOfPartition } from '@trunkline/client';
+import {
+  type Cluster,
+  type GroupMetadata,
+  type OffsetToCommit,
+  Producer,
+  type TopicPartition,
+  nameOfPartition,
+} from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
 import { headersOf } from './publisher.js';
@@ -15,6 +24,8 @@ export interface TransactionalMember {
   readonly generation: GroupMetadata;
   /** The offset that the group has committed; undefined when there is none. */
   committed(partition: TopicPartition): Promise<number | undefined>;
+  /** What is to stand beside the offset of a message that comes again. */
+  metadataOf(partition: TopicPartition, retry: PendingRetry): string;
 }
 
 /**
@@ -69,20 +80,39 @@ export class TransactionalDeliveries {
       await this.deliver({ ...delivery, transaction });
     } catch (reason) {
       transaction.end();
-      await producer.abortTransaction().catch(() => this.#drop(name));
+      await this.#takeBack(producer, delivery, reason).catch(() => this.#drop(name));
       throw reason;
     }
     transaction.end();
     try {
-      const { groupId, memberId, generation } = this.member().generation;
-      const offsets = [{ ...partition, offset: delivery.offset + 1 }];
-      await producer.sendOffsetsToTransaction(offsets, { groupId, memberId, generationId: generation });
-      await producer.commitTransaction();
+      await this.#commit(producer, { ...partition, offset: delivery.offset + 1 });
     } catch (reason) {
       this.#doubts.add(name);
       await this.#drop(name);
       throw asTrunklineError(reason);
     }
+  }
+
+  /**
+   * Aborts, and leaves attempt and pause beside the message's offset for whoever has it next. By a transaction too: a plain
+   * commit that is late on its way could set the group back behind the attempt that succeeds.
+   */
+  async #takeBack(producer: Producer, delivery: Delivery, reason: unknown): Promise<void> {
+    const failedMs = this.cluster.ports.clock.nowMs();
+    await producer.abortTransaction();
+    if (!(reason instanceof RedeliverAfter) || reason.until !== undefined) return;
+    const { channel: topic, partition, offset, attempt } = delivery;
+    const failures = reason.failures ?? delivery.failures;
+    const retry = { offset, attempt: attempt + 1, dueMs: failedMs + reason.delayMs, ...(failures && { failures }) };
+    const metadata = this.member().metadataOf({ topic, partition }, retry);
+    producer.beginTransaction();
+    await this.#commit(producer, { topic, partition, offset, metadata });
+  }
+
+  async #commit(producer: Producer, offset: OffsetToCommit): Promise<void> {
+    const { groupId, memberId, generation } = this.member().generation;
+    await producer.sendOffsetsToTransaction([offset], { groupId, memberId, generationId: generation });
+    await producer.commitTransaction();
   }
 
   #producer(partition: TopicPartition): Promise<Producer> {

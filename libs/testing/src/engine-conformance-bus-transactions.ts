@@ -5,6 +5,8 @@ import { until } from './until.js';
 
 /** A cluster's first transaction waits until the topic of transactions is there. */
 const FIRST_MS = 45_000;
+/** With its jitter, a pause is half of this at least. */
+const PAUSE_MS = 2_000;
 
 export function describeBusTransactions(kit: Kit): void {
   describe('transactional handlers', () => {
@@ -37,6 +39,34 @@ export function describeBusTransactions(kit: Kit): void {
       const letters: number[] = [];
       for await (const { attempts } of bus.deadLetters(`${Bill.name}.workers`).list()) letters.push(attempts);
       expect(letters).toEqual([1]);
+    });
+
+    it('go on with attempts and pauses in the next process, and repeat nothing that was through', async () => {
+      const retry = { attempts: 3, backoff: fixed(PAUSE_MS) };
+      const Bill = queue(kit.name('bill'), json<string>(), { partitions: 1, retry });
+      const runs: string[] = [];
+      const failedMs: number[] = [];
+      const sender = kit.bus('shop');
+      await sender.start();
+      for (const bill of ['before', 'bad', 'behind']) await sender.enqueue(Bill, bill);
+      for (const turn of [1, 2, 3]) {
+        const bus = kit.bus('shop');
+        const handle = (bill: string, { attempt }: Message): void => {
+          runs.push(`${bill}, attempt ${attempt}`);
+          if (bill !== 'bad') return;
+          failedMs.push(Date.now());
+          if (turn < 3) lane.pause(); // The next attempt is the next process's.
+          throw new Error('not yet');
+        };
+        const lane = bus.work(Bill, handle, { transactional: true });
+        await bus.start();
+        const isThrough = (): boolean => (turn < 3 ? failedMs.length >= turn : runs.includes('behind, attempt 1'));
+        await until(`process ${turn} has done its part`, isThrough, FIRST_MS);
+        await bus.drain(FIRST_MS);
+      }
+      const bad = [1, 2, 3].map((attempt) => `bad, attempt ${attempt}`);
+      expect(runs).toEqual(['before, attempt 1', ...bad, 'behind, attempt 1']);
+      expect(failedMs[2]! - failedMs[0]!).toBeGreaterThan(0.9 * PAUSE_MS);
     });
   });
 }
