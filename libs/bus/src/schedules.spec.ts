@@ -89,6 +89,31 @@ describe('a schedule', () => {
     await world.close();
   });
 
+  it('gives a failed run all its attempts though later times have come, never beside another, and then buries it', async () => {
+    const world = new BusWorld();
+    const bus = world.bus('reports');
+    const firstMs = every(MINUTE_MS).next(world.clock.nowMs())!;
+    const attempts: boolean[] = [];
+    let isBusy = false;
+    const run = async ({ atMs }: { readonly atMs: number }): Promise<void> => {
+      if (atMs === firstMs) {
+        attempts.push(isBusy);
+        throw new Error('never');
+      }
+      if (atMs !== firstMs + MINUTE_MS) return;
+      isBusy = true;
+      await new Promise<void>((resolve) => world.clock.after(4 * MINUTE_MS, resolve));
+      isBusy = false;
+    };
+    const retry = { attempts: 3, backoff: fixed(3 * MINUTE_MS) };
+    const lane = bus.schedule('minutely', every(MINUTE_MS), run, { retry });
+    await bus.start();
+    await world.pass(11 * MINUTE_MS);
+    expect(attempts).toEqual([false, false, false]);
+    expect(lane.health().deadLettered).toBe(1);
+    await world.close();
+  });
+
   it('follows its newest recurrence alone', async () => {
     const world = new BusWorld();
     const runs: number[] = [];

@@ -1,9 +1,9 @@
 import type { Clock } from '@trunkline/kernel';
 import { json } from './codec.js';
 import { type Queue, queue } from './contract.js';
-import { TrunklineError } from './error.js';
+import { RetryLater, TrunklineError } from './error.js';
 import type { Lane } from './lane.js';
-import type { Message } from './message.js';
+import { DeliveredMessage, type Message } from './message.js';
 import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from './options.js';
 import type { WorkQueue } from './work-queue.js';
 
@@ -25,6 +25,8 @@ export function every(ms: number): Recurrence {
 
 /** Runs under way and ticks that are left out beside them. */
 const TICKS_AT_ONCE = 8;
+/** A failed run whose next attempt meets another run looks again after so long. */
+const BUSY_MS = 5_000;
 
 /**
  * A schedule is a queue of ticks, each of which sends the next one, delayed: so it outlives every process, and each tick is
@@ -77,11 +79,13 @@ export class Schedule {
 
   async #tick(run: ScheduledRun, message: Message): Promise<void> {
     const { atMs } = run;
-    const isAgain = message.attempt > 1 && this.#lastMs === atMs;
+    const hasFailed = message instanceof DeliveredMessage && message.delivery.failures !== undefined;
+    const isAgain = hasFailed ? atMs <= this.#lastMs : message.attempt > 1 && atMs === this.#lastMs;
     if (!isAgain) {
       if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // Known, or of a former recurrence.
       await this.#follow(atMs);
     }
+    if (this.#isRunning && hasFailed) throw new RetryLater(BUSY_MS, `${this.name}: another run is under way`);
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {
