@@ -1,3 +1,4 @@
+import { soon } from '@trunkline/kernel';
 import { Emptiness } from './deadline.js';
 import type { Engine, OutgoingMessage } from './engine.js';
 import { PublishFailed, TrunklineError } from './error.js';
@@ -46,7 +47,7 @@ export class Outbox {
     this.#pending += 1;
     this.#pendingBytes += bytes;
     this.#waiting.push({ message, sent });
-    if (this.#waiting.length === 1) queueMicrotask(() => void this.#flush());
+    if (this.#waiting.length === 1) soon(() => void this.#flush());
   }
 
   /** Resolves when nothing is pending. Never rejects. */

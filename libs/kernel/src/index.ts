@@ -11,3 +11,4 @@ export * from './logger.js';
 export * from './network.js';
 export * from './random.js';
 export * from './replicated-state.js';
+export * from './soon.js';

@@ -1,4 +1,4 @@
-import { ApiError, asError, type Clock, type Offset } from '@trunkline/kernel';
+import { ApiError, asError, type Clock, type Offset, soon } from '@trunkline/kernel';
 import type { DiskRoom } from './disk-room.js';
 import type { FlushMode } from './log.js';
 import type { Segment } from './segment.js';
@@ -114,7 +114,7 @@ export class LogWriter {
     this.options.room?.queued(bytes);
     if (this.#scheduled) return;
     this.#scheduled = true;
-    queueMicrotask(() => {
+    soon(() => {
       this.#scheduled = false;
       this.#drain();
     });

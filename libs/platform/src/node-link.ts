@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { asError, invariant, type Link, type LinkEvents } from '@trunkline/kernel';
+import { asError, invariant, type Link, type LinkEvents, soon } from '@trunkline/kernel';
 
 /** Chunks below this size are copied together: a writev of many small ones costs more than the copy. */
 const COPY_BELOW_BYTES = 256;
@@ -9,8 +9,6 @@ const TAKEN_AT_ONCE_BYTES = 16 * 1024;
 
 const NOBODY: LinkEvents = { data() {}, drained() {}, closed() {} };
 
-/** `then` of a settled promise costs a third of `queueMicrotask`, which makes an async resource for each call. */
-const SETTLED = Promise.resolve();
 const NOTHING = new Uint8Array(0);
 
 /** Links of this process that were written to in this turn, in that order. */
@@ -22,7 +20,7 @@ let unflushed: NodeLink[] = [];
  * and each write to a socket costs tens of microseconds.
  */
 function flushSoon(link: NodeLink): void {
-  if (unflushed.push(link) === 1) void SETTLED.then(flushInTick);
+  if (unflushed.push(link) === 1) soon(flushInTick);
 }
 
 function flushInTick(): void {

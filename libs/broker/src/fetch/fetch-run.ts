@@ -1,3 +1,4 @@
+import { soon } from '@trunkline/kernel';
 import { type Delayed, Waiting, type WaitingConnection } from '../replica/delayed.js';
 import type { MemoryBudget } from '../server/memory-budget.js';
 import type { FetchPartition } from './fetch-partition.js';
@@ -107,7 +108,7 @@ export class FetchRun extends Waiting {
       this.#count(reading);
       if (!this.#isEnough()) return;
     }
-    if (this.leave()) queueMicrotask(() => this.#finish());
+    if (this.leave()) soon(() => this.#finish());
   };
 
   #count(reading: Reading): void {

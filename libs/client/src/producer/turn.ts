@@ -1,10 +1,7 @@
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, soon } from '@trunkline/kernel';
 
 /** How often the end of a turn may be put off for records that were added since: promises that answer to promises. */
 const HOPS_MAX = 8;
-
-/** `then` of a settled promise costs a third of `queueMicrotask`. */
-const SETTLED = Promise.resolve();
 
 /** What is sent until a turn's promises are through leaves together; the clocks are read once for all of it. */
 export class Turn {
@@ -35,7 +32,7 @@ export class Turn {
     this.#wallMs = -1;
     this.#hopsLeft = HOPS_MAX;
     this.#addedBefore = -1;
-    void SETTLED.then(this.#hop);
+    soon(this.#hop);
   }
 
   /** A record more. */
@@ -48,7 +45,7 @@ export class Turn {
     if (this.#hopsLeft > 0 && this.#added !== this.#addedBefore) {
       this.#hopsLeft -= 1;
       this.#addedBefore = this.#added;
-      void SETTLED.then(this.#hop);
+      soon(this.#hop);
       return;
     }
     this.#isOpen = false;
