@@ -35,7 +35,7 @@ const TEXT_SLAB_BYTES = 16 * 1024;
 /** Longer texts get memory of their own. */
 const SHARED_LENGTH_MAX = 1024;
 const UTF8_BYTES_MAX = 3;
-let textSlab: Uint8Array = EMPTY_BYTES;
+let textSlab = new ArrayBuffer(TEXT_SLAB_BYTES);
 let textSlabAt = 0;
 
 /**
@@ -45,13 +45,18 @@ let textSlabAt = 0;
 export function utf8(text: string): Uint8Array {
   const { length } = text;
   if (length > SHARED_LENGTH_MAX) return encoder.encode(text);
-  if (textSlab.byteLength - textSlabAt < length * UTF8_BYTES_MAX) {
-    textSlab = new Uint8Array(TEXT_SLAB_BYTES);
+  if (TEXT_SLAB_BYTES - textSlabAt < length * UTF8_BYTES_MAX) {
+    textSlab = new ArrayBuffer(TEXT_SLAB_BYTES);
     textSlabAt = 0;
   }
-  const from = textSlabAt;
-  textSlabAt += encoder.encodeInto(text, textSlab.subarray(from)).written;
-  return textSlab.subarray(from, textSlabAt);
+  // Most texts are ASCII: then the view that is written to is the answer.
+  let bytes = new Uint8Array(textSlab, textSlabAt, length);
+  if (encoder.encodeInto(text, bytes).read < length) {
+    const room = new Uint8Array(textSlab, textSlabAt);
+    bytes = room.subarray(0, encoder.encodeInto(text, room).written);
+  }
+  textSlabAt += bytes.length;
+  return bytes;
 }
 
 /** The text of UTF-8 bytes; what is not UTF-8 becomes U+FFFD. */

@@ -9,20 +9,17 @@ const REMEMBERED_NAMES_MAX = 512;
  * record; to encode one anew costs as much as all the rest of its header. Hold at most 512 names of 64 characters each,
  * whatever peers send.
  */
-const written: (readonly [name: string, bytes: Uint8Array])[] = [];
+const written = new Map<string, Uint8Array>();
 const read: string[] = [];
 
 /** The UTF-8 bytes of a header's name. They are shared: not to be changed. */
 export function headerNameBytes(name: string): Uint8Array {
-  const { length } = name;
-  if (length > REMEMBERED_LENGTH_MAX) return utf8(name);
-  let hash = length;
-  for (let at = 0; at < length; at++) hash = (Math.imul(hash, 31) + name.charCodeAt(at)) | 0;
-  const place = placeOf(hash);
-  const before = written[place];
-  if (before !== undefined && before[0] === name) return before[1];
+  if (name.length > REMEMBERED_LENGTH_MAX) return utf8(name);
+  const known = written.get(name);
+  if (known !== undefined) return known;
+  if (written.size === REMEMBERED_NAMES_MAX) written.clear();
   const bytes = utf8(name).slice();
-  written[place] = [name, bytes];
+  written.set(name, bytes);
   return bytes;
 }
 

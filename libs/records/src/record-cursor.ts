@@ -126,22 +126,19 @@ export class RecordCursor {
 export function headersAt(bytes: Uint8Array, at: number): readonly RecordHeader[] {
   if (bytes[at] === 0) return NO_HEADERS;
   const reader = new VarintReader(bytes, at, bytes.byteLength);
+  const { buffer, byteOffset } = bytes;
   const headers: RecordHeader[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     const length = Math.max(0, reader.varint());
     const from = reader.at;
     reader.at = from + length;
-    headers.push({ key: headerNameAt(bytes, from, reader.at), value: bytesOf(reader) });
+    const key = headerNameAt(bytes, from, reader.at);
+    const valueBytes = reader.varint();
+    // Half the cost of `subarray`; the cursor has seen that it lies within its record.
+    headers.push({ key, value: valueBytes < 0 ? null : new Uint8Array(buffer, byteOffset + reader.at, valueBytes) });
+    reader.at += Math.max(0, valueBytes);
   }
   return headers;
-}
-
-function bytesOf(reader: VarintReader): Uint8Array | null {
-  const length = reader.varint();
-  if (length < 0) return null;
-  const from = reader.at;
-  reader.at = from + length;
-  return reader.bytes.subarray(from, reader.at);
 }
 
 /** Returns where the headers end. */
