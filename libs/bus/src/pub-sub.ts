@@ -15,16 +15,18 @@ import { type Sender, keyBytes } from './sender.js';
 export class PubSub {
   constructor(readonly sender: Sender) {}
 
-  async publish<T, In>(topic: Topic<T, In>, value: In, options: PublishOptions): Promise<void> {
+  /** Throws or rejects: the one `async` of a send is that of the bus, for each costs a promise a message. */
+  publish<T, In>(topic: Topic<T, In>, value: In, options: PublishOptions): Promise<unknown> {
     const { channels } = this.sender.parts;
     const making = channels.ready(topic);
-    if (making !== undefined) await making;
-    await this.write(topic, value, options, (message) => this.sender.send(message, options));
+    const post: Post = (message) => this.sender.send(message, options);
+    if (making === undefined) return this.write(topic, value, options, post);
+    return making.then(() => this.write(topic, value, options, post));
   }
 
-  /** Makes the message and gives it to `post`. Needs no engine. */
-  async write<T, In>(topic: Topic<T, In>, value: In, options: PublishOptions, post: Post): Promise<void> {
-    await this.sender.intercepted('publish', topic, value, options, (exchange) => {
+  /** Makes the message and gives it to `post`. Needs no engine. Throws or rejects. */
+  write<T, In>(topic: Topic<T, In>, value: In, options: PublishOptions, post: Post): Promise<unknown> {
+    return this.sender.intercepted('publish', topic, value, options, (exchange) => {
       const message = this.#message(topic, exchange, options);
       return isPromise(message) ? message.then((packed) => post(packed)) : post(message);
     });

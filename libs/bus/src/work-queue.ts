@@ -22,22 +22,24 @@ const DEDUPE_ID_LENGTH_MAX = 256;
 export class WorkQueue {
   constructor(readonly sender: Sender) {}
 
-  async enqueue<T, In>(queue: Queue<T, In>, job: In, options: EnqueueOptions): Promise<void> {
+  /** Throws or rejects, as `PubSub.publish` does. */
+  enqueue<T, In>(queue: Queue<T, In>, job: In, options: EnqueueOptions): Promise<unknown> {
     const { channels, delays } = this.sender.parts;
     const making = channels.ready(queue);
-    if (making !== undefined) await making;
-    await this.write(queue, job, options, (message, dueAtMs) => {
+    const post: Post = (message, dueAtMs) => {
       if (dueAtMs === undefined) return this.sender.send(message, options);
       if (transactionOf(options) === undefined) return delays.send(message, dueAtMs);
       const detail = `${queue.name}: a delayed job cannot be part of a transaction; leave cause out, and it is sent at once`;
       throw new TrunklineError('UNSUPPORTED', detail);
-    });
+    };
+    if (making === undefined) return this.write(queue, job, options, post);
+    return making.then(() => this.write(queue, job, options, post));
   }
 
-  /** Makes the message and gives it to `post`. Needs no engine. */
-  async write<T, In>(queue: Queue<T, In>, job: In, options: EnqueueOptions, post: Post): Promise<void> {
+  /** Makes the message and gives it to `post`. Needs no engine. Throws or rejects. */
+  write<T, In>(queue: Queue<T, In>, job: In, options: EnqueueOptions, post: Post): Promise<unknown> {
     const { clock } = this.sender.parts;
-    await this.sender.intercepted('enqueue', queue, job, options, ({ payload, headers }) => {
+    return this.sender.intercepted('enqueue', queue, job, options, ({ payload, headers }) => {
       const key = keyBytes(options.key);
       this.sender.addCloudEvent(headers, queue.name);
       addJobHeaders(headers, queue.name, options);

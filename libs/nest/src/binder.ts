@@ -150,11 +150,9 @@ export class HandlerBinder implements OnApplicationBootstrap, OnModuleDestroy, O
     return this.wiring.handler(this.#runner.runner(handler, isCall), handler);
   }
 
+  /** The bus does not look at what it resolves with; to drop that would cost a promise a message. */
   #void(handler: FoundHandler) {
-    const run = this.#run(handler, false);
-    return async (payload: unknown, message: Parameters<typeof run>[1]): Promise<void> => {
-      await run(payload, message);
-    };
+    return this.#run(handler, false) as (...args: Parameters<RunHandler>) => Promise<void>;
   }
 }
 
