@@ -1,9 +1,11 @@
 import type { Codec } from '@trunkline/bus';
-import { type DescMessage, type MessageShape, fromBinary, toBinary } from '@bufbuild/protobuf';
+import type { DescMessage, MessageShape } from '@bufbuild/protobuf';
 import { schemaOfMessage } from './async-api/message-schema.js';
+import { protobuf } from './protobuf.js';
 
 /** A protobuf message, by the schema that protoc-gen-es made of it. Binary on the wire. */
 export function proto<Schema extends DescMessage>(schema: Schema): Codec<MessageShape<Schema>> {
+  const { fromBinary, toBinary } = protobuf();
   return {
     contentType: `application/protobuf; messageType=${schema.typeName}`,
     encode: (value) => toBinary(schema, value),

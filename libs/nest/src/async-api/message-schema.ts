@@ -1,19 +1,12 @@
-import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf';
+import type { DescField, DescMessage, ScalarType } from '@bufbuild/protobuf';
 import type { JsonSchema } from '@trunkline/bus';
+import { protobuf } from '../protobuf.js';
 
 /** Messages within messages deeper than this may be anything. */
 const DEPTH_MAX = 16;
 
 /** 64 bits are text in protobuf's JSON, since JavaScript's numbers do not hold them. */
-const TEXTS = new Set([
-  ScalarType.STRING,
-  ScalarType.BYTES,
-  ScalarType.INT64,
-  ScalarType.UINT64,
-  ScalarType.SINT64,
-  ScalarType.FIXED64,
-  ScalarType.SFIXED64,
-]);
+const TEXTS = new Set(['STRING', 'BYTES', 'INT64', 'UINT64', 'SINT64', 'FIXED64', 'SFIXED64']);
 
 /** A protobuf message as its JSON form has it. On the wire it is binary; no field is ever required. */
 export function schemaOfMessage(message: DescMessage, depth = 0): JsonSchema {
@@ -41,7 +34,8 @@ function schemaOfField(field: DescField, depth: number): JsonSchema {
 }
 
 function schemaOfScalar(scalar: ScalarType | undefined): JsonSchema {
-  if (scalar === undefined || TEXTS.has(scalar)) return { type: 'string' };
-  if (scalar === ScalarType.BOOL) return { type: 'boolean' };
-  return { type: scalar === ScalarType.DOUBLE || scalar === ScalarType.FLOAT ? 'number' : 'integer' };
+  const name = scalar === undefined ? 'STRING' : protobuf().ScalarType[scalar];
+  if (TEXTS.has(name)) return { type: 'string' };
+  if (name === 'BOOL') return { type: 'boolean' };
+  return { type: name === 'DOUBLE' || name === 'FLOAT' ? 'number' : 'integer' };
 }
