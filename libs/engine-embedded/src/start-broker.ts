@@ -2,6 +2,7 @@ import { TrunklineError } from '@trunkline/bus';
 import { Broker, type BrokerOptions, ConfigFault, StartFault, brokerConfig } from '@trunkline/broker';
 import { asError } from '@trunkline/kernel';
 import { compression, crc32c, nodeRandom } from '@trunkline/platform';
+import { latestFirst } from './latest-first.js';
 
 /** The world of one broker; the rest is the same for all in this process. */
 export type BrokerWorld = Omit<BrokerOptions, 'config' | 'random' | 'crc32c' | 'compression' | 'defer' | 'handlers'>;
@@ -10,7 +11,7 @@ export type BrokerWorld = Omit<BrokerOptions, 'config' | 'random' | 'crc32c' | '
 export async function startBroker(values: ReadonlyMap<string, string>, world: BrokerWorld): Promise<Broker> {
   try {
     const config = brokerConfig([{ origin: 'embedded', values }]);
-    return await Broker.start({ ...world, config, random: nodeRandom, crc32c, compression, defer: setImmediate });
+    return await Broker.start({ ...world, config, random: nodeRandom, crc32c, compression, defer: latestFirst() });
   } catch (reason) {
     throw asStartError(reason);
   }
