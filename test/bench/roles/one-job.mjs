@@ -1,20 +1,25 @@
 // A process that adds jobs one after the other and does them itself: from the call to the handler, µs. BullMQ's, or ours: on
-// a broker at `port`, or on one in the process with its data in `dataDir`.
+// a broker at `port`, or on one in the process with its data in `dataDir`. The median of `count`: `early` after `warm` jobs,
+// `later` after `warmer` more.
 import { args, latencies, nowMs, say } from '../lib/measure.mjs';
 
-const { port, who, dataDir, count, warm } = args();
+const { port, who, dataDir, count, warm, warmer } = args();
 let arrived;
 const enqueue = who === 'bullmq' ? await ofBullMq() : await ofOurs();
-const times = new Float64Array(count);
-for (let at = -warm; at < count; at++) {
-  const beganMs = nowMs();
-  const handled = new Promise((resolve) => (arrived = resolve));
-  const added = enqueue({ id: at, p: 'x'.repeat(80) });
-  const handledMs = await handled;
-  await added;
-  if (at >= 0) times[at] = (handledMs - beganMs) * 1e3;
+say({ early: await timed(warm), later: await timed(warmer) });
+
+async function timed(untimed) {
+  const times = new Float64Array(count);
+  for (let at = -untimed; at < count; at++) {
+    const beganMs = nowMs();
+    const handled = new Promise((resolve) => (arrived = resolve));
+    const added = enqueue({ id: at, p: 'x'.repeat(80) });
+    const handledMs = await handled;
+    await added;
+    if (at >= 0) times[at] = (handledMs - beganMs) * 1e3;
+  }
+  return latencies(times).p50;
 }
-say(latencies(times));
 
 async function ofBullMq() {
   const { Queue, Worker } = await import('bullmq');

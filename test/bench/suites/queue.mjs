@@ -4,7 +4,8 @@ import { Role, median, play } from '../lib/measure.mjs';
 import { folder, hasRedis, startBroker, startRedis } from '../lib/servers.mjs';
 
 const JOBS = { jobs: 5_000, warm: 1_000, concurrency: 1 };
-const ONE = { count: 2_000, warm: 500 };
+/** Twice: while V8 still compiles, which Redis has behind it and our broker has not, and in processes that have run a while. */
+const ONE = { count: 2_000, warm: 500, warmer: 17_500 };
 /** They come due at half of the rate at which two cores can do them, once all of them wait. */
 const DELAYED = { count: 100_000, delayMs: 60_000, windowMs: 30_000 };
 const HELD_MB_MAX = 200;
@@ -20,7 +21,7 @@ async function ours() {
     await play('library-client.mjs', { port, what: 'jobs', count: JOBS.jobs, warm: JOBS.warm, inFlight: 64 });
     const { perSecond } = await worked;
     await server.stop();
-    return { perSecond, p50: (await play('one-job.mjs', { port, who: 'trunkline', ...ONE })).p50 };
+    return { perSecond, ...(await play('one-job.mjs', { port, who: 'trunkline', ...ONE })) };
   } finally {
     await server.stop();
     await broker.stop();
@@ -47,7 +48,7 @@ async function bullMq() {
     await play('bullmq.mjs', { role: 'producer', port, name: 'bench', ...JOBS, inFlight: 64 });
     const { perSecond } = await worked;
     await worker.stop();
-    return { perSecond, p50: (await play('one-job.mjs', { port, who: 'bullmq', ...ONE })).p50 };
+    return { perSecond, ...(await play('one-job.mjs', { port, who: 'bullmq', ...ONE })) };
   } finally {
     await worker.stop();
     await redis.stop();
@@ -71,11 +72,13 @@ export async function queueSuite(report, runs) {
     all.push({ ours: await ours(), embedded: await onEmbedded(), bullMq: redis ? await bullMq() : undefined });
   }
   const of = (who, key) => median(all.map((figures) => figures[who][key]));
-  const toHandler = 'queue: from add to its handler p50, one at a time';
+  const toHandler = 'queue: add -> handler p50';
   const rows = [
     ['queue: add and work, concurrency 1', 'os', 'jobs/s', 'ours', 'perSecond', { atLeast: 5 }],
-    [toHandler, 'os, a broker process', 'µs', 'ours', 'p50', { atMost: 0.5 }],
-    [toHandler, 'os, embedded', 'µs', 'embedded', 'p50', { atMost: 0.5 }],
+    [`${toHandler}, after 500`, 'os, a broker process', 'µs', 'ours', 'early', { atMost: 0.5 }],
+    [`${toHandler}, after 20,000`, 'os, a broker process', 'µs', 'ours', 'later', { atMost: 0.5 }],
+    [`${toHandler}, after 500`, 'os, embedded', 'µs', 'embedded', 'early', { atMost: 0.5 }],
+    [`${toHandler}, after 20,000`, 'os, embedded', 'µs', 'embedded', 'later', { atMost: 0.5 }],
   ];
   for (const [name, mode, unit, who, key, goal] of rows) {
     const yardstick = redis ? of('bullMq', key) : undefined;
