@@ -59,7 +59,7 @@ class Simulation {
     this.#world = new SimWorld(seed);
     this.#controller = new SimController(this.#world);
     this.#isOld = this.#world.dice.chance(20);
-    const count = this.#world.dice.chance(50) ? 3 : 4;
+    const count = 3 + this.#world.dice.below(3);
     this.#nodes = Array.from({ length: count }, (_, at) => {
       return new SimBroker(nodeId(at + 1), this.#world, this.#controller, () => this.#links);
     });
