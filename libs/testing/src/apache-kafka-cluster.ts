@@ -22,7 +22,6 @@ export interface ApacheKafkaCluster {
 
 const NODE_IDS = [1, 2, 3] as const;
 const HEAP_MB = 256;
-const JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 
 /**
  * Starts three nodes of Apache Kafka with small heaps, that take a silent broker for dead after 3 s.
@@ -40,7 +39,7 @@ export async function startApacheKafkaCluster(options: ApacheKafkaClusterOptions
     for (const nodeId of NODE_IDS) {
       const properties = { ...propertiesOf(nodeId, controllers), ...options.properties };
       const own = { port: portOf(nodeId), clusterId, properties, formatOnly: true };
-      nodes.push(await startApacheKafka({ ...own, heapMb: HEAP_MB, javaArguments: JAVA }));
+      nodes.push(await startApacheKafka({ ...own, heapMb: HEAP_MB }));
     }
     const started = await Promise.allSettled(nodes.map((node) => node.start()));
     for (const result of started) if (result.status === 'rejected') throw result.reason;

@@ -11,8 +11,8 @@ const READY_TIMEOUT_MS = 180_000;
 const STOP_TIMEOUT_MS = 20_000;
 const LOOK_EVERY_MS = 10;
 const LOG_CHARACTERS_MAX = 64_000;
-/** For processes that live for moments: no time for the best code. */
-const QUICK_START = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
+/** For Java that is not measured: its best compiler would take more of the processors than all it has to do. */
+export const QUICK_JAVA: readonly string[] = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 
 /** How Apache Kafka is started. */
 export interface ApacheKafkaOptions {
@@ -24,7 +24,7 @@ export interface ApacheKafkaOptions {
   readonly formatArguments?: readonly string[];
   /** Java heap, MiB. */
   readonly heapMb?: number;
-  /** Further arguments of Java. */
+  /** Further arguments of Java. Default: {@link QUICK_JAVA}. */
   readonly javaArguments?: readonly string[];
   /** A UUID as Kafka writes it; the nodes of one cluster share it. Default: a new one, of a cluster of one node. */
   readonly clusterId?: string;
@@ -156,7 +156,7 @@ class Node implements ApacheKafka {
     const args = ['format', ...quorum, '-t', clusterId ?? newClusterId(), '-c', properties, ...formatArguments];
     const { status, stdout, stderr, error } = spawnSync(
       'java',
-      [...QUICK_START, '-cp', this.#classpath, 'kafka.tools.StorageTool', ...args],
+      [...QUICK_JAVA, '-cp', this.#classpath, 'kafka.tools.StorageTool', ...args],
       { encoding: 'utf8' },
     );
     if (error !== undefined) throw new Error('Apache Kafka needs Java 17 (`java` on the path)', { cause: error });
@@ -168,7 +168,7 @@ class Node implements ApacheKafka {
       this.#port = port;
       this.#write();
     }
-    const { heapMb = 512, javaArguments = [] } = this.#options;
+    const { heapMb = 512, javaArguments = QUICK_JAVA } = this.#options;
     const java = [`-Xmx${heapMb}M`, ...javaArguments, '-cp', this.#classpath];
     const startedAtMs = performance.now();
     const child = spawn('java', [...java, 'kafka.Kafka', join(this.#dir, 'server.properties')], {

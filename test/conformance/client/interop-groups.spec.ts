@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe } from '@jest/globals';
 import { Admin, cooperativeStickyAssignor, rangeAssignor, roundRobinAssignor } from '@trunkline/client';
-import { apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
+import { QUICK_JAVA, apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
 import { CLIENTS, ConsumerProcess } from '../../wire/clients/client-process.js';
 import { kafkaBrokers } from './brokers.js';
 import { GroupWorld } from './groups-kit.js';
@@ -17,7 +17,13 @@ class JavaMember {
 
   constructor(bootstrap: string, topic: string, group: string) {
     const args = ['--bootstrap-server', bootstrap, '--topic', topic, '--group', group];
-    const flags = ['-Xmx256M', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', `${apacheKafkaJars()}/*`];
+    const flags = [
+      ...QUICK_JAVA,
+      '-Xmx256M',
+      '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
+      '-cp',
+      `${apacheKafkaJars()}/*`,
+    ];
     const tool = 'org.apache.kafka.tools.consumer.ConsoleConsumer';
     this.#child = spawn('java', [...flags, tool, ...args], { stdio: 'ignore' });
   }

@@ -5,7 +5,7 @@ import {
   Producer as PlatformaticProducer,
   compatibilityPartitioner,
 } from '@platformatic/kafka';
-import { apacheKafkaJars, whyLeftOut } from '@trunkline/testing';
+import { QUICK_JAVA, apacheKafkaJars, whyLeftOut } from '@trunkline/testing';
 import kafkajs from 'kafkajs';
 import { run } from '../../wire/clients/client-process.js';
 
@@ -178,7 +178,7 @@ function java(tool: string, args: readonly string[], input = ''): Promise<string
     '-Dstdout.encoding=UTF-8',
     '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
   ];
-  return run('java', [...flags, '-cp', `${jars}/*`, tool, ...args], input);
+  return run('java', [...QUICK_JAVA, ...flags, '-cp', `${jars}/*`, tool, ...args], input);
 }
 
 const properties = (flag: string, values: Readonly<Record<string, string>>): string[] =>

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { CreateTopics, DescribeLogDirs } from '@trunkline/protocol';
 import {
+  QUICK_JAVA,
   RawClient,
   type TestProcess,
   apacheKafkaJars,
@@ -44,7 +45,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on a broker with two data di
   });
 
   const java = (tool: string, args: readonly string[]): Promise<string> => {
-    const options = ['-Xmx256M', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', `${jars}/*`];
+    const options = [...QUICK_JAVA, '-Xmx256M', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', `${jars}/*`];
     return run('java', [...options, tool, '--bootstrap-server', `127.0.0.1:${port}`, ...args]);
   };
   const describeDirs = async (): Promise<Readonly<Record<string, readonly string[]>>> => {

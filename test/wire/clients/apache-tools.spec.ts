@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import {
+  QUICK_JAVA,
   type TestProcess,
   apacheKafkaJars,
   describeUnless,
@@ -33,7 +34,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on the broker app', () => {
   const java = (tool: string, args: readonly string[], input = ''): Promise<string> =>
     run(
       'java',
-      ['-Xmx256M', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', `${jars}/*`, tool, ...args],
+      [...QUICK_JAVA, '-Xmx256M', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', `${jars}/*`, tool, ...args],
       input,
     );
   const words = (text: string): string[] => text.split(' ');

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { compression, crc32c } from '@trunkline/platform';
 import { CreateTopics, DescribeConfigs, Metadata, Produce, errorName } from '@trunkline/protocol';
 import { buildBatch } from '@trunkline/records';
-import { RawClient, apacheKafkaJars, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { QUICK_JAVA, RawClient, apacheKafkaJars, describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import { type Nodes, startTrunklineNodes } from '../../e2e/cluster/nodes.js';
 import { run } from './client-process.js';
 
@@ -59,7 +59,7 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
     const tool = 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand';
     const where = ['--bootstrap-server', nodes.bootstrap, '--reassignment-json-file', file];
     const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error';
-    return run('java', ['-Xmx256M', quiet, '-cp', `${jars}/*`, tool, ...where, ...how]);
+    return run('java', [...QUICK_JAVA, '-Xmx256M', quiet, '-cp', `${jars}/*`, tool, ...where, ...how]);
   }
 
   async function replicas(): Promise<string> {
