@@ -79,3 +79,10 @@ it('fits beside an offset, whatever there is to say; what it says is true, and a
   };
   fc.assert(fc.property(known, run), { numRuns: 200 });
 });
+
+it('keeps a pause that is no whole number of milliseconds, and does not shorten it', () => {
+  const finished = [{ from: 8, until: 20 }];
+  const retry = { offset: 7, attempt: 2, dueMs: 5_012.5, failures: { count: 0, firstMs: 4_000 } };
+  const read = progressOf(7, withProgress('', 7, { finished, retries: [retry] }));
+  expect(read).toEqual({ finished, retries: [{ ...retry, dueMs: 5_013 }] });
+});

@@ -62,13 +62,19 @@ const RETRY_NUMBERS = 5;
 /** First the earliest time of all, from which the others are counted. */
 function retriesText(position: number, retries: Progress['retries'], lengthMax: number): string {
   const times = retries.flatMap(({ dueMs, failures }) => [dueMs, failures?.firstMs ?? dueMs]);
-  const startMs = times.reduce((earliest, time) => Math.min(earliest, time), Infinity);
+  const startMs = Math.floor(times.reduce((earliest, time) => Math.min(earliest, time), Infinity));
   let text = '';
   let last = position;
   for (const { offset, attempt, dueMs, failures } of retries) {
     const firstMs = failures?.firstMs ?? startMs;
     const count = failures === undefined ? 0 : failures.count + 1;
-    const next = textOfNumbers(offset - last, attempt, count, firstMs - startMs, dueMs - startMs);
+    const next = textOfNumbers(
+      offset - last,
+      attempt,
+      count,
+      Math.floor(firstMs) - startMs,
+      Math.ceil(dueMs) - startMs,
+    );
     const before = text === '' ? textOfNumbers(startMs) : text;
     if (before.length + next.length > lengthMax) break;
     text = before + next;
