@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import { json } from './codec.js';
 import { queue } from './contract.js';
+import type { Interceptor, SendInterceptor } from './interceptor.js';
 import { fixed } from './retry.js';
 import { type Recurrence, every } from './schedules.js';
 
@@ -111,6 +112,33 @@ describe('a schedule', () => {
     await world.pass(11 * MINUTE_MS);
     expect(attempts).toEqual([false, false, false]);
     expect(lane.health().deadLettered).toBe(1);
+    await world.close();
+  });
+
+  it.each([
+    ['once, while another process has sent the same', 1, 2],
+    ['more often than a run has attempts', 7, 1],
+  ])('runs each time once though the next tick cannot be sent %s', async (_, refusals, processes) => {
+    const world = new BusWorld();
+    const runs: number[] = [];
+    let left = 0;
+    const refuse: SendInterceptor = (next) => (exchange) => {
+      if (left-- > 0) throw new Error('not now');
+      return next(exchange);
+    };
+    const inTurn: Interceptor = (next) => async (exchange) => {
+      await new Promise<void>((resolve) => world.clock.after(exchange.message.offset, resolve));
+      return await next(exchange);
+    };
+    for (let at = 0; at < processes; at++) {
+      const bus = world.bus('reports', { sendInterceptors: [refuse] });
+      bus.schedule('minutely', every(MINUTE_MS), ({ atMs }) => void runs.push(atMs), { interceptors: [inTurn] });
+      await bus.start();
+    }
+    const firstMs = every(MINUTE_MS).next(world.clock.nowMs())!;
+    left = refusals;
+    await world.pass(3.5 * MINUTE_MS);
+    expect(runs).toEqual([0, 1, 2].map((minute) => firstMs + minute * MINUTE_MS));
     await world.close();
   });
 

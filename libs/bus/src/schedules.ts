@@ -1,4 +1,4 @@
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, asError } from '@trunkline/kernel';
 import { json } from './codec.js';
 import { type Queue, queue } from './contract.js';
 import { RetryLater, TrunklineError } from './error.js';
@@ -25,8 +25,8 @@ export function every(ms: number): Recurrence {
 
 /** Runs under way and ticks that are left out beside them. */
 const TICKS_AT_ONCE = 8;
-/** A failed run whose next attempt meets another run looks again after so long. */
-const BUSY_MS = 5_000;
+/** A tick that has to wait does so for this much longer each time: its thousand deliveries last for days. */
+const PAUSE_STEP_MS = 500;
 
 /**
  * A schedule is a queue of ticks, each of which sends the next one, delayed: so it outlives every process, and each tick is
@@ -38,6 +38,8 @@ export class Schedule {
   /** The newest tick whose successor was sent, or is being sent. */
   #lastMs = 0;
   #isRunning = false;
+  /** Offsets of ticks that come again because their successor could not be sent: they have not run. */
+  readonly #unfollowed = new Set<number>();
 
   constructor(
     readonly name: string,
@@ -66,26 +68,33 @@ export class Schedule {
   }
 
   /** Known before its successor is sent: the same tick, sent by another process, may come in the same moment. */
-  async #follow(atMs: number): Promise<void> {
+  async #follow(atMs: number, message: Message): Promise<void> {
     const lastMs = this.#lastMs;
     this.#lastMs = atMs;
     try {
       await this.#sendNext(Math.max(atMs, this.clock.nowMs()));
     } catch (reason) {
       if (this.#lastMs === atMs) this.#lastMs = lastMs;
-      throw reason;
+      this.#unfollowed.add(message.offset);
+      // No attempt of the handler: as a dead letter it would be the end of the schedule.
+      throw this.#later(message, `its next tick cannot be sent: ${asError(reason).message}`);
     }
+  }
+
+  #later({ attempt }: Message, why: string): RetryLater {
+    return new RetryLater(attempt * PAUSE_STEP_MS, `${this.name}: ${why}`);
   }
 
   async #tick(run: ScheduledRun, message: Message): Promise<void> {
     const { atMs } = run;
-    const hasFailed = message instanceof DeliveredMessage && message.delivery.failures !== undefined;
-    const isAgain = hasFailed ? atMs <= this.#lastMs : message.attempt > 1 && atMs === this.#lastMs;
+    const mayHaveRun = !this.#unfollowed.delete(message.offset) && message.attempt > 1;
+    const hasFailed = mayHaveRun && message instanceof DeliveredMessage && message.delivery.failures !== undefined;
+    const isAgain = hasFailed ? atMs <= this.#lastMs : mayHaveRun && atMs === this.#lastMs;
     if (!isAgain) {
       if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // Known, or of a former recurrence.
-      await this.#follow(atMs);
+      await this.#follow(atMs, message);
     }
-    if (this.#isRunning && hasFailed) throw new RetryLater(BUSY_MS, `${this.name}: another run is under way`);
+    if (this.#isRunning && hasFailed) throw this.#later(message, 'another run is under way');
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {

@@ -1,4 +1,4 @@
-import { Bus } from '@trunkline/bus';
+import { Bus, type BusOptions } from '@trunkline/bus';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 
@@ -8,9 +8,9 @@ export class BusWorld {
   readonly store = new MemoryStore();
   readonly #buses: Bus[] = [];
 
-  bus(service = 'shop'): Bus {
+  bus(service = 'shop', options: Partial<BusOptions> = {}): Bus {
     const { clock, store } = this;
-    const bus = new Bus({ service, engine: new MemoryEngine({ store, clock }), clock, random: nodeRandom });
+    const bus = new Bus({ service, engine: new MemoryEngine({ store, clock }), clock, random: nodeRandom, ...options });
     this.#buses.push(bus);
     return bus;
   }
