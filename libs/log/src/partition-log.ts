@@ -14,7 +14,7 @@ import type { Segment } from './segment.js';
 import { SegmentChain } from './segment-chain.js';
 import { nothing, readSegment } from './segment-read.js';
 import { TailCache } from './tail-cache.js';
-import { findByTime, findLargestTime } from './time-lookup.js';
+import { findByTime, findLargestTime, fromStart } from './time-lookup.js';
 
 const LANE_WAITING_MAX = 4096;
 
@@ -146,12 +146,12 @@ export class PartitionLog implements Log {
   async offsetForTime(timestampMs: number, until: Offset): Promise<TimedOffset | undefined> {
     this.#checkWell();
     const end = offset(Math.min(until, this.durableEnd));
-    return findByTime(this.#chain.all, timestampMs, this.#startOffset, end, this.options.compression);
+    return fromStart(this, (start) => findByTime(this.#chain.all, timestampMs, start, end, this.options.compression));
   }
 
   async offsetForMaxTimestamp(): Promise<TimedOffset | undefined> {
     this.#checkWell();
-    return findLargestTime(this.#chain.all, this.#startOffset, this.durableEnd, this.options.compression);
+    return fromStart(this, (at) => findLargestTime(this.#chain.all, at, this.durableEnd, this.options.compression));
   }
 
   endOffsetForEpoch(epoch: Epoch): { readonly epoch: Epoch; readonly endOffset: Offset } | undefined {
@@ -324,8 +324,9 @@ export class PartitionLog implements Log {
   async #readFiles(from: number, until: number, bytesMax: number, atLeastOne: boolean): Promise<LogRead> {
     if (from >= this.#writer.writtenEnd) await this.#writer.flush((from + 1) as Offset); // Memory gave it up.
     const range = { from, until: Math.min(until, this.#writer.writtenEnd), bytesMax, atLeastOne };
+    const segments = this.#chain.all;
     for (let at = this.#chain.indexFor(from); ; at++) {
-      const segment = this.#chain.all[at];
+      const segment = segments[at];
       if (segment === undefined || segment.baseOffset >= range.until) return nothing(from);
       const found = await readSegment(segment, range, this.#config.indexIntervalBytes, this.options.crc32c);
       if (found !== undefined) return found;

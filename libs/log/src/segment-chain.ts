@@ -22,6 +22,7 @@ export class SegmentChain {
     for (const { sizeBytes } of segments) this.#sizeBytes += sizeBytes;
   }
 
+  /** Who walks it may wait in between: when the oldest are removed, the others keep their places in it. */
   get all(): readonly Segment[] {
     return this.#segments;
   }
@@ -97,7 +98,8 @@ export class SegmentChain {
 
   /** Takes the oldest out of the chain at once, then removes their files. The log's start was made durable before. */
   async removeFirst(count: number): Promise<void> {
-    const removed = this.#segments.splice(0, count);
+    const removed = this.#segments.slice(0, count);
+    this.#segments = this.#segments.slice(count);
     for (const segment of removed) this.#sizeBytes -= segment.sizeBytes;
     for (const segment of removed) await this.#remove(segment);
     if (removed.length > 0) await this.world.disk.syncDir(this.dir);

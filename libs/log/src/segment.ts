@@ -26,6 +26,7 @@ export class Segment {
   #indexedUpTo = 0;
   #file: DiskFile | undefined;
   #opening: Promise<DiskFile> | undefined;
+  readonly #indexReads = new Set<Promise<Uint8Array>>();
   #users = 0;
   /** Bytes whose checksums were seen to hold since this segment was opened, or that were written since. */
   #checkedFrom = 0;
@@ -103,21 +104,14 @@ export class Segment {
   }
 
   async offsets(): Promise<OffsetIndex> {
-    this.#offsets ??= OffsetIndex.decode(
-      this.baseOffset,
-      await readWhole(this.disk, `${this.dir}/${fileName(this.baseOffset, SUFFIX.offsets)}`),
-      this.sizeBytes,
-    );
+    this.#offsets ??= OffsetIndex.decode(this.baseOffset, await this.#readIndex(SUFFIX.offsets), this.sizeBytes);
     if (this.#offsets === undefined)
       throw new ApiError('KAFKA_STORAGE_ERROR', `the offset index of ${this.path} is broken`);
     return this.#offsets;
   }
 
   async times(): Promise<TimeIndex> {
-    this.#times ??= TimeIndex.decode(
-      this.baseOffset,
-      await readWhole(this.disk, `${this.dir}/${fileName(this.baseOffset, SUFFIX.times)}`),
-    );
+    this.#times ??= TimeIndex.decode(this.baseOffset, await this.#readIndex(SUFFIX.times));
     if (this.#times === undefined)
       throw new ApiError('KAFKA_STORAGE_ERROR', `the time index of ${this.path} is broken`);
     return this.#times;
@@ -261,10 +255,26 @@ export class Segment {
     this.#indexedUpTo = Math.min(this.#indexedUpTo, position);
   }
 
-  /** Closes the file once nobody uses it any more. */
+  /**
+   * Closes the file once nobody uses it any more. When it resolves nothing of it is being opened, nor will be: its files may be
+   * removed, and no reader makes an empty one in their place.
+   */
   async close(): Promise<void> {
     this.#closed = true;
     if (this.#users === 0) await this.#closeFile();
+    else await this.#opening?.catch(() => {});
+    if (this.#indexReads.size > 0) await Promise.allSettled(this.#indexReads);
+  }
+
+  async #readIndex(suffix: typeof SUFFIX.offsets | typeof SUFFIX.times): Promise<Uint8Array> {
+    if (this.#closed) throw removed(this.path);
+    const reading = readWhole(this.disk, `${this.dir}/${fileName(this.baseOffset, suffix)}`);
+    this.#indexReads.add(reading);
+    try {
+      return await reading;
+    } finally {
+      this.#indexReads.delete(reading);
+    }
   }
 
   async #using<T>(work: (file: DiskFile) => Promise<T>): Promise<T> {

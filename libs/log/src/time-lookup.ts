@@ -3,6 +3,22 @@ import type { TimedOffset } from './log.js';
 import type { Segment } from './segment.js';
 
 const PIECE_BYTES = 256 * 1024;
+const SEARCHES_MAX = 5;
+
+/** Searches a log from its start, and again when that fails while the start moves: a segment was removed on the way. */
+export async function fromStart<T>(
+  log: { readonly startOffset: Offset },
+  search: (start: Offset) => Promise<T>,
+): Promise<T> {
+  for (let left = SEARCHES_MAX - 1; ; left--) {
+    const { startOffset } = log;
+    try {
+      return await search(startOffset);
+    } catch (reason) {
+      if (log.startOffset === startOffset || left === 0) throw reason;
+    }
+  }
+}
 
 /**
  * The first record at or after `timestampMs` below `until`. Segments and batches that are too old are passed over by
