@@ -35,7 +35,8 @@ export class Admin {
     const names = new Set(statuses.map((status) => status?.voters.map(({ directoryId }) => directoryId).join(' ')));
     const isWhole =
       statuses.every((status) => status !== undefined && !status.needsRepair) &&
-      this.nodes.every(({ disk }) => !disk.isReborn);
+      // A repair that is not on disk yet is undone by a crash.
+      this.nodes.every(({ disk }) => !disk.isReborn && disk.hard?.needsRepair !== true);
     const areFollowing = statuses.every(
       (status) => status?.leaderId === leader.self.id && status.epoch === leader.epoch,
     );
