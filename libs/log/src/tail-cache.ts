@@ -1,4 +1,4 @@
-import type { Offset } from '@trunkline/kernel';
+import { EMPTY_BYTES, type Offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
 import type { LogRead } from './log.js';
 
@@ -22,7 +22,7 @@ interface TailEntry extends Piece {
 }
 
 /** Stands where an entry was until the list is compacted: its bytes count no more, so nothing may hold them. */
-const DROPPED: TailEntry = { baseOffset: -1, nextOffset: -1, chunk: new Uint8Array(0), start: 0, end: 0 };
+const DROPPED: TailEntry = { baseOffset: -1, nextOffset: -1, chunk: EMPTY_BYTES, start: 0, end: 0 };
 
 /** What all tail caches of a process may hold together. Over it, the ones that were filled first give up half. */
 export class TailBudget {
