@@ -157,7 +157,7 @@ export function describePoison(kit: Kit): void {
       await until('two went well', () => lane.health().handled >= 2, WAIT_MS);
       await until('the first has died', () => lane.health().deadLettered > 0, WAIT_MS);
       expect(runs.filter((atMs) => atMs === runs[0])).toHaveLength(2);
-      expect(lane.health().deadLettered).toBe(1);
+      expect(lane.health()).toMatchObject({ retried: 1, deadLettered: 1 });
     });
   });
 }
