@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import type { Offset } from '@trunkline/kernel';
 import * as fc from 'fast-check';
@@ -54,5 +56,21 @@ describe('appends above the watermark', () => {
     uncommitted.fail(new Error('gone'));
     uncommitted.commitTo(2 as Offset);
     expect([seen, uncommitted.count]).toEqual([['gone'], 0]);
+  });
+
+  it('let go of who has been told, though others always wait: a waiter holds its whole request', async () => {
+    const uncommitted = new UncommittedAppends();
+    const waiters = Array.from({ length: 500 }, (_, at) => {
+      const waiter = { committed: () => {}, failed: () => {} };
+      uncommitted.add((at + 1) as Offset, 10, waiter);
+      uncommitted.commitTo(at as Offset);
+      return new WeakRef(waiter);
+    });
+    await new Promise(setImmediate); // A WeakRef holds on until the end of its turn.
+    setFlagsFromString('--expose-gc');
+    (runInNewContext('gc') as () => void)();
+    // The compiler's feedback may hold one or two.
+    expect(waiters.filter((waiter) => waiter.deref() !== undefined).length).toBeLessThan(5);
+    expect(uncommitted.count).toBe(1);
   });
 });

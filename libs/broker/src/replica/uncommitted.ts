@@ -54,7 +54,9 @@ export class UncommittedAppends {
       if (append.nextOffset > highWatermark) break;
       this.#first += 1;
       this.#committedBytes = append.bytesTotal;
-      append.waiter?.committed();
+      const { waiter } = append;
+      append.waiter = undefined; // It stays in the list for a while, and a waiter holds its whole request.
+      waiter?.committed();
     }
     this.#shift();
   }
