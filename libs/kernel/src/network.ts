@@ -15,7 +15,7 @@ export interface Listener extends Closeable {
 export interface LinkEvents {
   /**
    * Bytes that came. They may be split and merged in any way. The memory belongs to the receiver for good: the
-   * network never writes into it again, so views on it may be kept.
+   * network never writes into it again, so views on it may be kept. But see {@link ConnectOptions.borrows}.
    */
   data(bytes: Uint8Array): void;
   /** What was waiting in `write` has gone out: `pendingBytes` is 0 again. */
@@ -44,10 +44,15 @@ export interface Link {
   destroy(): void;
 }
 
+export interface ConnectOptions {
+  /** The receiver keeps no view beyond its call of `data`, so the network may read into the same memory again. */
+  readonly borrows?: boolean;
+}
+
 /** Byte streams as a port: TCP and Unix sockets in production, an in-process pair, or a simulated wire. */
 export interface Network {
   /** Rejects with a system error (`EADDRINUSE`, `EACCES`). */
   listen(address: Address, accept: (link: Link) => void): Promise<Listener>;
   /** Rejects with a system error (`ECONNREFUSED`), never hangs longer than `timeoutMs`. */
-  connect(address: Address, timeoutMs: number): Promise<Link>;
+  connect(address: Address, timeoutMs: number, options?: ConnectOptions): Promise<Link>;
 }

@@ -55,6 +55,8 @@ export interface Log {
    * Appends the leader's batches byte for byte; they begin at `endOffset` or, after a gap that compaction left, behind
    * it. Nothing is judged again: sequences and sizes were the leader's to judge (KAFKA-6003). Throws ApiError
    * KAFKA_STORAGE_ERROR.
+   *
+   * Their memory is only lent: the caller may write to it again once `durableEnd` has passed them.
    */
   appendAsFollower(batches: readonly RecordBatch[]): AppendInfo;
   /**

@@ -71,6 +71,37 @@ describe('a log that moves to another directory', () => {
     expect(await one.replicaAt(orders)).toBe('replaced');
   });
 
+  it('keeps none of the memory that a follower has lent it', async () => {
+    const sim = new SimDisk({ seed: 5 });
+    const slow = new GatedDisk(sim.process());
+    const [one, two] = [await open(sim, '/one'), await open(slow, '/two')];
+    const log = new MovableLog(await one.openLog(orders, DEFAULT_LOG_CONFIG));
+    const texts: string[] = [];
+    let lent: ReturnType<typeof batchOf>[] = [];
+    const append = (): void => {
+      for (const batch of lent) if (batch.nextOffset <= log.durableEnd) batch.bytes.fill(0);
+      lent = lent.filter(({ bytes }) => bytes.some((byte) => byte !== 0));
+      const text = `${texts.length}`.padEnd(5_000);
+      lent.push(batchOf([text], { baseOffset: texts.length, leaderEpoch: 0 }));
+      texts.push(text);
+      log.appendAsFollower(lent.slice(-1));
+    };
+    append();
+    const copy = await two.openFuture(orders, DEFAULT_LOG_CONFIG);
+    slow.hold();
+    let isMoving = true;
+    const moved = log.moveTo(copy, stepsOf(one)).finally(() => (isMoving = false));
+    for (let turn = 0; isMoving; turn++) {
+      append();
+      if (turn % 7 === 0) slow.step();
+      await new Promise(setImmediate);
+    }
+    slow.release();
+    await moved;
+    await log.flush();
+    expect(await textsOf(copy)).toEqual(texts);
+  });
+
   it('leaves one log that has all that was acknowledged, whenever the power fails', async () => {
     const ends = new Set<string | undefined>();
     for (let seed = 1; seed <= 100; seed++) {

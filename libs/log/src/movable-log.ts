@@ -1,5 +1,5 @@
 import { asError, type Epoch, invariant, Lane, type Offset, offset } from '@trunkline/kernel';
-import type { RecordBatch } from '@trunkline/records';
+import { RecordBatch } from '@trunkline/records';
 import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from './log.js';
 import { LogTwin } from './log-twin.js';
 import type { PartitionLog } from './partition-log.js';
@@ -78,7 +78,9 @@ export class MovableLog implements Log {
     if (this.#twin !== undefined && !appended.duplicate) this.#twin.appended(batch);
     return appended;
   }
-  appendAsFollower(batches: readonly RecordBatch[]): AppendInfo {
+  appendAsFollower(lent: readonly RecordBatch[]): AppendInfo {
+    // Of two logs, one may need them for longer than `durableEnd` says.
+    const batches = this.#twin === undefined ? lent : lent.map(({ bytes }) => RecordBatch.parse(new Uint8Array(bytes)));
     const appended = this.#current.appendAsFollower(batches);
     if (this.#twin !== undefined) for (const batch of batches) this.#twin.appended(batch);
     return appended;

@@ -117,7 +117,7 @@ export class PartitionLog implements Log {
       if (duplicate !== undefined) return this.#duplicate(duplicate);
     }
     batch.assign(this.#endOffset, epoch);
-    return this.#append(batch);
+    return this.#append(batch, 'given');
   }
 
   appendAsFollower(batches: readonly RecordBatch[]): AppendInfo {
@@ -126,7 +126,7 @@ export class PartitionLog implements Log {
     for (const batch of batches) {
       this.#checkAppend(batch);
       invariant(batch.baseOffset >= this.#endOffset, 'a follower appends where its log ends');
-      info = { ...this.#append(batch), ...(info && { baseOffset: info.baseOffset }) };
+      info = { ...this.#append(batch, 'lent'), ...(info && { baseOffset: info.baseOffset }) };
     }
     invariant(info !== undefined, 'a follower appends at least one batch');
     return info;
@@ -280,7 +280,7 @@ export class PartitionLog implements Log {
     }
   }
 
-  #append(batch: RecordBatch): AppendInfo {
+  #append(batch: RecordBatch, memory: 'given' | 'lent'): AppendInfo {
     if (this.#chain.mustRoll(batch, this.#endOffset, this.#config)) this.#roll();
     const { baseOffset, lastOffset, leaderEpoch } = batch;
     if (leaderEpoch !== this.#epochs.latest && this.#epochs.begin(leaderEpoch, baseOffset))
@@ -288,7 +288,8 @@ export class PartitionLog implements Log {
     if (batch.hasProducerId) this.#producers.apply(batch, this.options.clock.nowMs());
     const position = this.#chain.place(batch, this.#config.indexIntervalBytes);
     this.#endOffset = (lastOffset + 1) as Offset;
-    this.#writer.enqueue(this.#chain.active, position, this.#tail.add(batch), this.#endOffset);
+    const piece = memory === 'lent' ? this.#tail.addLent(batch) : this.#tail.add(batch);
+    this.#writer.enqueue(this.#chain.active, position, piece, this.#endOffset);
     const logAppendTimeMs = batch.timestampType === 'LogAppendTime' ? batch.maxTimestamp : -1;
     return { baseOffset, lastOffset, logAppendTimeMs, logStartOffset: this.#startOffset, duplicate: false };
   }

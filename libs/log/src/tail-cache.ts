@@ -97,6 +97,14 @@ export class TailCache {
     return entry;
   }
 
+  /** As {@link add}, for a batch whose memory is only lent: one that is not copied is not kept, nor what lies before it. */
+  addLent(batch: RecordBatch): Piece {
+    const { bytes } = batch;
+    if (bytes.byteLength < COPIED_BELOW_BYTES) return this.add(batch);
+    this.shrinkTo(0);
+    return { chunk: bytes, start: 0, end: bytes.byteLength };
+  }
+
   /** What {@link Log.read} says; undefined when `from` lies before the cache. */
   read(from: number, until: number, bytesMax: number, atLeastOne: boolean): LogRead | undefined {
     const entries = this.#entries;

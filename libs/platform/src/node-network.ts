@@ -1,8 +1,15 @@
 import { lstat, unlink } from 'node:fs/promises';
 import net from 'node:net';
-import { type Address, type Link, type Listener, type Network, systemCode } from '@trunkline/kernel';
+import {
+  type Address,
+  type ConnectOptions,
+  type Link,
+  type Listener,
+  type Network,
+  systemCode,
+} from '@trunkline/kernel';
 import { NodeLink } from './node-link.js';
-import { Slab } from './slab.js';
+import { Slab, lentSlab } from './slab.js';
 import { adopt, receivesIntoSlabs } from './slab-receive.js';
 
 const BACKLOG = 1024;
@@ -32,9 +39,9 @@ export class NodeNetwork implements Network {
     return listenOnLoopback(address.port, slabs, accept);
   }
 
-  connect(address: Address, timeoutMs: number): Promise<Link> {
+  connect(address: Address, timeoutMs: number, { borrows = false }: ConnectOptions = {}): Promise<Link> {
     return new Promise((resolve, reject) => {
-      const slab = new Slab();
+      const slab = borrows ? lentSlab : new Slab();
       let link: NodeLink | undefined;
       const socket = net.connect({
         ...address,

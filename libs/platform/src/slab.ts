@@ -41,3 +41,11 @@ export class Slab {
     this.#wasFilled = false;
   }
 }
+
+let lent: Buffer | undefined;
+
+/** For receivers that keep no view: one room for all their sockets, as a read is handed on before the next is made. */
+export const lentSlab: Pick<Slab, 'room' | 'take'> = {
+  room: () => (lent ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)),
+  take: (count) => lentSlab.room().subarray(0, count),
+};

@@ -61,6 +61,20 @@ describe('NodePeers', () => {
     expect(world.node.connections).toBe(2);
   });
 
+  it('puts an answer into the memory of its asker, unless that has given up', async () => {
+    const world = new World();
+    const given: Uint8Array[] = [];
+    const into = (bytes: number): Uint8Array => given[given.push(new Uint8Array(bytes)) - 1]!;
+    await world.peers.ask(ONE, BrokerHeartbeat, { ...BEAT, currentMetadataOffset: 77n }, { ...ASK, into });
+    expect(given[0]).toContain(77);
+    const giveUp = new AbortController();
+    const asked = world.peers.ask(ONE, BrokerHeartbeat, BEAT, { ...ASK, into, signal: giveUp.signal });
+    giveUp.abort();
+    await expect(asked).rejects.toBeInstanceOf(PeerGone);
+    await world.beat(); // Its answer comes behind that one.
+    expect(given).toHaveLength(1);
+  });
+
   it('asks in the newest version that both nodes know', async () => {
     const world = new World();
     world.node.on(ApiVersions, () => ({

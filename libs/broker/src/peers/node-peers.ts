@@ -27,12 +27,13 @@ export class NodePeers implements Peers {
   }
 
   ask<A extends AnyApi>(nodeId: NodeId, api: A, request: Asked<A>, options: AskPeer): Promise<Told<A>> {
-    const { timeoutMs, lane, signal } = options;
+    const { timeoutMs, lane, signal, into } = options;
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) return reject(aborted(nodeId));
       const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
       const answered = (told: unknown): void => resolve(told as Told<A>);
       const question = new Question(api, request, deadlineMs, timeoutMs, answered, reject);
+      question.into = into;
       if (signal !== undefined) watch(question, signal, nodeId);
       this.#lane(nodeId, lane).ask(question);
     });

@@ -11,7 +11,7 @@ import {
   systemCode,
 } from '@trunkline/kernel';
 import { ApiVersions, type Decoded, correlationIdOf, decodeResponse, encodeRequest } from '@trunkline/protocol';
-import { FrameAssembler } from '../server/frame-assembler.js';
+import { AnswerAssembler } from './answer-assembler.js';
 import { Backoff } from './backoff.js';
 import { VERSIONS_ASKED, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
 import { PeerGone, PeerSilent } from './peers.js';
@@ -72,7 +72,7 @@ export class PeerLane {
   #waiting: Question[] = [];
   #sent: Sent[] = [];
   #link: Link | undefined;
-  #assembler: FrameAssembler;
+  #assembler: AnswerAssembler;
   #versions: PeerVersions | undefined;
   #connecting = false;
   #nextConnectMs = -Infinity;
@@ -85,7 +85,7 @@ export class PeerLane {
     this.#options = options;
     const { random, limits } = options;
     this.#backoff = new Backoff(random, limits.reconnectMs, limits.reconnectMsMax);
-    this.#assembler = new FrameAssembler(limits.answerBytesMax);
+    this.#assembler = this.#newAssembler();
   }
 
   /** Takes a question; it is settled here, whatever happens. */
@@ -133,7 +133,7 @@ export class PeerLane {
     this.#connecting = true;
     let link: Link;
     try {
-      link = await network.connect(where, limits.connectMsMax);
+      link = await network.connect(where, limits.connectMsMax, { borrows: true });
     } catch (reason) {
       this.#connecting = false;
       return this.#notConnected(asError(reason), systemCode(reason) === 'ECONNREFUSED');
@@ -214,8 +214,7 @@ export class PeerLane {
   #received(bytes: Uint8Array): void {
     const link = this.#link;
     try {
-      this.#assembler.push(bytes);
-      for (let frame = this.#assembler.next(); frame !== undefined; frame = this.#assembler.next()) {
+      for (const frame of this.#assembler.framesEndedBy(bytes)) {
         this.#answered(frame);
         if (this.#link !== link) return; // Whoever got the answer may have ended the connection.
       }
@@ -248,7 +247,12 @@ export class PeerLane {
   #forget(): void {
     this.#link = undefined;
     this.#versions = undefined;
-    this.#assembler = new FrameAssembler(this.#options.limits.answerBytesMax);
+    this.#assembler = this.#newAssembler();
+  }
+
+  #newAssembler(): AnswerAssembler {
+    const memoryFor = (bytes: number): Uint8Array => this.#sent[0]?.question.into?.(bytes) ?? new Uint8Array(bytes);
+    return new AnswerAssembler(this.#options.limits.answerBytesMax, memoryFor);
   }
 
   #rejectAll(reason: Error): void {

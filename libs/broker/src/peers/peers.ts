@@ -3,7 +3,7 @@ import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
 
 /** What a peer is asked: as written, fields with a default may be left out. */
 export type Asked<A extends AnyApi> = Encodable<A['request']>;
-/** What a peer answers: as read, every field present. Bytes are views on memory that is never written again. */
+/** What a peer answers: as read, every field present. Bytes are views on memory that is the asker's. */
 export type Told<A extends AnyApi> = Decoded<A['response']>;
 
 /** How one question to a peer is asked. */
@@ -14,6 +14,11 @@ export interface AskPeer {
   readonly lane: string;
   /** Aborted: nobody waits for the answer any more. The question may have been asked all the same. */
   readonly signal?: AbortSignal;
+  /**
+   * Gives exactly so many bytes for the answer to lie in; default: new ones. Called once at most, before the question
+   * settles. After a rejection they may still be written to.
+   */
+  readonly into?: (bytes: number) => Uint8Array;
 }
 
 /**

@@ -5,6 +5,8 @@ export class Question {
   #settled = false;
   /** Stops watching the asker's signal. */
   unwatch: (() => void) | undefined;
+  /** The asker's memory for the answer, as long as it waits for one. */
+  into: ((bytes: number) => Uint8Array) | undefined;
 
   constructor(
     readonly api: AnyApi,
@@ -30,6 +32,7 @@ export class Question {
   #settle(): boolean {
     if (this.#settled) return false;
     this.#settled = true;
+    this.into = undefined;
     this.unwatch?.();
     return true;
   }

@@ -93,8 +93,7 @@ export class FrameAssembler {
 
   #size(): number {
     const size = (this.#byteAt(0) << 24) | (this.#byteAt(1) << 16) | (this.#byteAt(2) << 8) | this.#byteAt(3);
-    if (size >= 0 && size <= this.#frameBytesMax) return size;
-    throw new FrameRefused(`a request of ${size} bytes; ${this.#frameBytesMax} are allowed${this.#guess()}`);
+    return checkedFrameSize(size, this.#frameBytesMax);
   }
 
   #byteAt(place: number): number {
@@ -105,15 +104,19 @@ export class FrameAssembler {
     }
     return 0;
   }
+}
 
-  /** Another protocol's first bytes read as a huge size: say so, it is the usual reason. */
-  #guess(): string {
-    const first = [0, 1, 2, 3].map((at) => this.#byteAt(at));
-    if (first[0] === 0x16 && first[1] === 0x03)
-      return ' (these are the first bytes of TLS; this listener speaks plaintext)';
-    const text = fromUtf8(Uint8Array.from(first));
-    return /^[A-Z]{3}[A-Z ]$/.test(text) ? ` (these are the first bytes of HTTP: ${printable(text)})` : '';
-  }
+/** The size that a frame claims, when it is 0 to `bytesMax`. Throws {@link FrameRefused}. */
+export function checkedFrameSize(size: number, bytesMax: number): number {
+  if (size >= 0 && size <= bytesMax) return size;
+  throw new FrameRefused(`a request of ${size} bytes; ${bytesMax} are allowed${guess(size)}`);
+}
+
+/** Another protocol's first bytes read as a huge size: say so, it is the usual reason. */
+function guess(size: number): string {
+  if (size >> 16 === 0x1603) return ' (these are the first bytes of TLS; this listener speaks plaintext)';
+  const text = fromUtf8(Uint8Array.of(size >> 24, size >> 16, size >> 8, size));
+  return /^[A-Z]{3}[A-Z ]$/.test(text) ? ` (these are the first bytes of HTTP: ${printable(text)})` : '';
 }
 
 function follows(before: Uint8Array, after: Uint8Array): boolean {

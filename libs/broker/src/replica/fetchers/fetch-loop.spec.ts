@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Epoch, type NodeId, nodeId, silentLogger, type Uuid } from '@trunkline/kernel';
+import { type Epoch, fromUtf8, type NodeId, nodeId, silentLogger, type Uuid } from '@trunkline/kernel';
 import { DEFAULT_LOG_CONFIG } from '@trunkline/log';
 import { crc32c } from '@trunkline/platform';
 import { type Decoded, Fetch } from '@trunkline/protocol';
-import { batchOf, LogFixture, ManualClock } from '@trunkline/testing';
-import { type Asked, PeerGone, type Peers, type Told } from '../../peers/peers.js';
+import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk } from '@trunkline/testing';
+import { type AskPeer, type Asked, PeerGone, type Peers, type Told } from '../../peers/peers.js';
 import { Partition } from '../partition.js';
 import { replicationSettings } from '../replication-settings.js';
 import { ReplicaFlow } from '../throttle/replica-flow.js';
@@ -30,8 +30,10 @@ const SETTINGS = replicationSettings({ integer: () => 0 });
 class Leader implements Peers {
   readonly asked: string[] = [];
   #answer: (answer: Answer) => void = () => {};
+  #into: AskPeer['into'];
 
-  ask: Peers['ask'] = (id, _api, request, { signal }) => {
+  ask: Peers['ask'] = (id, _api, request, { signal, into }) => {
+    this.#into = into;
     const { sessionEpoch, topics } = request as Question;
     const wishes = topics.flatMap(({ partitions }) =>
       partitions.map(({ partition, currentLeaderEpoch }) => `${partition} in ${currentLeaderEpoch}`),
@@ -44,6 +46,15 @@ class Leader implements Peers {
   };
 
   onLost(): void {}
+
+  /** Answers with one batch in the memory that it was given, and says which that is. */
+  async sends(baseOffset: number, value: string): Promise<ArrayBufferLike> {
+    const { bytes } = batchOf([value], { baseOffset, leaderEpoch: 1 });
+    const records = this.#into!(bytes.byteLength);
+    records.set(bytes);
+    await this.answers([{ partitionIndex: 0, records }]);
+    return records.buffer;
+  }
 
   async answers(partitions: readonly Partial<PartitionAnswer>[] = []): Promise<void> {
     const full = partitions.map((each) => ({
@@ -129,6 +140,50 @@ describe('a fetch loop', () => {
     await leader.answers([{ partitionIndex: 0, records: batchOf(['old']).bytes }]);
     expect(first.log.endOffset).toBe(0);
     expect(leader.asked.at(-1)).toBe('1: 0 in 3');
+    fetchers.close();
+  });
+});
+
+describe('the memory of answers', () => {
+  async function begun() {
+    const { leader, fetchers, world } = following();
+    const disk = new GatedDisk(new SimDisk({ seed: 1 }));
+    const config = { ...CONFIG, flush: 'group-commit' } as const;
+    const log = await new LogFixture(disk).open(config);
+    const partition = await Partition.open(
+      { topic: 'orders', topicId: TOPIC_ID, index: 0, log, config, world },
+      reign(1),
+    );
+    fetchers.placed(partition);
+    await turn();
+    const values = async (from = 0): Promise<string[]> =>
+      (await recordsOf(log, from)).map(({ value }) => fromUtf8(value!));
+    return { leader, fetchers, disk, partition, values };
+  }
+
+  it('is used again, and readers get what came from every offset, large or small', async () => {
+    const { leader, fetchers, values } = await begun();
+    const sent = [9_000, 10, 5_000, 6_000, 20, 30].map((bytes, at) => `${at}`.repeat(bytes));
+    const held = new Set<ArrayBufferLike>();
+    for (const [at, value] of sent.entries()) held.add(await leader.sends(at, value));
+    expect(held.size).toBe(1);
+    for (const from of sent.keys()) expect(await values(from)).toEqual(sent.slice(from));
+    fetchers.close();
+  });
+
+  it('is not when a new reign asks on while the disk has not got the last one', async () => {
+    const { leader, fetchers, disk, partition, values } = await begun();
+    const sent = ['a', 'b'].map((letter) => letter.repeat(5_000));
+    disk.hold();
+    const first = await leader.sends(0, sent[0]!);
+    const changed = partition.become(reign(3));
+    await turn();
+    disk.release();
+    await changed;
+    fetchers.placed(partition);
+    await turn();
+    expect(await leader.sends(1, sent[1]!)).not.toBe(first);
+    expect(await values()).toEqual(sent);
     fetchers.close();
   });
 });

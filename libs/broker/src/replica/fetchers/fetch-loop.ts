@@ -3,6 +3,7 @@ import { errorName, Fetch } from '@trunkline/protocol';
 import type { Peers, Told } from '../../peers/peers.js';
 import type { ReplicationSettings } from '../replication-settings.js';
 import type { ReplicaFlow } from '../throttle/replica-flow.js';
+import { AnswerMemory } from './answer-memory.js';
 import { FollowedPartition } from './followed-partition.js';
 import { type FollowerWish, LeaderSession } from './leader-session.js';
 import { comeIntoRange } from './out-of-range.js';
@@ -55,9 +56,12 @@ const JOINING_WAIT_MS_MAX = 20;
 export class FetchLoop {
   readonly #followed = new Map<string, FollowedPartition>();
   readonly #session = new LeaderSession();
+  readonly #memory = new AnswerMemory();
   readonly #parkedUntilMs = [0, 0];
   #lane: 0 | 1 = 0;
   #asking: AbortController | undefined;
+  /** Serves one fetch after the other until it is aborted. */
+  #giveUp = new AbortController();
   #joinedMs = -Infinity;
   #wake: (() => void) | undefined;
   #interrupted = false;
@@ -138,7 +142,8 @@ export class FetchLoop {
 
   async #ask(wishes: ReadonlyMap<string, FollowerWish>, restMs: number | undefined): Promise<Answer> {
     const { nodeId, brokerEpoch, peers, clock, settings } = this.world;
-    const asking = new AbortController();
+    if (this.#giveUp.signal.aborted) this.#giveUp = new AbortController();
+    const asking = this.#giveUp;
     this.#asking = asking;
     // Not longer than the first that rests: an answer comes by itself then, whether or not the other connection is free.
     const nowMs = clock.monotonicMs();
@@ -156,7 +161,8 @@ export class FetchLoop {
     const lane = `${this.name}${LANES[this.#lane]}`;
     const timeoutMs = waitMs + settings.answerMsMax;
     try {
-      const answer = await peers.ask(this.leaderId, Fetch, request, { timeoutMs, lane, signal: asking.signal });
+      const how = { timeoutMs, lane, signal: asking.signal, into: this.#memory.take };
+      const answer = await peers.ask(this.leaderId, Fetch, request, how);
       this.#parkedUntilMs[this.#lane] = 0;
       return answer;
     } finally {
@@ -196,6 +202,7 @@ export class FetchLoop {
       return;
     }
     this.#session.answered(answer.sessionId);
+    const takers: FollowedPartition[] = [];
     const flushed: Promise<void>[] = [];
     for (const { topicId, partitions } of answer.responses) {
       for (const data of partitions) {
@@ -203,11 +210,13 @@ export class FetchLoop {
         const followed = this.#followed.get(key);
         if (followed === undefined || followed.isOver || followed.asked !== wishes.get(key)) continue;
         this.#takeOne(followed, data);
+        takers.push(followed);
         const durable = followed.isBusy || data.records === null ? undefined : followed.role.whenDurable();
         if (durable !== undefined) flushed.push(durable);
       }
     }
     if (flushed.length > 0) await Promise.all(flushed);
+    if (takers.every(({ hasStoredAll }) => hasStoredAll)) this.#memory.giveBack();
   }
 
   #takeOne(followed: FollowedPartition, data: Answer['responses'][number]['partitions'][number]): void {

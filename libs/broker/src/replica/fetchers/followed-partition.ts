@@ -43,6 +43,12 @@ export class FollowedPartition {
     return this.role.ended || this.partition.follower !== this.role || this.partition.ended !== undefined;
   }
 
+  /** Whether all that it took is known to be in its files, so that nobody reads the answers any more. */
+  get hasStoredAll(): boolean {
+    const { log } = this.partition;
+    return !this.isBusy && !this.isOver && log.durableEnd >= log.endOffset;
+  }
+
   wish(partitionMaxBytes: number): FollowerWish {
     this.#bytesMax = partitionMaxBytes;
     const { fetchOffset, lastFetchedEpoch, logStartOffset, awaitedAbove } = this.role.position;

@@ -1,0 +1,28 @@
+import { describe, expect, it } from '@jest/globals';
+import * as fc from 'fast-check';
+import { AnswerAssembler } from './answer-assembler.js';
+
+const assembler = (): AnswerAssembler => new AnswerAssembler(300, (bytes) => new Uint8Array(bytes));
+
+describe('answers out of lent bytes', () => {
+  it('are whole however they are split, and keep nothing of what was lent', () => {
+    const frames = fc.array(fc.uint8Array({ maxLength: 300, size: 'max' }));
+    const cuts = fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 });
+    const property = fc.property(frames, cuts, (sent, sizes) => {
+      const stream = sent.flatMap((frame) => [0, 0, frame.length >> 8, frame.length & 0xff, ...frame]);
+      const answers = assembler();
+      const came: Uint8Array[] = [];
+      for (let read = 0; stream.length > 0; read++) {
+        const lent = Uint8Array.from(stream.splice(0, sizes[read % sizes.length]));
+        came.push(...answers.framesEndedBy(lent));
+        lent.fill(0xff);
+      }
+      expect(came).toEqual(sent);
+    });
+    fc.assert(property);
+  });
+
+  it.each([[[0, 0, 1, 45]], [[0xff, 0xff, 0xff, 0xff]]])('refuse the size %j', (size) => {
+    expect(() => [...assembler().framesEndedBy(Uint8Array.from(size))]).toThrow(/300 are allowed/);
+  });
+});
