@@ -38,11 +38,15 @@ export function main(): void {
 
 /**
  * What comes in from sockets lies outside of V8's heap. Counted against the limit of our small heap, as is the default,
- * it makes V8 collect everything after each 25 MB received: a fifth of the time of a busy broker. The flag is V8's own
- * and not promised to stay, so it is set only where it was tried.
+ * it makes V8 collect everything after each 25 MB received: a fifth of the time of a busy broker. Left to itself V8 also lets
+ * so small a heap grow by little between full collections; at three times what lives, the young ones free those bytes
+ * first (2 full collections instead of 14 in five busy seconds, for 20 MB more). The flags are V8's own and not promised
+ * to stay, so they are set only where they were tried.
  */
 function giveReceivedBytesRoom(): void {
-  if (process.versions.node.startsWith('24.')) setFlagsFromString('--external-memory-accounted-in-global-limit');
+  if (!process.versions.node.startsWith('24.')) return;
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
+  setFlagsFromString('--heap-growing-percent=200');
 }
 
 function commandOf([name]: readonly string[]): (args: readonly string[]) => Promise<void> {
