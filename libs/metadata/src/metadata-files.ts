@@ -12,11 +12,14 @@ export interface CleanEnd {
 export interface Inventory {
   readonly logs: readonly number[];
   readonly snapshots: readonly number[];
+  /** See {@link noteTorn}. */
+  readonly tornAt: readonly number[];
   readonly clean: boolean;
 }
 
 const CLEAN_MARKER = 'clean-shutdown';
 const LOG = /^(\d{20})\.log$/;
+const TORN = /^torn-at-(\d+)$/;
 const SNAPSHOT = /^(\d{20})-\d{10}\.checkpoint$/;
 
 /** The file of the records from an offset on. */
@@ -31,7 +34,12 @@ export function snapshotName(endOffset: number, epoch = 0): string {
 
 export async function inventory(disk: Disk, dir: string): Promise<Inventory> {
   const names = await disk.list(dir);
-  return { logs: offsetsIn(names, LOG), snapshots: offsetsIn(names, SNAPSHOT), clean: names.includes(CLEAN_MARKER) };
+  return {
+    logs: offsetsIn(names, LOG),
+    snapshots: offsetsIn(names, SNAPSHOT),
+    tornAt: offsetsIn(names, TORN),
+    clean: names.includes(CLEAN_MARKER),
+  };
 }
 
 export async function readCleanEnd(disk: Disk, dir: string): Promise<CleanEnd> {
@@ -45,6 +53,13 @@ export async function readCleanEnd(disk: Disk, dir: string): Promise<CleanEnd> {
 
 export async function writeCleanEnd(disk: Disk, dir: string, end: CleanEnd): Promise<void> {
   await replaceFile(disk, dir, CLEAN_MARKER, utf8(`${end.baseOffset} ${end.endOffset} ${end.endByte}\n`));
+}
+
+/** Keeps, in place of older such notes, where bytes that were no batch are cut off. An empty file: the disk may be full. */
+export async function noteTorn(disk: Disk, dir: string, endOffset: number): Promise<void> {
+  for (const name of await disk.list(dir)) if (TORN.test(name)) await disk.remove(`${dir}/${name}`);
+  await (await disk.open(`${dir}/torn-at-${endOffset}`)).close();
+  await disk.syncDir(dir);
 }
 
 /** Removes what a crash left unfinished (C68). */

@@ -19,7 +19,7 @@ import { type RaftConfig, type Voter, raftConfig } from '@trunkline/raft';
 import type { BrokerConfig } from '../config.js';
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Peers } from '../peers/peers.js';
-import { isOlderDisk } from '../quorum/older-disk.js';
+import { refuseNotedDisk, refuseOlderDisk } from '../quorum/older-disk.js';
 import { refuseTwin } from '../quorum/own-address.js';
 import { WireRaftTransport } from '../quorum/wire-raft-transport.js';
 import { StartFault } from '../start-fault.js';
@@ -60,13 +60,15 @@ export function metadataDirOf({ dataDir }: BrokerConfig): string {
 }
 
 /**
- * Makes the log; nothing is opened yet. Rejects with a {@link StartFault} for a directory of the other kind, and when this
- * node runs already.
+ * Makes the log; nothing is opened yet. Rejects with a {@link StartFault} for a directory of the other kind or one that is
+ * known as an older copy, and when this node runs already.
  */
 export async function metadataLogOf(options: MetadataLogOptions): Promise<NodeMetadataLog> {
   const { config, identity, disk, network, clock, random, crc32c, logger } = options;
   const dir = metadataDirOf(config);
-  await refuseOtherKind(disk, dir, config.cluster.isAlone);
+  const names = await disk.list(dir).catch((): readonly string[] => []);
+  refuseOtherKind(dir, names, config.cluster.isAlone);
+  refuseNotedDisk(config.nodeId, dir, names);
   if (config.cluster.isAlone) {
     return { log: new DiskMetadataLog({ disk, dir, clock, crc32c, logger }), quorum: undefined, close: () => {} };
   }
@@ -82,14 +84,13 @@ export async function metadataLogOf(options: MetadataLogOptions): Promise<NodeMe
 }
 
 function storageOf({ config, identity, peers, ...world }: MetadataLogOptions, dir: string): DiskRaftStorage {
-  const { isController } = config.cluster;
   const voters = config.cluster.voters.map(({ nodeId }) => nodeId);
-  const { logger } = world;
+  const { disk, logger } = world;
   return new DiskRaftStorage({
     ...world,
     dir,
     canRepair: canRepair(config),
-    ...(isController && { hasForgotten: (found) => isOlderDisk({ ...identity, voters, peers, logger }, found) }),
+    inspect: (...found) => refuseOlderDisk({ ...identity, voters, peers, disk, dir, logger }, ...found),
   });
 }
 
@@ -135,8 +136,7 @@ function readRaftConfig(config: BrokerConfig, identity: MetaProperties, random: 
 }
 
 /** Both kinds of log look alike, and neither knows what the other promised. */
-async function refuseOtherKind(disk: Disk, dir: string, isAlone: boolean): Promise<void> {
-  const names = await disk.list(dir).catch((): readonly string[] => []);
+function refuseOtherKind(dir: string, names: readonly string[], isAlone: boolean): void {
   const isQuorums = names.includes(QUORUM_STATE);
   if (isAlone && isQuorums) {
     const why = `${dir} is a replica of a cluster's metadata, and this node was started without controller.quorum.voters`;

@@ -1,14 +1,14 @@
-import { cp, rm } from 'node:fs/promises';
+import { cp, rm, stat, truncate } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, silentLogger } from '@trunkline/kernel';
 import { CreateTopics, Metadata } from '@trunkline/protocol';
 import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { METADATA_DIR } from '../node/metadata-log-of.js';
 
-const OLDER = /its disk is an older copy/;
+const OLDER = /the data directory of node \d is an older copy .*remove .*older-copy/;
 
 let cluster: TestCluster;
 let warnings: string[] = [];
-let onWarning: (text: string) => void = () => {};
 /** How often each node stood for election while somebody was away. */
 const stood = new Map<number, number>();
 const logger = (node: number): Logger => ({
@@ -16,15 +16,11 @@ const logger = (node: number): Logger => ({
   debug: (text) => {
     if (text.includes('gave no answer to vote')) stood.set(node, (stood.get(node) ?? 0) + 1);
   },
-  warn: (text) => {
-    warnings.push(text);
-    onWarning(text);
-  },
+  warn: (text) => void warnings.push(text),
 });
 
 beforeEach(async () => {
   warnings = [];
-  onWarning = () => {};
   cluster = await startTestCluster({ nodes: 3, voters: 3, logger });
 });
 afterEach(() => cluster.stop());
@@ -43,7 +39,7 @@ async function topicsAt(node: number): Promise<readonly (string | null)[]> {
 }
 
 /** Stops `id` with an older copy in its directory; only it and the leader have the topic `precious`, and `third` is down. */
-async function putOlderCopyBack(leader: number, id: number, third: number): Promise<void> {
+async function putOlderCopyBack(leader: number, id: number, third: number): Promise<string> {
   const { dataDir } = cluster.node(id);
   await cluster.stopNode(id);
   await cp(dataDir, `${dataDir}-backup`, { recursive: true });
@@ -53,24 +49,22 @@ async function putOlderCopyBack(leader: number, id: number, third: number): Prom
   await cluster.crash(id);
   await rm(dataDir, { recursive: true });
   await cp(`${dataDir}-backup`, dataDir, { recursive: true });
+  return dataDir;
 }
 
+const letCatchUp = (dataDir: string): Promise<void> => rm(`${dataDir}/${METADATA_DIR}/older-copy`);
+
 describe('a voter with an older copy of its disk', () => {
-  it('votes for nobody until it has caught up: what it had acknowledged is not lost', async () => {
+  it('is refused, without a leader again; let in, it votes for nobody until it has caught up: what it had acknowledged is not lost', async () => {
     const leader = await until('a node decides', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
-    await putOlderCopyBack(leader, id, third);
+    const dataDir = await putOlderCopyBack(leader, id, third);
+    await expect(cluster.restart(id)).rejects.toThrow(OLDER);
     // The only node that has the topic goes before the copy has taken anything from it.
-    const crashed = new Promise<void>((resolve) => {
-      onWarning = (text) => {
-        if (!OLDER.test(text)) return;
-        onWarning = () => {};
-        resolve(cluster.crash(leader));
-      };
-    });
-    const starts = [cluster.restart(id)];
-    await crashed;
-    starts.push(cluster.restart(third));
+    await cluster.crash(leader);
+    await expect(cluster.restart(id)).rejects.toThrow(OLDER);
+    await letCatchUp(dataDir);
+    const starts = [cluster.restart(id), cluster.restart(third)];
     stood.clear();
     await until('the third has stood in vain, or leads', () => (stood.get(third) ?? 0) > 3 || active() !== undefined);
     expect(active()).toBeUndefined();
@@ -82,9 +76,10 @@ describe('a voter with an older copy of its disk', () => {
   it('votes again when it has, though the third one is still down', async () => {
     const leader = await until('a node decides', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
-    await putOlderCopyBack(leader, id, third);
+    const dataDir = await putOlderCopyBack(leader, id, third);
+    await expect(cluster.restart(id)).rejects.toThrow(OLDER);
+    await letCatchUp(dataDir);
     await cluster.restart(id);
-    expect(warnings.filter((text) => OLDER.test(text))).toHaveLength(1);
     const { quorum } = cluster.node(id).broker.parts;
     await until('it has caught up', () => !quorum!.status.needsRepair);
     await cluster.crash(leader);
@@ -99,6 +94,39 @@ describe('a voter with an older copy of its disk', () => {
       await cluster.crash(id);
       await cluster.restart(id);
     }
-    expect(warnings.filter((text) => OLDER.test(text))).toEqual([]);
+    expect(warnings.filter((text) => text.includes('the leader has seen it'))).toEqual([]);
+  });
+
+  it('nor when its last batch is broken: that is repaired without asking anybody', async () => {
+    const leader = await until('a node decides', active);
+    const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
+    await cluster.crash(third);
+    const log = `${cluster.node(id).dataDir}/${METADATA_DIR}/${'0'.repeat(20)}.log`;
+    const { size } = await stat(log);
+    await create(leader, 'precious');
+    await cluster.crash(id);
+    await truncate(log, size + 1);
+    await cluster.restart(id);
+    expect(warnings.filter((text) => text.includes('the leader has seen it'))).toHaveLength(1);
+    expect(await topicsAt(id)).toEqual(['precious']);
+  });
+});
+
+describe('a broker without a vote', () => {
+  it('is refused with an older copy of its disk as well', async () => {
+    await cluster.stop();
+    cluster = await startTestCluster({ nodes: 2, voters: 1, logger });
+    const { dataDir } = cluster.node(2);
+    await cluster.stopNode(2);
+    await cp(dataDir, `${dataDir}-backup`, { recursive: true });
+    await cluster.restart(2);
+    await create(1, 'precious');
+    await cluster.stopNode(2);
+    await rm(dataDir, { recursive: true });
+    await cp(`${dataDir}-backup`, dataDir, { recursive: true });
+    await expect(cluster.restart(2)).rejects.toThrow(OLDER);
+    await letCatchUp(dataDir);
+    await cluster.restart(2);
+    expect(await topicsAt(2)).toEqual(['precious']);
   });
 });

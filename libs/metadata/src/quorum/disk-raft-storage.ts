@@ -39,8 +39,11 @@ export interface DiskRaftStorageOptions {
   readonly logger: Logger;
   /** There are other voters, who have what is damaged here. */
   readonly canRepair: boolean;
-  /** Whether others know that more was on this disk: then it is damaged, though nothing on it says so. Default: no. */
-  readonly hasForgotten?: (found: FoundLog) => Promise<boolean>;
+  /**
+   * Others may know that more was on this disk, though nothing on it says so: then this calls `markDamaged`. When it
+   * rejects, `open` does.
+   */
+  readonly inspect?: (found: FoundLog, markDamaged: () => Promise<void>) => Promise<void>;
 }
 
 /** How far a replica's disk goes when it is opened. */
@@ -49,6 +52,8 @@ export interface FoundLog {
   readonly epoch: Epoch;
   /** Behind its last record. */
   readonly endOffset: Offset;
+  /** Behind that stood bytes that were no batch. */
+  readonly wasTorn: boolean;
 }
 
 /** The disk of one replica of the metadata log: Kafka's batches in `NNN.log`, snapshots, and `quorum-state`. */
@@ -76,7 +81,7 @@ export class DiskRaftStorage implements RaftStorage {
     await this.#segments.open(this.#hardState?.epoch);
     await this.#align();
     const log = this.#shape();
-    if (await this.#hasForgotten(log)) await this.#markDamaged();
+    await this.#inspect(log);
     return { hardState: this.#hardState, log };
   }
 
@@ -193,11 +198,16 @@ export class DiskRaftStorage implements RaftStorage {
   }
 
   /** An empty disk has an own way to be recognised: `HardState.mayHaveForgotten`. */
-  async #hasForgotten({ endOffset }: LogShape): Promise<boolean> {
-    const { hasForgotten } = this.options;
+  async #inspect({ endOffset }: LogShape): Promise<void> {
     const hard = this.#hardState;
-    if (hasForgotten === undefined || hard === undefined || hard.needsRepair || endOffset === 0) return false;
-    return hasForgotten({ epoch: hard.epoch, endOffset });
+    if (hard === undefined || hard.needsRepair || endOffset === 0) return;
+    const found = { epoch: hard.epoch, endOffset, wasTorn: this.#segments.wasTorn };
+    try {
+      await this.options.inspect?.(found, () => this.#markDamaged());
+    } catch (reason) {
+      await this.close();
+      throw reason;
+    }
   }
 
   async #markDamaged(): Promise<void> {

@@ -11,7 +11,7 @@ import {
 } from '@trunkline/kernel';
 import type { ControlRecord, LogBatch, SnapshotId } from '@trunkline/raft';
 import type { RecordBatch } from '@trunkline/records';
-import { inventory, logName } from '../metadata-files.js';
+import { inventory, logName, noteTorn } from '../metadata-files.js';
 import { scanLog, soundPrefix, type Scanned } from '../scan.js';
 import { controlOf } from './control-batches.js';
 
@@ -59,6 +59,8 @@ export class LogSegments {
   #epochMax: number | undefined;
   /** Something that had been acknowledged was damaged, and was cut off. */
   isDamaged = false;
+  /** Its end was no whole batch, and was cut off, by this start or one before: a crash, or damage just there. */
+  wasTorn = false;
 
   constructor(private readonly options: LogSegmentsOptions) {}
 
@@ -101,7 +103,7 @@ export class LogSegments {
   async open(epochMax?: number): Promise<void> {
     const { disk, dir } = this.options;
     this.#epochMax = epochMax;
-    const { logs } = await inventory(disk, dir);
+    const { logs, tornAt } = await inventory(disk, dir);
     for (const [at, baseOffset] of logs.entries()) {
       if (at > 0 && baseOffset !== this.endOffset) {
         await this.#damaged(`${dir}: the log from offset ${this.endOffset} to ${baseOffset} is missing`);
@@ -109,6 +111,7 @@ export class LogSegments {
       if (this.isDamaged) return await this.#setAside(logs.slice(at));
       await this.#openSegment(baseOffset, at === logs.length - 1);
     }
+    this.wasTorn ||= tornAt.includes(this.endOffset);
   }
 
   async append(batches: readonly LogBatch[]): Promise<void> {
@@ -200,6 +203,8 @@ export class LogSegments {
     this.#segments.push(segment);
     const { batches, endByte } = await this.#scan(bytes, baseOffset, isLast, path);
     for (const batch of batches) this.#putSound(batch, segment);
+    this.wasTorn = endByte < bytes.byteLength && !this.isDamaged;
+    if (this.wasTorn) await noteTorn(disk, dir, this.endOffset);
     if (endByte < bytes.byteLength) await file.truncate(endByte);
     // After a sync that failed the kernel takes its pages for clean: what is written again is what a sync saves.
     if (isLast && endByte > 0) await file.write(0, [bytes.subarray(0, endByte)]);
