@@ -42,6 +42,13 @@ describe('frames', () => {
     );
   });
 
+  it('pass over the tags of a request header', () => {
+    const frame = bytes('0012' + '0003' + '00000007' + 'ffff' + '010502aabb' + '026e' + '0231' + '00');
+    const { correlationId, clientId, body } = decodeRequestHeader(frame);
+    expect([correlationId, clientId]).toEqual([7, null]);
+    expect(decodeRequestBody(ApiVersions, 3, body)).toMatchObject({ clientSoftwareName: 'n' });
+  });
+
   it('answer ApiVersions without a tag section in the header, in every version', () => {
     const chunks = encodeResponse(ApiVersions, 4, 7, { errorCode: 0, apiKeys: [] });
     expect(hex(chunks).startsWith('0000000c' + '00000007' + '0000' + '01')).toBe(true);

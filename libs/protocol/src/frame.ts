@@ -45,8 +45,14 @@ export function decodeRequestHeader(frame: Uint8Array, limits: ReadLimits = READ
   const apiVersion = body.int16();
   const api = apiByKey(key);
   if (api === undefined) throw new ApiError('UNSUPPORTED_VERSION', `no api has the key ${key}`);
-  body.at = 0;
-  const { correlationId, clientId } = RequestHeader.read(body, requestHeaderVersion(api, apiVersion));
+  const headerVersion = requestHeaderVersion(api, apiVersion);
+  const correlationId = body.int32();
+  const length = body.int16();
+  const clientId = length < 0 ? null : body.text(length);
+  if (headerVersion === 2 && body.unsignedVarint() !== 0) {
+    body.at = 0;
+    RequestHeader.read(body, headerVersion); // Tags are rare: the table passes over them.
+  }
   return { api, apiVersion, correlationId, clientId, body };
 }
 

@@ -1,4 +1,4 @@
-import type { Offset, Uuid } from '@trunkline/kernel';
+import { type Offset, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { clampedOffset } from '../replica/clamped-offset.js';
 
 /** What a fetch asks of one partition. */
@@ -37,6 +37,7 @@ const INDIFFERENT = 0x7fff_ffff_ffff_ffffn;
  * it is found by `topic`, and `topicId` is the zero id.
  */
 export class FetchPartition {
+  readonly key: string;
   fetchOffset!: Offset;
   bytesMax!: number;
   currentLeaderEpoch!: number;
@@ -54,6 +55,7 @@ export class FetchPartition {
     readonly index: number,
     wish: PartitionWish,
   ) {
+    this.key = keyOf(topic ?? '', topicId, index);
     this.ask(wish);
   }
 
@@ -97,4 +99,9 @@ export class FetchPartition {
     this.#toldHighWatermark = answer.errorCode === 0 ? answer.highWatermark : UNTOLD;
     this.#toldLogStartOffset = answer.logStartOffset;
   }
+}
+
+/** What tells the partitions of one fetch apart. */
+export function keyOf(topic: string, topicId: Uuid, index: number): string {
+  return `${index} ${topicId === ZERO_UUID ? topic : topicId}`;
 }

@@ -1,5 +1,5 @@
-import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { FetchPartition, type PartitionWish, type Tellable } from './fetch-partition.js';
+import type { Uuid } from '@trunkline/kernel';
+import { FetchPartition, type PartitionWish, type Tellable, keyOf } from './fetch-partition.js';
 
 /** Epochs of a session run from 1 and over to 1 again. */
 const LAST_EPOCH = 0x7fff_ffff;
@@ -39,7 +39,7 @@ export class FetchSession {
     partitions: Iterable<FetchPartition>,
   ) {
     this.usedMs = createdMs;
-    for (const partition of partitions) this.#partitions.set(keyOf(partition), partition);
+    for (const partition of partitions) this.#partitions.set(partition.key, partition);
   }
 
   get size(): number {
@@ -56,7 +56,7 @@ export class FetchSession {
       for (const wish of partitions) this.#ask(topic, topicId, wish.partition, wish);
     }
     for (const { topic, topicId, partitions } of forgottenTopicsData) {
-      for (const index of partitions) this.#partitions.delete(key(topic, topicId, index));
+      for (const index of partitions) this.#partitions.delete(keyOf(topic, topicId, index));
     }
   }
 
@@ -71,15 +71,15 @@ export class FetchSession {
   }
 
   #ask(topic: string, topicId: Uuid, index: number, wish: PartitionWish): void {
-    const at = key(topic, topicId, index);
+    const at = keyOf(topic, topicId, index);
     const known = this.#partitions.get(at);
     if (known === undefined) this.#partitions.set(at, new FetchPartition(nameOf(topic), topicId, index, wish));
     else known.ask(wish);
   }
 
   #toEnd(partition: FetchPartition): void {
-    const at = keyOf(partition);
-    if (this.#partitions.delete(at)) this.#partitions.set(at, partition);
+    const { key } = partition;
+    if (this.#partitions.size > 1 && this.#partitions.delete(key)) this.#partitions.set(key, partition);
   }
 }
 
@@ -91,19 +91,11 @@ export function partitionsOf(topics: SessionChanges['topics']): FetchPartition[]
   const asked = new Map<string, FetchPartition>();
   for (const { topic, topicId, partitions } of topics) {
     for (const wish of partitions) {
-      const at = key(topic, topicId, wish.partition);
-      asked.set(at, new FetchPartition(nameOf(topic), topicId, wish.partition, wish));
+      const partition = new FetchPartition(nameOf(topic), topicId, wish.partition, wish);
+      asked.set(partition.key, partition);
     }
   }
   return [...asked.values()];
-}
-
-function key(topic: string | undefined, topicId: Uuid, index: number): string {
-  return `${index} ${topicId === ZERO_UUID ? topic : topicId}`;
-}
-
-function keyOf({ topic, topicId, index }: FetchPartition): string {
-  return key(topic, topicId, index);
 }
 
 function nameOf(topic: string): string | undefined {

@@ -68,9 +68,11 @@ const seldom = <T, O>(usual: fc.Arbitrary<T>, other: fc.Arbitrary<O>) =>
   fc.oneof({ weight: 9, arbitrary: usual }, { weight: 1, arbitrary: other });
 const leader = fc.record({ leaderId: int32, leaderEpoch: int32 });
 const endpoint = fc.record({ nodeId: int32, host: text, port: int32, rack: fc.option(text) });
+const offset = fc.oneof(fc.maxSafeInteger(), fc.nat(), int64);
+const leftOut = fc.constant(undefined);
 
 const produceRequest = fc.record({
-  transactionalId: seldom(fc.option(text), fc.constant(undefined)),
+  transactionalId: seldom(fc.option(text, { freq: 2 }), fc.constant(undefined)),
   acks: seldom(int16, fc.constantFrom(40_000, 0.5, '1')),
   timeoutMs: seldom(int32, fc.constantFrom(2 ** 40, Number.NaN)),
   topicData: seldom(
@@ -96,9 +98,9 @@ const produceResponse = fc.record({
         fc.record({
           index: int32,
           errorCode: int16,
-          baseOffset: int64,
-          logAppendTimeMs: int64,
-          logStartOffset: int64,
+          baseOffset: offset,
+          logAppendTimeMs: seldom(offset, leftOut),
+          logStartOffset: offset,
           recordErrors: seldom(
             fc.constant([]),
             few(fc.record({ batchIndex: int32, batchIndexErrorMessage: fc.option(text) })),
@@ -109,12 +111,9 @@ const produceResponse = fc.record({
       ),
     }),
   ),
-  throttleTimeMs: int32,
+  throttleTimeMs: seldom(int32, leftOut),
   nodeEndpoints: seldom(fc.constant(undefined), few(endpoint)),
 });
-
-const offset = fc.oneof(fc.maxSafeInteger(), fc.nat(), int64);
-const leftOut = fc.constant(undefined);
 
 const fetchRequest = fc.record({
   clusterId: seldom(leftOut, fc.option(text)),

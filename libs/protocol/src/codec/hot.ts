@@ -66,3 +66,9 @@ export function hotElements<T>(
   }
   return elements;
 }
+
+/** A string; undefined for what is left to the table: null, and more bytes than a string may have. */
+export function hotText(reader: Reader): string | undefined {
+  const length = reader.compactLength();
+  return length < 0 || length > 0x7fff ? undefined : reader.text(length);
+}

@@ -1,6 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { NO_ELEMENTS } from '../codec/defaults.js';
-import { type HotReader, type HotWriter, hotCount, hotElements, isInt16, isInt32 } from '../codec/hot.js';
+import { type HotReader, type HotWriter, hotCount, hotElements, hotText, isInt16, isInt32 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 
 // What one record that is sent costs most: its request and the answer, as the tables of 00-produce say in flexible versions.
@@ -103,9 +103,8 @@ function readTopicById(reader: Reader): Topic | undefined {
 }
 
 function readTopicByName(reader: Reader): Topic | undefined {
-  const length = reader.compactLength();
-  if (length < 0 || length > 0x7fff) return undefined;
-  return readPartitions(reader, reader.text(length), ZERO_UUID);
+  const name = hotText(reader);
+  return name === undefined ? undefined : readPartitions(reader, name, ZERO_UUID);
 }
 
 function readPartitions(reader: Reader, name: string, topicId: Uuid): Topic | undefined {

@@ -16,6 +16,7 @@ import {
   withDefault,
 } from '../schema.js';
 import { hotProduceRequest, hotProduceResponse } from './00-produce-hot.js';
+import { hotServedRequest, hotServedResponse } from './00-produce-served-hot.js';
 
 /**
  * Produce (0): appends record batches to partitions.
@@ -111,8 +112,8 @@ export const Produce = api({
   flexibleFrom: 9,
   request,
   response,
-  hotRequest: { from: 9, write: hotProduceRequest },
-  hotResponse: { from: 9, read: hotProduceResponse },
+  hotRequest: { from: 9, write: hotProduceRequest, read: hotServedRequest },
+  hotResponse: { from: 9, read: hotProduceResponse, write: hotServedResponse },
 });
 export type ProduceRequest = RequestOf<typeof Produce>;
 export type ProduceResponse = ResponseOf<typeof Produce>;

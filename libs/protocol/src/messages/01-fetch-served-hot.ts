@@ -1,6 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { NO_ELEMENTS } from '../codec/defaults.js';
-import { type HotReader, type HotWriter, hotCount, hotElements, isInt16, isInt32 } from '../codec/hot.js';
+import { type HotReader, type HotWriter, hotCount, hotElements, hotText, isInt16, isInt32 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 import { REPLICA_STATE_BYTES, REPLICA_STATE_SINCE, REPLICA_STATE_TAG } from './01-fetch-hot.js';
@@ -46,17 +46,12 @@ interface Topic {
   readonly partitions: readonly Partition[];
 }
 
-function readText(reader: Reader): string | undefined {
-  const length = reader.compactLength();
-  return length < 0 || length > 0x7fff ? undefined : reader.text(length);
-}
-
 function readTopicById(reader: Reader): Topic | undefined {
   return readPartitions(reader, '', reader.uuid());
 }
 
 function readTopicByName(reader: Reader): Topic | undefined {
-  const topic = readText(reader);
+  const topic = hotText(reader);
   return topic === undefined ? undefined : readPartitions(reader, topic, ZERO_UUID);
 }
 
@@ -104,12 +99,23 @@ export const hotServedRequest: HotReader<Request> = (reader, version) => {
   const count = hotCount(reader, TOPIC_BYTES_MIN, TOPIC_DECODED_BYTES);
   const topics = count < 0 ? undefined : hotElements(reader, count, version >= 13 ? readTopicById : readTopicByName);
   if (topics === undefined || reader.compactLength() !== 0) return undefined;
-  const rackId = readText(reader);
+  const rackId = hotText(reader);
   const replicaState = rackId === undefined ? undefined : readReplicaState(reader, version);
   if (rackId === undefined || replicaState === undefined) return undefined;
-  const forgottenTopicsData = NO_ELEMENTS;
-  const session = { isolationLevel, sessionId, sessionEpoch, topics, forgottenTopicsData };
-  return { clusterId: null, replicaId, replicaState, maxWaitMs, minBytes, maxBytes, ...session, rackId };
+  return {
+    clusterId: null,
+    replicaId,
+    replicaState,
+    maxWaitMs,
+    minBytes,
+    maxBytes,
+    isolationLevel,
+    sessionId,
+    sessionEpoch,
+    topics,
+    forgottenTopicsData: NO_ELEMENTS,
+    rackId,
+  };
 };
 
 interface PartitionAnswer {
