@@ -48,6 +48,8 @@ export interface ProducerStamp {
 }
 
 const INITIAL_BYTES = 512;
+/** A batch that outgrows its first bytes is seldom done then. */
+const GROWN_BYTES_MIN = 4_096;
 /** Size, attributes, time, place, the lengths of key and value, the count of headers. */
 const RECORD_OVERHEAD_BYTES_MAX = 5 + 1 + 10 + 5 + 5 + 5 + 5;
 const HEADER_OVERHEAD_BYTES_MAX = 10;
@@ -159,7 +161,7 @@ export class BatchBuilder {
 
   #grown(more: number): Uint8Array {
     if (this.#bytes.byteLength - this.#end < more) {
-      const length = Math.max(this.#bytes.byteLength * 2, this.#end + more);
+      const length = Math.max(GROWN_BYTES_MIN, this.#bytes.byteLength * 2, this.#end + more);
       const larger = this.options.slab?.take(length) ?? new Uint8Array(length);
       larger.set(this.#bytes.subarray(0, this.#end));
       this.#bytes = larger;

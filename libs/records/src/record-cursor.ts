@@ -113,6 +113,11 @@ export class RecordCursor {
     return true;
   }
 
+  /** Where the record ends. */
+  get end(): number {
+    return this.#at;
+  }
+
   get key(): Uint8Array | null {
     return this.keyBytes < 0 ? null : this.bytes.subarray(this.keyFrom, this.keyFrom + this.keyBytes);
   }

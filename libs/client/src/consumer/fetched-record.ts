@@ -1,5 +1,5 @@
 import type { Offset } from '@trunkline/kernel';
-import { type LogRecord, type RecordCursor, type RecordHeader, headersAt } from '@trunkline/records';
+import { type LogRecord, NamedHeaders, type RecordCursor, type RecordHeader, headersAt } from '@trunkline/records';
 
 /**
  * A record as it was fetched: numbers, and views that are made when they are asked for, each time anew.
@@ -16,6 +16,7 @@ export class FetchedRecord implements LogRecord {
   readonly #valueFrom: number;
   readonly #valueBytes: number;
   readonly #headersAt: number;
+  readonly #end: number;
 
   constructor(
     readonly topic: string,
@@ -30,6 +31,7 @@ export class FetchedRecord implements LogRecord {
     this.#valueFrom = cursor.valueFrom;
     this.#valueBytes = cursor.valueBytes;
     this.#headersAt = cursor.headersAt;
+    this.#end = cursor.end;
   }
 
   get key(): Uint8Array | null {
@@ -48,5 +50,10 @@ export class FetchedRecord implements LogRecord {
 
   get headers(): readonly RecordHeader[] {
     return headersAt(this.#bytes, this.#headersAt);
+  }
+
+  /** The same for who asks for a few of them by name. */
+  get headersByName(): NamedHeaders {
+    return new NamedHeaders(this.#bytes, this.#headersAt, this.#end);
   }
 }
