@@ -1,3 +1,4 @@
+import { InFlightMap } from '@trunkline/kernel';
 import { controlChannel } from './channels.js';
 import type { Delivery, Subscription, SubscriptionStatus } from './engine.js';
 import { HEADER } from './headers.js';
@@ -16,7 +17,7 @@ const CAUGHT_UP_MS = 600_000;
  * not know who has its request.
  */
 export class Control {
-  readonly #watched = new Map<string, () => void>();
+  readonly #watched = new InFlightMap<string, () => void>();
   readonly #cancelled = new Set<string>();
   readonly #subscriptions: Subscription[] = [];
 

@@ -139,7 +139,7 @@ function letterOf({ offset, key, value, headers, timestampMs }: Delivery, isRedr
     offset,
     key,
     value,
-    headers,
+    headers: new Map(headers),
     diedAtMs: timestampMs,
     isRedriven,
     redrives: number(HEADER.redrives),

@@ -44,13 +44,13 @@ export class Delays {
     const delayMs = dueAtMs - clock.nowMs();
     if (delayMs <= 0) return await outbox.send(message);
     if (engine.features.nativeDelay) return await outbox.send({ ...message, notBeforeMs: dueAtMs });
-    await channels.make([SPEC]);
+    if (this.#subscription === undefined) await channels.make([SPEC]);
     this.keep(0);
     const headers = new Map(message.headers);
     headers.set(HEADER.delayFor, utf8(message.channel));
     headers.set(HEADER.notBefore, utf8(String(dueAtMs)));
     headers.set(HEADER.delaySlack, utf8(String(Math.floor(slackOf(delayMs)))));
-    await this.#climb({ ...message, headers }, dueAtMs, slackOf(delayMs));
+    await this.#climb(message, headers, dueAtMs, slackOf(delayMs));
   }
 
   /** Looks after delayed messages from `afterMs` on, whoever sent them. */
@@ -96,12 +96,12 @@ export class Delays {
     if (channel === undefined || dueAtMs === undefined || !isQueue(channel)) {
       return logger.warn('a delayed message that says not what it is for is left out', { offset: delivery.offset });
     }
-    const message = { channel, value, headers, ...(key !== null && { key }) };
-    if (dueAtMs > nowMs) return await this.#climb(message, dueAtMs, headerNumber(headers, HEADER.delaySlack) ?? 0);
     const own = new Map(headers);
+    const message = { channel, value, headers: own, ...(key !== null && { key }) };
+    if (dueAtMs > nowMs) return await this.#climb(message, own, dueAtMs, headerNumber(headers, HEADER.delaySlack) ?? 0);
     for (const name of [HEADER.delayFor, HEADER.delayReady, HEADER.delaySlack]) own.delete(name);
     try {
-      await outbox.send({ ...message, headers: own });
+      await outbox.send(message);
     } catch (reason) {
       // A queue that is gone must not hold up the others for good.
       if (TrunklineError.from(reason).retriable) throw reason;
@@ -109,10 +109,11 @@ export class Delays {
     }
   }
 
-  async #climb(message: OutgoingMessage, dueAtMs: number, slackMs: number): Promise<void> {
+  /** `headers` stand in for those of the message, and are added to. */
+  #climb(message: OutgoingMessage, headers: Map<string, Uint8Array>, dueAtMs: number, slackMs: number): Promise<void> {
     const { index, readyAtMs } = nextRung(this.parts.clock.nowMs(), dueAtMs, slackMs);
-    const headers = new Map(message.headers).set(HEADER.delayReady, utf8(String(Math.ceil(readyAtMs))));
-    await this.parts.outbox.send({ ...message, channel: DELAY_CHANNEL, partition: index, headers });
+    headers.set(HEADER.delayReady, utf8(String(Math.ceil(readyAtMs))));
+    return this.parts.outbox.send({ ...message, channel: DELAY_CHANNEL, partition: index, headers });
   }
 }
 

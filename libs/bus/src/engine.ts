@@ -9,7 +9,10 @@
  * Header values are bytes. The bus writes lower case ASCII names; other names pass as they are, case kept (a name that
  * comes twice: the last one counts). Untrusted on the way in.
  */
-export type MessageHeaders = ReadonlyMap<string, Uint8Array>;
+export interface MessageHeaders extends ReadonlyMap<string, Uint8Array> {
+  /** Of headers that are read only when they are asked for: true when they are surely no more, nor longer together. */
+  areWithin?(countMax: number, bytesMax: number): boolean;
+}
 
 /** A message on its way out. */
 export interface OutgoingMessage {

@@ -91,6 +91,7 @@ export function addUserHeaders(
 
 /** What is wrong with the headers of a message that came in, in words; undefined when they are within the limits. */
 export function headerProblem(headers: MessageHeaders, limits: Limits): string | undefined {
+  if (headers.areWithin?.(limits.headersMax, limits.headerBytesMax) === true) return undefined;
   if (headers.size > limits.headersMax) {
     return `${headers.size} headers, over the limit of ${limits.headersMax} (limits.headersMax)`;
   }

@@ -10,7 +10,17 @@ export {
   type AsyncApiOptions,
   asyncApi,
 } from './async-api/document.js';
-export { type Codec, type JsonSchema, type PayloadIssue, bytes, invalidPayload, json, schema, text } from './codec.js';
+export {
+  type Codec,
+  type JsonSchema,
+  type PayloadIssue,
+  bytes,
+  invalidPayload,
+  isPromise,
+  json,
+  schema,
+  text,
+} from './codec.js';
 export { type CallError, callError } from './call-error.js';
 export {
   type Call,

@@ -57,6 +57,7 @@ export class DeliveredMessage implements Message, Placed {
   parts: AsyncIterable<unknown> | undefined;
   place: number | undefined;
   #key: string | null | undefined;
+  #headers: MessageHeaders | undefined;
   #controller: AbortController | undefined;
   #signal: AbortSignal | undefined;
   #aborted: TrunklineError | undefined;
@@ -97,8 +98,10 @@ export class DeliveredMessage implements Message, Placed {
     return this.delivery.timestampMs;
   }
 
+  /** A real Map on every engine, so that it can be logged, compared and cloned. */
   get headers(): MessageHeaders {
-    return this.delivery.headers;
+    const { headers } = this.delivery;
+    return (this.#headers ??= headers instanceof Map ? headers : new Map(headers));
   }
 
   header(name: string): string | undefined {

@@ -1,4 +1,4 @@
-import { InFlightMap, utf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, InFlightMap, utf8 } from '@trunkline/kernel';
 import { Absence } from './absence.js';
 import { controlChannel } from './channels.js';
 import { isPromise } from './codec.js';
@@ -29,6 +29,8 @@ export class Requests {
   };
 
   readonly #absence: Absence<PendingRequest>;
+  /** The last one written: requests of one millisecond share it. */
+  #deadline = { atMs: -1, bytes: EMPTY_BYTES };
 
   constructor(
     readonly sender: Sender,
@@ -42,20 +44,21 @@ export class Requests {
     return this.#pending.size;
   }
 
-  async request<Req, Rep, ReqIn, RepIn>(
+  /** Throws or rejects, as `PubSub.publish` does. */
+  request<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: ReqIn,
     options: RequestOptions,
   ): Promise<Rep> {
     const timeoutMs = checkedTimeout(`request ${call.name}`, options.timeoutMs ?? call.timeoutMs);
-    const result = await this.sender.intercepted('request', call, value, options, async ({ payload, headers }) => {
+    const result = this.sender.intercepted('request', call, value, options, async ({ payload, headers }) => {
       const packed = this.sender.pack(call.request, call.name, payload as ReqIn, headers);
       const bytes = isPromise(packed) ? await packed : packed;
       const frame = await this.#exchange(call, bytes, headers, timeoutMs, options);
       if (headerText(frame.headers, HEADER.frame) === 'error') throw remoteError(call.name, frame);
       return decodePayload(call.reply, frame, this.sender.parts);
     });
-    return result as Rep;
+    return result as Promise<Rep>;
   }
 
   /** Asks once and lets `receive` have every answer, until the function that it resolves with is called. */
@@ -134,7 +137,9 @@ export class Requests {
   #address(headers: Map<string, Uint8Array>, id: string, timeoutMs: number): void {
     headers.set(HEADER.correlationId, utf8(id));
     headers.set(HEADER.replyTo, this.inbox.address);
-    headers.set(HEADER.deadline, utf8(String(Math.ceil(this.sender.parts.clock.nowMs() + timeoutMs))));
+    const atMs = Math.ceil(this.sender.parts.clock.nowMs() + timeoutMs);
+    if (atMs !== this.#deadline.atMs) this.#deadline = { atMs, bytes: utf8(String(atMs)) };
+    headers.set(HEADER.deadline, this.#deadline.bytes);
   }
 
   /** When the inbox is not open yet, or the channel not made. */

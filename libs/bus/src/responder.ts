@@ -66,40 +66,56 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const asked = admit(this.sender, this.control, this.lane, this.call.name, delivery);
     if (asked === undefined) return;
     const { message, id } = asked;
-    const watching = watch(this.sender, this.control, this.lane, asked);
-    let reply: OutgoingMessage;
-    try {
-      reply = await this.#reply(asked);
-    } finally {
-      watching.end();
-    }
+    const reply = await this.#reply(asked);
     if (message.aborted?.code === 'CLOSED') throw message.aborted; // Not answered: another responder gets it.
     if (message.aborted !== undefined) {
       this.lane.counters.expired += 1;
       return this.sender.parts.logger.debug(`${this.lane.name}: not answered, the caller gave up`, { id });
     }
-    await answer(this.sender, this.lane, delivery, reply);
+    try {
+      await this.sender.parts.outbox.send(reply);
+    } catch (reason) {
+      this.#notWritten(delivery, reply, TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+    }
     this.lane.counters.handled += 1;
   }
 
+  /**
+   * Throws when the request should be delivered again: the engine may take the reply later. What the engine refuses for
+   * good, or does not take in five attempts, is given up: its caller times out.
+   */
+  #notWritten({ attempt }: Delivery, { channel: to }: OutgoingMessage, error: TrunklineError): void {
+    if (error.retriable && attempt < ANSWER_ATTEMPTS_MAX) throw error;
+    this.sender.parts.logger.error(`${this.lane.name}: a reply cannot be written`, { to, error: error.message });
+  }
+
   /** The answer, or the error that there is none. Never rejects. */
-  async #reply({ idBytes, to, message }: Asked): Promise<OutgoingMessage> {
+  async #reply(asked: Asked): Promise<OutgoingMessage> {
+    const { idBytes, to, message } = asked;
     const { call, sender } = this;
     const headers = answerHeaders(message, idBytes);
     const { outcomes } = this.lane;
     const beganMs = sender.parts.clock.monotonicMs();
+    // Nothing can abort what is done within this turn: only who waits needs a timer.
+    let watching: Watching | undefined;
+    const watched = <T>(waited: Promise<T>): Promise<T> => {
+      watching ??= watch(sender, this.control, this.lane, asked);
+      return waited;
+    };
     try {
       const decoded = decodePayload(call.request, message.delivery, sender.parts);
-      const payload = isPromise(decoded) ? await decoded : decoded;
+      const payload = isPromise(decoded) ? await watched(decoded) : decoded;
       const running = this.#handle(payload, message);
-      const answer = isPromise(running) ? await running : running;
+      const answer = isPromise(running) ? await watched(running) : running;
       const packed = sender.pack(call.reply, call.name, answer as RepIn, headers);
-      const value = isPromise(packed) ? await packed : packed;
+      const value = isPromise(packed) ? await watched(packed) : packed;
       outcomes.add(beganMs);
       return { channel: to.channel, partition: to.partition, value, headers };
     } catch (reason) {
       outcomes.add(beganMs, reason);
       return errorFrame(to, headers, reason);
+    } finally {
+      watching?.end();
     }
   }
 }
@@ -140,12 +156,12 @@ export interface Watching {
 
 /** Lets the caller's cancel, its deadline and the lane's end abort the handler. */
 export function watch({ parts }: Sender, control: Control, lane: Lane, { id, message }: Asked): Watching {
-  const deadlineMs = headerNumber(message.headers, HEADER.deadline);
+  const deadlineMs = headerNumber(message.delivery.headers, HEADER.deadline);
   const leftMs = deadlineMs === undefined ? undefined : Math.min(deadlineMs - parts.clock.nowMs(), DEADLINE_MS_MAX);
   const timer =
     leftMs === undefined
       ? undefined
-      : parts.clock.after(leftMs, () => {
+      : parts.clock.after(Math.max(0, leftMs), () => {
           message.abort(new TrunklineError('TIMED_OUT', `${lane.name}: the caller's deadline passed`));
         });
   control.watch(id, () => message.abort(new TrunklineError('ABORTED', `${lane.name}: the caller gave up`)));
@@ -160,20 +176,6 @@ export function watch({ parts }: Sender, control: Control, lane: Lane, { id, mes
   };
 }
 
-/**
- * Writes a reply. Rejects when the request should be delivered again: the engine may take the reply later. What the
- * engine refuses for good, or does not take in five attempts, is given up: its caller times out.
- */
-export async function answer({ parts }: Sender, lane: Lane, request: Delivery, reply: OutgoingMessage): Promise<void> {
-  try {
-    await parts.outbox.send(reply);
-  } catch (reason) {
-    const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-    if (error.retriable && request.attempt < ANSWER_ATTEMPTS_MAX) throw error;
-    parts.logger.error(`${lane.name}: a reply cannot be written`, { to: reply.channel, error: error.message });
-  }
-}
-
 const ANSWER_ATTEMPTS_MAX = 5;
 
 /** What a foreign deadline may ask a timer for: one day. */
@@ -183,6 +185,6 @@ const DEADLINE_MS_MAX = 86_400_000;
 export function answerHeaders(message: DeliveredMessage, id: Uint8Array): Map<string, Uint8Array> {
   const headers = new Map<string, Uint8Array>();
   headers.set(HEADER.correlationId, id);
-  passTrace(message.headers, headers);
+  passTrace(message.delivery.headers, headers);
   return headers;
 }

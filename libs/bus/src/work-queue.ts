@@ -1,4 +1,4 @@
-import { utf8 } from '@trunkline/kernel';
+import { type Clock, utf8 } from '@trunkline/kernel';
 import { highChannel } from './channels.js';
 import { isPromise } from './codec.js';
 import type { Queue } from './contract.js';
@@ -45,7 +45,7 @@ export class WorkQueue {
       addJobHeaders(headers, queue.name, options);
       const channel = channelFor(queue, options);
       const dedupe = this.#dedupeOf(queue.name, options);
-      const dueAtMs = dueAt(queue.name, options, clock.nowMs());
+      const dueAtMs = dueAt(queue.name, options, clock);
       const send = (value: Uint8Array): Promise<void> => {
         const message: OutgoingMessage =
           dedupe === undefined ? { channel, value, headers } : { channel, value, headers, dedupe };
@@ -108,10 +108,11 @@ function channelFor({ name, priorities }: Queue<unknown, never>, { priority }: E
 }
 
 /** When a job is due; undefined for now. Throws `MISUSE` for what is no time. */
-function dueAt(name: string, { delayMs, at }: EnqueueOptions, nowMs: number): number | undefined {
+function dueAt(name: string, { delayMs, at }: EnqueueOptions, clock: Clock): number | undefined {
   if (delayMs === undefined && at === undefined) return undefined;
   if (delayMs !== undefined && at !== undefined)
     throw new TrunklineError('MISUSE', `${name}: give delayMs or at, not both`);
+  const nowMs = clock.nowMs();
   const dueAtMs = at === undefined ? nowMs + (delayMs ?? 0) : at.getTime();
   if (!(dueAtMs - nowMs <= DELAY_MS_MAX) || (delayMs ?? 0) < 0) {
     const given = at === undefined ? `delayMs is ${delayMs}` : `at is ${String(at)}`;
