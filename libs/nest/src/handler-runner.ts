@@ -5,6 +5,7 @@ import type { ExternalContextCreator } from '@nestjs/core/helpers/external-conte
 import { Injector } from '@nestjs/core/internal';
 import { CallFailed, type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
 import { PARAMETERS_METADATA } from './contract-metadata.js';
+import { Enhancers } from './enhancers.js';
 import { outcomeOf } from './errors.js';
 import type { FoundHandler } from './explorer.js';
 import { resultOf, shortcuts } from './shortcuts.js';
@@ -44,17 +45,19 @@ export class HandlerRunner {
 
   /** The handler as a function of payload and message. `isCall` decides how Nest's HTTP errors are told to a caller. */
   runner(handler: FoundHandler, isCall: boolean): RunHandler {
-    const run = handler.wrapper.isDependencyTreeStatic() ? this.#static(handler) : this.#scoped(handler);
     const failed = (reason: unknown): never => {
       throw outcomeOf(reason, isCall);
     };
+    if (handler.wrapper.isDependencyTreeStatic()) return this.#static(handler, failed);
+    const run = this.#scoped(handler);
     return (payload, message) => run(payload, message).catch(failed);
   }
 
-  #static({ wrapper, methodName }: FoundHandler): RunHandler {
+  #static({ wrapper, methodName }: FoundHandler, failed: (reason: unknown) => never): RunHandler {
     const { instance } = wrapper;
     const callback = Reflect.get(instance, methodName) as Method;
-    return this.#contexts.create(
+    const enhancers = new Enhancers(this.#contexts);
+    const run = enhancers.contexts.create(
       instance,
       callback,
       methodName,
@@ -65,10 +68,12 @@ export class HandlerRunner {
       undefined,
       CONTEXT_TYPE,
     );
+    const direct = enhancers.directCall(callback.bind(instance), failed);
+    return direct ?? ((payload, message) => run(payload, message).catch(failed));
   }
 
   /** A new instance of the handler's class, and of all it injects by request, for each message. */
-  #scoped({ wrapper, methodName }: FoundHandler): RunHandler {
+  #scoped({ wrapper, methodName }: FoundHandler): (...given: Parameters<RunHandler>) => Promise<unknown> {
     const { host } = wrapper;
     if (host === undefined) throw new Error(`${String(wrapper.name)} belongs to no module`);
     const collection = host.controllers.has(wrapper.token) ? host.controllers : host.providers;

@@ -3,7 +3,7 @@ import type { InterceptorsConsumer } from '@nestjs/core/interceptors/interceptor
 import { isObservable, lastValueFrom } from 'rxjs';
 
 /** A parameter of a handler as Nest knows it. `type` is a number when it is one of ours, a text when an application made it. */
-interface NestParameter {
+export interface NestParameter {
   readonly index: number;
   readonly type: unknown;
   readonly pipes: readonly unknown[];
@@ -38,7 +38,7 @@ export function resultOf(result: unknown): unknown {
 }
 
 /** Whether nobody has to look at the parameters, nor wait for one. */
-function areAtHand(pipes: readonly unknown[], parameters: readonly NestParameter[]): boolean {
+export function areAtHand(pipes: readonly unknown[], parameters: readonly NestParameter[]): boolean {
   const isPlain = ({ type, pipes: own }: NestParameter) => typeof type === 'number' && own.length === 0;
   return pipes.length === 0 && parameters.length > 0 && parameters.every(isPlain);
 }

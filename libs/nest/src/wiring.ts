@@ -2,8 +2,8 @@ import type { Bus, Message } from '@trunkline/bus';
 import type { FoundHandler } from './explorer.js';
 import type { TrunklineModuleOptions } from './module-options.js';
 
-/** A handler as the bus calls it; of batches: with lists. */
-export type RunHandler = (payload: unknown, message: Message) => Promise<unknown>;
+/** A handler as the bus calls it; of batches: with lists. Answers at once or by a promise; throws or rejects. */
+export type RunHandler = (payload: unknown, message: Message) => unknown;
 
 /** Where a test reaches in between an application and its buses, without a change to either. */
 export interface Wiring {
