@@ -7,7 +7,7 @@ import { clusterFlowSuite } from './cluster-flow.mjs';
 import { clusterGrowthSuite } from './cluster-growth.mjs';
 import { developerSuite } from './developer.mjs';
 import { kafkaSuite } from './kafka.mjs';
-import { librarySuite } from './library.mjs';
+import { librarySteadySuite, librarySuite } from './library.mjs';
 import { overheadSuite } from './overhead.mjs';
 import { queueSuite } from './queue.mjs';
 import { redisSuite } from './redis.mjs';
@@ -17,6 +17,7 @@ import { startSuite } from './start.mjs';
 export const suites = {
   broker: brokerSuite,
   library: librarySuite,
+  'library-steady': librarySteadySuite,
   queue: queueSuite,
   overhead: overheadSuite,
   client: clientSuite,
