@@ -1,3 +1,4 @@
+import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import type { Reader } from './reader.js';
 import type { Writer } from './writer.js';
 
@@ -71,4 +72,21 @@ export function hotElements<T>(
 export function hotText(reader: Reader): string | undefined {
   const length = reader.compactLength();
   return length < 0 || length > 0x7fff ? undefined : reader.text(length);
+}
+
+const TOPIC_BYTES_MIN = 3;
+const TOPIC_DECODED_BYTES = 88;
+const TOPIC_IDS_SINCE = 13;
+
+/** Reads the topics of a Produce or Fetch, by name or by id as the version has it; `readRest` reads what follows that. */
+export function hotTopics<T>(readRest: (reader: Reader, name: string, topicId: Uuid) => T | undefined): HotReader<T[]> {
+  const byId = (reader: Reader): T | undefined => readRest(reader, '', reader.uuid());
+  const byName = (reader: Reader): T | undefined => {
+    const name = hotText(reader);
+    return name === undefined ? undefined : readRest(reader, name, ZERO_UUID);
+  };
+  return (reader, version) => {
+    const count = hotCount(reader, TOPIC_BYTES_MIN, TOPIC_DECODED_BYTES);
+    return count < 0 ? undefined : hotElements(reader, count, version >= TOPIC_IDS_SINCE ? byId : byName);
+  };
 }

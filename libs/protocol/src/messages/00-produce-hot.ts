@@ -1,6 +1,6 @@
-import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import type { Uuid } from '@trunkline/kernel';
 import { NO_ELEMENTS } from '../codec/defaults.js';
-import { type HotReader, type HotWriter, hotCount, hotElements, hotText, isInt16, isInt32 } from '../codec/hot.js';
+import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt16, isInt32 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 
 // What one record that is sent costs most: its request and the answer, as the tables of 00-produce say in flexible versions.
@@ -63,8 +63,6 @@ export const hotProduceRequest: HotWriter<Request> = (writer, version, request) 
 };
 
 /** Bytes that an element has at least, and about what it occupies when decoded. */
-const TOPIC_BYTES_MIN = 3;
-const TOPIC_DECODED_BYTES = 88;
 const PARTITION_BYTES_MIN = 33;
 const PARTITION_DECODED_BYTES = 200;
 const NO_LEADER = Object.freeze({ leaderId: -1, leaderEpoch: -1 });
@@ -98,14 +96,7 @@ interface Topic {
   readonly partitionResponses: readonly Partition[];
 }
 
-function readTopicById(reader: Reader): Topic | undefined {
-  return readPartitions(reader, '', reader.uuid());
-}
-
-function readTopicByName(reader: Reader): Topic | undefined {
-  const name = hotText(reader);
-  return name === undefined ? undefined : readPartitions(reader, name, ZERO_UUID);
-}
+const readTopics = hotTopics(readPartitions);
 
 function readPartitions(reader: Reader, name: string, topicId: Uuid): Topic | undefined {
   const count = hotCount(reader, PARTITION_BYTES_MIN, PARTITION_DECODED_BYTES);
@@ -121,8 +112,7 @@ interface Response {
 }
 
 export const hotProduceResponse: HotReader<Response> = (reader, version) => {
-  const count = hotCount(reader, TOPIC_BYTES_MIN, TOPIC_DECODED_BYTES);
-  const responses = count < 0 ? undefined : hotElements(reader, count, version >= 13 ? readTopicById : readTopicByName);
+  const responses = readTopics(reader, version);
   if (responses === undefined) return undefined;
   const throttleTimeMs = reader.int32();
   if (reader.unsignedVarint() !== 0) return undefined;

@@ -1,13 +1,11 @@
-import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { type HotReader, type HotWriter, hotCount, hotElements, hotText, isInt16, isInt32 } from '../codec/hot.js';
+import type { Uuid } from '@trunkline/kernel';
+import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt16, isInt32 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 
 // The broker's side of 00-produce-hot: what it reads outside of transactions, and what it answers when all is well.
 
 /** Bytes that an element has at least, and about what it occupies when decoded. */
-const TOPIC_BYTES_MIN = 3;
-const TOPIC_DECODED_BYTES = 88;
 const PARTITION_BYTES_MIN = 6;
 const PARTITION_DECODED_BYTES = 40;
 
@@ -37,14 +35,7 @@ function readPartition(reader: Reader): Partition | undefined {
   return reader.unsignedVarint() === 0 ? { index, records } : undefined;
 }
 
-function readTopicById(reader: Reader): Topic | undefined {
-  return readPartitions(reader, '', reader.uuid());
-}
-
-function readTopicByName(reader: Reader): Topic | undefined {
-  const name = hotText(reader);
-  return name === undefined ? undefined : readPartitions(reader, name, ZERO_UUID);
-}
+const readTopics = hotTopics(readPartitions);
 
 function readPartitions(reader: Reader, name: string, topicId: Uuid): Topic | undefined {
   const count = hotCount(reader, PARTITION_BYTES_MIN, PARTITION_DECODED_BYTES);
@@ -57,8 +48,7 @@ export const hotServedRequest: HotReader<Request> = (reader, version) => {
   if (reader.compactLength() >= 0) return undefined;
   const acks = reader.int16();
   const timeoutMs = reader.int32();
-  const count = hotCount(reader, TOPIC_BYTES_MIN, TOPIC_DECODED_BYTES);
-  const topicData = count < 0 ? undefined : hotElements(reader, count, version >= 13 ? readTopicById : readTopicByName);
+  const topicData = readTopics(reader, version);
   if (topicData === undefined || reader.unsignedVarint() !== 0) return undefined;
   return { transactionalId: null, acks, timeoutMs, topicData };
 };

@@ -1,6 +1,6 @@
-import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import type { Uuid } from '@trunkline/kernel';
 import { NO_ELEMENTS } from '../codec/defaults.js';
-import { type HotReader, type HotWriter, hotCount, hotElements, isInt32, isInt8 } from '../codec/hot.js';
+import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt32, isInt8 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 
@@ -135,8 +135,6 @@ function writePartition(writer: Writer, asked: FetchPartition): void {
 }
 
 /** Bytes that an element has at least, and about what it occupies when decoded. */
-const TOPIC_BYTES_MIN = 3;
-const TOPIC_DECODED_BYTES = 88;
 const PARTITION_BYTES_MIN = 37;
 const PARTITION_DECODED_BYTES = 400;
 const NO_DIVERGENCE = Object.freeze({ epoch: -1, endOffset: -1n });
@@ -179,15 +177,7 @@ interface Topic {
   readonly partitions: readonly Partition[];
 }
 
-function readTopicById(reader: Reader): Topic | undefined {
-  return readPartitions(reader, '', reader.uuid());
-}
-
-function readTopicByName(reader: Reader): Topic | undefined {
-  const length = reader.compactLength();
-  if (length < 0 || length > 0x7fff) return undefined;
-  return readPartitions(reader, reader.text(length), ZERO_UUID);
-}
+const readTopics = hotTopics(readPartitions);
 
 function readPartitions(reader: Reader, topic: string, topicId: Uuid): Topic | undefined {
   const count = hotCount(reader, PARTITION_BYTES_MIN, PARTITION_DECODED_BYTES);
@@ -208,8 +198,7 @@ export const hotFetchResponse: HotReader<Response> = (reader, version) => {
   const throttleTimeMs = reader.int32();
   const errorCode = reader.int16();
   const sessionId = reader.int32();
-  const count = hotCount(reader, TOPIC_BYTES_MIN, TOPIC_DECODED_BYTES);
-  const responses = count < 0 ? undefined : hotElements(reader, count, version >= 13 ? readTopicById : readTopicByName);
+  const responses = readTopics(reader, version);
   if (responses === undefined) return undefined;
   if (reader.unsignedVarint() !== 0) return undefined;
   return { throttleTimeMs, errorCode, sessionId, responses, nodeEndpoints: NO_ELEMENTS };

@@ -1,6 +1,15 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { NO_ELEMENTS } from '../codec/defaults.js';
-import { type HotReader, type HotWriter, hotCount, hotElements, hotText, isInt16, isInt32 } from '../codec/hot.js';
+import {
+  type HotReader,
+  type HotWriter,
+  hotCount,
+  hotElements,
+  hotText,
+  hotTopics,
+  isInt16,
+  isInt32,
+} from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 import { REPLICA_STATE_BYTES, REPLICA_STATE_SINCE, REPLICA_STATE_TAG } from './01-fetch-hot.js';
@@ -10,8 +19,6 @@ import { REPLICA_STATE_BYTES, REPLICA_STATE_SINCE, REPLICA_STATE_TAG } from './0
 type Int64 = bigint | number;
 
 /** Bytes that an element has at least, and about what it occupies when decoded. */
-const TOPIC_BYTES_MIN = 3;
-const TOPIC_DECODED_BYTES = 88;
 const PARTITION_BYTES_MIN = 33;
 const PARTITION_DECODED_BYTES = 200;
 const INDIFFERENT = 0x7fff_ffff_ffff_ffffn;
@@ -46,14 +53,7 @@ interface Topic {
   readonly partitions: readonly Partition[];
 }
 
-function readTopicById(reader: Reader): Topic | undefined {
-  return readPartitions(reader, '', reader.uuid());
-}
-
-function readTopicByName(reader: Reader): Topic | undefined {
-  const topic = hotText(reader);
-  return topic === undefined ? undefined : readPartitions(reader, topic, ZERO_UUID);
-}
+const readTopics = hotTopics(readPartitions);
 
 function readPartitions(reader: Reader, topic: string, topicId: Uuid): Topic | undefined {
   const count = hotCount(reader, PARTITION_BYTES_MIN, PARTITION_DECODED_BYTES);
@@ -96,8 +96,7 @@ export const hotServedRequest: HotReader<Request> = (reader, version) => {
   const isolationLevel = reader.int8();
   const sessionId = reader.int32();
   const sessionEpoch = reader.int32();
-  const count = hotCount(reader, TOPIC_BYTES_MIN, TOPIC_DECODED_BYTES);
-  const topics = count < 0 ? undefined : hotElements(reader, count, version >= 13 ? readTopicById : readTopicByName);
+  const topics = readTopics(reader, version);
   if (topics === undefined || reader.compactLength() !== 0) return undefined;
   const rackId = hotText(reader);
   const replicaState = rackId === undefined ? undefined : readReplicaState(reader, version);

@@ -59,7 +59,7 @@ export class FetchLoop {
   readonly #memory = new AnswerMemory();
   readonly #parkedUntilMs = [0, 0];
   #lane: 0 | 1 = 0;
-  #asking: AbortController | undefined;
+  #isAsking = false;
   /** Serves one fetch after the other until it is aborted. */
   #giveUp = new AbortController();
   #joinedMs = -Infinity;
@@ -93,7 +93,7 @@ export class FetchLoop {
 
   close(): void {
     this.#closed = true;
-    this.#asking?.abort();
+    this.#giveUp.abort();
     this.#wake?.();
   }
 
@@ -143,8 +143,7 @@ export class FetchLoop {
   async #ask(wishes: ReadonlyMap<string, FollowerWish>, restMs: number | undefined): Promise<Answer> {
     const { nodeId, brokerEpoch, peers, clock, settings } = this.world;
     if (this.#giveUp.signal.aborted) this.#giveUp = new AbortController();
-    const asking = this.#giveUp;
-    this.#asking = asking;
+    this.#isAsking = true;
     // Not longer than the first that rests: an answer comes by itself then, whether or not the other connection is free.
     const nowMs = clock.monotonicMs();
     const isJoining = nowMs - this.#joinedMs < settings.fetchWaitMs;
@@ -161,12 +160,12 @@ export class FetchLoop {
     const lane = `${this.name}${LANES[this.#lane]}`;
     const timeoutMs = waitMs + settings.answerMsMax;
     try {
-      const how = { timeoutMs, lane, signal: asking.signal, into: this.#memory.take };
+      const how = { timeoutMs, lane, signal: this.#giveUp.signal, into: this.#memory.take };
       const answer = await peers.ask(this.leaderId, Fetch, request, how);
       this.#parkedUntilMs[this.#lane] = 0;
       return answer;
     } finally {
-      this.#asking = undefined;
+      this.#isAsking = false;
     }
   }
 
@@ -190,10 +189,10 @@ export class FetchLoop {
   #interrupt(): void {
     this.#wake?.();
     const other = this.#lane === 0 ? 1 : 0;
-    if (this.#asking === undefined || this.#parkedUntilMs[other]! > this.world.clock.monotonicMs()) return;
+    if (!this.#isAsking || this.#parkedUntilMs[other]! > this.world.clock.monotonicMs()) return;
     this.#interrupted = true;
     this.#lane = other;
-    this.#asking.abort();
+    this.#giveUp.abort();
   }
 
   async #take(answer: Answer, wishes: ReadonlyMap<string, FollowerWish>): Promise<void> {
