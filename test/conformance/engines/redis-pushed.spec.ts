@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { Delivery, Engine, OutgoingMessage } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { ManualClock, type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 
 describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
   let server: RedisServer;
@@ -9,16 +9,16 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
   const seen: Delivery[] = [];
   beforeAll(async () => {
     server = await startRedis();
-    engine = redis({ url: server.url });
-    await engine.start();
   });
-  afterEach(() => void seen.splice(0));
-  afterAll(async () => {
+  afterEach(async () => {
     await engine.close();
-    await server.close();
+    seen.splice(0);
   });
+  afterAll(() => server.close());
 
-  const readers = async (channel: string): Promise<void> => {
+  const readers = async (channel: string, time: { readonly clock?: ManualClock } = {}): Promise<void> => {
+    engine = redis({ url: server.url, ...time });
+    await engine.start();
     await engine.ensure([{ channel, partitions: 1 }]);
     const mode = { kind: 'group', group: 'readers' } as const;
     await engine.subscribe(
@@ -34,7 +34,11 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
     Number(/cmdstat_xrange:calls=(\d+)/.exec(server.cli('info', 'commandstats'))?.[1] ?? 0);
 
   it('come with the word that they are there, whatever is in them', async () => {
-    await readers('sizes');
+    // A reader that looks may see a batch before its word comes, and asks for it then. It looks every so often, which a clock
+    // that stands prevents, and when it begins: that is over once it has delivered something.
+    await readers('sizes', { clock: new ManualClock() });
+    await engine.publish([{ channel: 'sizes', value: null, headers: new Map() }]);
+    await until('it has begun', () => seen.splice(0).length === 1);
     const headers = new Map([['tl-x', Buffer.from([0, 255])]]);
     const sizes = [0, 1, 31, 32, 255, 256, 60_000];
     const messages: OutgoingMessage[] = sizes.map((size) => ({
@@ -50,11 +54,11 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
     await until('all are there', () => seen.length === 12);
     expect(questions()).toBe(before);
     const all = [...messages, ...messages.slice(0, 4)];
-    for (const [offset, { key = null, value, headers: own }] of all.entries()) {
-      expect(seen[offset]).toMatchObject({ channel: 'sizes', partition: 0, offset, attempt: 1 });
-      expect([seen[offset]?.key, seen[offset]?.value]).toEqual([key, value]);
-      expect([...(seen[offset]?.headers ?? [])]).toEqual([...own]);
-      expect(Math.abs((seen[offset]?.timestampMs ?? 0) - Date.now())).toBeLessThan(60_000);
+    for (const [at, { key = null, value, headers: own }] of all.entries()) {
+      expect(seen[at]).toMatchObject({ channel: 'sizes', partition: 0, offset: at + 1, attempt: 1 });
+      expect([seen[at]?.key, seen[at]?.value]).toEqual([key, value]);
+      expect([...(seen[at]?.headers ?? [])]).toEqual([...own]);
+      expect(Math.abs((seen[at]?.timestampMs ?? 0) - Date.now())).toBeLessThan(60_000);
     }
   });
 
