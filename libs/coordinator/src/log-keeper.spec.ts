@@ -92,7 +92,8 @@ describe('the log of a shard', () => {
     let snapshots = 0;
     await fc.assert(
       fc.asyncProperty(
-        fc.array(fc.array(anyRecord, { minLength: 1, maxLength: 4 }), { maxLength: 60 }),
+        // Long enough for a snapshot as a rule; shorter logs are among the moments of each.
+        fc.array(fc.array(anyRecord, { minLength: 1, maxLength: 4 }), { minLength: 8, maxLength: 60 }),
         async (appends) => {
           const log = new WatchedLog();
           const state = new StoredGroups();
