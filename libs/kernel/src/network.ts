@@ -47,6 +47,11 @@ export interface Link {
 export interface ConnectOptions {
   /** The receiver keeps no view beyond its call of `data`, so the network may read into the same memory again. */
   readonly borrows?: boolean;
+  /**
+   * For who borrows: where the next bytes are wanted (never empty), or undefined. Asked after each `data`. A network that
+   * reads there spares the receiver a copy; it need not, so `data` looks where its bytes are.
+   */
+  readonly room?: () => Uint8Array | undefined;
 }
 
 /** Byte streams as a port: TCP and Unix sockets in production, an in-process pair, or a simulated wire. */

@@ -71,6 +71,23 @@ async function pair(
   return [client, await server, listener.address];
 }
 
+it('a link reads into the room of a receiver that has one, and what does not fit there elsewhere', async () => {
+  const network = new NodeNetwork();
+  const sent = pattern(300_010);
+  const listener = await network.listen({ host: '127.0.0.1', port: 0 }, (link) => new Keeper(link).link.write([sent]));
+  listeners.push(listener);
+  const memory = Buffer.alloc(300_000);
+  let client: Keeper | undefined = undefined;
+  const room = (): Uint8Array | undefined => {
+    const filled = client?.bytes ?? 0;
+    return filled < memory.length ? memory.subarray(filled) : undefined;
+  };
+  client = new Keeper(await network.connect(listener.address, 1000, { borrows: true, room }));
+  await client.until(() => client.bytes === sent.length);
+  expect(hash(memory)).toBe(hash(sent.subarray(0, memory.length)));
+  expect(hash(client.whole)).toBe(hash(sent));
+});
+
 describe.each(['slab', 'data'] as const)('a link that receives by %s', (receive) => {
   const network = new NodeNetwork({ receive });
 

@@ -9,7 +9,7 @@ import {
   systemCode,
 } from '@trunkline/kernel';
 import { NodeLink } from './node-link.js';
-import { Slab, lentSlab } from './slab.js';
+import { LentSlab, Slab } from './slab.js';
 import { adopt, receivesIntoSlabs } from './slab-receive.js';
 
 const BACKLOG = 1024;
@@ -39,9 +39,9 @@ export class NodeNetwork implements Network {
     return listenOnLoopback(address.port, slabs, accept);
   }
 
-  connect(address: Address, timeoutMs: number, { borrows = false }: ConnectOptions = {}): Promise<Link> {
+  connect(address: Address, timeoutMs: number, { borrows = false, room }: ConnectOptions = {}): Promise<Link> {
     return new Promise((resolve, reject) => {
-      const slab = borrows ? lentSlab : new Slab();
+      const slab = borrows ? new LentSlab(room) : new Slab();
       let link: NodeLink | undefined;
       const socket = net.connect({
         ...address,

@@ -1,3 +1,5 @@
+import { type ConnectOptions, EMPTY_BYTES } from '@trunkline/kernel';
+
 /** A connection that says little costs this much while it is idle. */
 const SLAB_BYTES_MIN = 8 * 1024;
 const SLAB_BYTES_MAX = 1024 * 1024;
@@ -42,10 +44,25 @@ export class Slab {
   }
 }
 
-let lent: Buffer | undefined;
+/** Enough for small answers, and for the beginning of a large one, whose receiver has room for the rest. */
+const LENT_BYTES = 32 * 1024;
+let lent: Uint8Array | undefined;
 
-/** For receivers that keep no view: one room for all their sockets, as a read is handed on before the next is made. */
-export const lentSlab: Pick<Slab, 'room' | 'take'> = {
-  room: () => (lent ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)),
-  take: (count) => lentSlab.room().subarray(0, count),
-};
+/**
+ * For receivers that keep no view. A read lands where the receiver wants it; else in one room for all their sockets, as
+ * it is handed on before the next is made.
+ */
+export class LentSlab {
+  #room: Uint8Array = EMPTY_BYTES;
+
+  constructor(private readonly wanted: ConnectOptions['room']) {}
+
+  room(): Uint8Array {
+    this.#room = this.wanted?.() ?? (lent ??= Buffer.allocUnsafeSlow(LENT_BYTES));
+    return this.#room;
+  }
+
+  take(count: number): Uint8Array {
+    return this.#room.subarray(0, count);
+  }
+}

@@ -22,6 +22,17 @@ describe('answers out of lent bytes', () => {
     fc.assert(property);
   });
 
+  it('say where the rest of a frame belongs, and take it from there', () => {
+    const answers = assembler();
+    expect([...answers.framesEndedBy(Uint8Array.of(0, 0))]).toEqual([]);
+    expect(answers.room).toBeUndefined();
+    expect([...answers.framesEndedBy(Uint8Array.of(0, 4, 1))]).toEqual([]);
+    expect(answers.room).toHaveLength(3);
+    expect([...answers.framesEndedBy(answers.room!.subarray(0, 1).fill(2))]).toEqual([]);
+    expect([...answers.framesEndedBy(answers.room!.fill(3))]).toEqual([Uint8Array.of(1, 2, 3, 3)]);
+    expect(answers.room).toBeUndefined();
+  });
+
   it.each([[[0, 0, 1, 45]], [[0xff, 0xff, 0xff, 0xff]]])('refuse the size %j', (size) => {
     expect(() => [...assembler().framesEndedBy(Uint8Array.from(size))]).toThrow(/300 are allowed/);
   });

@@ -17,12 +17,18 @@ export class AnswerAssembler {
     private readonly memoryFor: (bytes: number) => Uint8Array,
   ) {}
 
+  /** What is missing of the frame that has begun: bytes that are read there need no copy. Undefined between frames. */
+  get room(): Uint8Array | undefined {
+    return this.#target === this.#size ? undefined : this.#target.subarray(this.#filled);
+  }
+
   /** Each frame that `bytes` make whole, without its size; the next is begun only when it is asked for. Throws FrameRefused. */
   *framesEndedBy(bytes: Uint8Array): Generator<Uint8Array> {
     for (let at = 0; ;) {
       const target = this.#target;
       const part = bytes.subarray(at, at + target.byteLength - this.#filled);
-      target.set(part, this.#filled);
+      const isInPlace = part.byteOffset === target.byteOffset + this.#filled && part.buffer === target.buffer;
+      if (!isInPlace) target.set(part, this.#filled);
       at += part.byteLength;
       this.#filled += part.byteLength;
       if (this.#filled < target.byteLength) return;

@@ -131,9 +131,10 @@ export class PeerLane {
     const where = address();
     if (where === undefined) return this.#notConnected(new Error('its address is not known'));
     this.#connecting = true;
+    const assembler = this.#assembler; // Of this connection: the next has another.
     let link: Link;
     try {
-      link = await network.connect(where, limits.connectMsMax, { borrows: true });
+      link = await network.connect(where, limits.connectMsMax, { borrows: true, room: () => assembler.room });
     } catch (reason) {
       this.#connecting = false;
       return this.#notConnected(asError(reason), systemCode(reason) === 'ECONNREFUSED');
