@@ -10,7 +10,7 @@ export interface ReplicationSettings {
   readonly fetchWaitMs: number;
   /** replica.fetch.min.bytes */
   readonly fetchMinBytes: number;
-  /** replica.fetch.max.bytes: of one partition in one answer. */
+  /** replica.fetch.max.bytes: of one partition in one answer; a quarter of it while that catches up. */
   readonly fetchBytesMax: number;
   /** replica.fetch.response.max.bytes: of all partitions in one answer, but for one batch that is larger. */
   readonly responseBytesMax: number;
@@ -27,14 +27,14 @@ const DEFAULTS = {
   'num.replica.fetchers': 1,
   'replica.fetch.wait.max.ms': 500,
   'replica.fetch.min.bytes': 1,
-  'replica.fetch.max.bytes': 1_048_576,
+  'replica.fetch.max.bytes': 4_194_304,
   'replica.fetch.response.max.bytes': 10_485_760,
   'replica.fetch.backoff.ms': 1000,
   'replica.socket.timeout.ms': 30_000,
   'replica.high.watermark.checkpoint.interval.ms': 5000,
 } as const;
 
-/** The settings as the operator has them, and Kafka's defaults where there is no such setting here. */
+/** The settings as the operator has them, and the defaults where there is no such setting here. */
 export function replicationSettings(config: { integer(name: string): number }): ReplicationSettings {
   const read = (name: keyof typeof DEFAULTS): number =>
     BROKER_CONFIG_DEFINITIONS.has(name) ? config.integer(name) : DEFAULTS[name];

@@ -13,7 +13,7 @@ const FOLLOWERS: readonly ConfigDefinition[] = [
     'Milliseconds a follower may be behind its leader’s end before it leaves the ISR.',
     { check: atLeast(1) },
   ),
-  define('replica.fetch.max.bytes', 'INT', '1048576', 'Bytes a follower fetches of one partition at a time.', {
+  define('replica.fetch.max.bytes', 'INT', '4194304', 'Bytes of a partition in a fetch; a quarter to catch up.', {
     check: atLeast(0),
   }),
   define('replica.fetch.response.max.bytes', 'INT', '10485760', 'Bytes of one answer to a follower.', {

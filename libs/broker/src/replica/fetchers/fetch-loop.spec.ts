@@ -3,7 +3,7 @@ import { type Epoch, fromUtf8, type NodeId, nodeId, silentLogger, type Uuid } fr
 import { DEFAULT_LOG_CONFIG } from '@trunkline/log';
 import { crc32c } from '@trunkline/platform';
 import { type Decoded, Fetch } from '@trunkline/protocol';
-import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk } from '@trunkline/testing';
+import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk, until } from '@trunkline/testing';
 import { type AskPeer, type Asked, PeerGone, type Peers, type Told } from '../../peers/peers.js';
 import { Partition } from '../partition.js';
 import { replicationSettings } from '../replication-settings.js';
@@ -29,12 +29,15 @@ const SETTINGS = replicationSettings({ integer: () => 0 });
 /** The leader's end of the wire: what it was asked last, and how it answers. */
 class Leader implements Peers {
   readonly asked: string[] = [];
+  /** Of the first partition of the last question. */
+  bytesWanted: number | undefined;
   #answer: (answer: Answer) => void = () => {};
   #into: AskPeer['into'];
 
   ask: Peers['ask'] = (id, _api, request, { signal, into }) => {
     this.#into = into;
     const { sessionEpoch, topics } = request as Question;
+    this.bytesWanted = topics[0]?.partitions[0]?.partitionMaxBytes;
     const wishes = topics.flatMap(({ partitions }) =>
       partitions.map(({ partition, currentLeaderEpoch }) => `${partition} in ${currentLeaderEpoch}`),
     );
@@ -127,6 +130,18 @@ describe('a fetch loop', () => {
     expect(leader.asked).toEqual(['0: 0 in 1', '1: ']);
     await follow(1);
     expect(leader.asked.slice(2)).toEqual(['0: 0 in 1,1 in 1']);
+    fetchers.close();
+  });
+
+  it('asks for large answers only while it keeps up', async () => {
+    const { leader, fetchers, follow } = await begun();
+    await follow(1);
+    expect(leader.bytesWanted).toBe(1 << 18);
+    await leader.sends(0, 'all there is');
+    await until('it asks for more', () => leader.bytesWanted === 1 << 20);
+    const records = batchOf(['one of many'], { baseOffset: 1, leaderEpoch: 1 }).bytes;
+    await leader.answers([{ partitionIndex: 0, highWatermark: 100n, records }]);
+    await until('it asks for less', () => leader.bytesWanted === 1 << 18);
     fetchers.close();
   });
 

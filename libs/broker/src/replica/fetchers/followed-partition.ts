@@ -13,6 +13,8 @@ export interface PartitionData {
 }
 
 const REST_MS_MIN = 20;
+/** Of the bytes that may be asked for. Producers wait for who keeps up, and are held up by large answers to who does not. */
+const CATCH_UP_SHARE = 1 / 4;
 
 /** A partition that a fetch loop follows: one replica, one leader, one reign. */
 export class FollowedPartition {
@@ -30,6 +32,7 @@ export class FollowedPartition {
   asked: FollowerWish | undefined;
   #failures = 0;
   #bytesMax = 0;
+  #keepsUp = false;
 
   constructor(
     readonly partition: Partition,
@@ -49,7 +52,8 @@ export class FollowedPartition {
     return !this.isBusy && !this.isOver && log.durableEnd >= log.endOffset;
   }
 
-  wish(partitionMaxBytes: number): FollowerWish {
+  wish(fetchBytesMax: number): FollowerWish {
+    const partitionMaxBytes = this.#keepsUp ? fetchBytesMax : Math.ceil(fetchBytesMax * CATCH_UP_SHARE);
     this.#bytesMax = partitionMaxBytes;
     const { fetchOffset, lastFetchedEpoch, logStartOffset, awaitedAbove } = this.role.position;
     this.asked = {
@@ -83,6 +87,7 @@ export class FollowedPartition {
   succeeded(bytes: number): void {
     this.#failures = 0;
     const { lag } = this.role;
+    if (bytes > 0) this.#keepsUp = lag === 0; // An idle partition keeps its wish, which a session need not repeat.
     this.isBehind = lag > 0 && (this.isBehind || 2 * bytes >= this.#bytesMax);
   }
 
@@ -90,6 +95,7 @@ export class FollowedPartition {
   failed(nowMs: number, restMsMax: number): boolean {
     this.restUntilMs = nowMs + Math.min(restMsMax, REST_MS_MIN * 2 ** Math.min(this.#failures, 20));
     this.#failures += 1;
+    this.#keepsUp = false;
     return this.#failures === 1;
   }
 }
