@@ -8,8 +8,12 @@ import { startBroker } from '../lib/servers.mjs';
 import { kindsOf, withNodes } from '../lib/three-nodes.mjs';
 
 const INGEST = { topic: 'ingest', connections: 4, window: 4, ms: 2_000, records: 100, size: 1_024 };
-/** As much as the log writes at once under that load. */
+/** The same load once more: compilers are done by then, and gigabytes wait in the page cache for the disk. */
+const LATER = { ...INGEST, ms: 4_000 };
+/** So much to a flush that only the disk's bandwidth counts. */
 const DISK = { ms: 2_000, bytes: 2 ** 24 };
+/** Half of what a partition has in flight: one half is flushed while the other comes. */
+const AS_PRODUCED = { ms: 2_000, bytes: (INGEST.connections * INGEST.window * INGEST.records * INGEST.size) / 2 };
 const COUNT = 1_500;
 /** The first replica leads. Requests and replies are led by two nodes, as they would be. */
 const TOPICS = {
@@ -24,7 +28,7 @@ const TOPICS = {
   request64: [[1, 2, 3]],
   reply64: [[2, 3, 1]],
 };
-const FLOWS = ['deliver', 'rpc1', 'rpc64', 'ingest'];
+const FLOWS = ['deliver', 'rpc1', 'rpc64', 'ingest', 'later'];
 /** An ISR may lag behind for a moment after topics were made. */
 const SETTLE_MS = 1_000;
 
@@ -47,6 +51,7 @@ async function flow(at) {
   }
   const leaders = TOPICS.ingest.map((_, partition) => at('ingest', partition));
   figures.ingest = (await play('cluster-ingest.mjs', { ...INGEST, leaders })).mbPerSecond;
+  figures.later = (await play('cluster-ingest.mjs', { ...LATER, leaders })).mbPerSecond;
   return figures;
 }
 
@@ -78,10 +83,20 @@ async function ofOne(flush) {
   }
 }
 
-/** What each of three gets that write to this disk at once, and flush: three nodes on one machine cannot have more. */
-async function thirdOfDisk() {
-  const writers = await Promise.all([1, 2, 3].map(() => play('disk-writer.mjs', DISK)));
-  return writers.reduce((sum, { mbPerSecond }) => sum + mbPerSecond, 0) / writers.length;
+/** MB/s of so many that write to this disk at once, and flush. Three nodes on one machine share it. */
+async function ofDisk(files, load) {
+  const writers = await Promise.all(Array.from({ length: files }, () => play('disk-writer.mjs', load)));
+  return writers.reduce((sum, { mbPerSecond }) => sum + mbPerSecond, 0);
+}
+
+/** The most that the disk has for a node; and what it makes of one and three copies of the partitions, without brokers. */
+async function diskFigures() {
+  const { length } = TOPICS.ingest;
+  return {
+    ingest: (await ofDisk(3, DISK)) / 3,
+    oneCopy: await ofDisk(length, AS_PRODUCED),
+    threeCopies: (await ofDisk(3 * length, AS_PRODUCED)) / 3,
+  };
 }
 
 const ROWS = {
@@ -89,6 +104,7 @@ const ROWS = {
   rpc1: ['call over two topics p50, 1 in flight', 'µs', { atMost: 4 }, { atMost: 0.5 }],
   rpc64: ['calls over two topics, 64 in flight', '1/s', undefined, undefined],
   ingest: ['produce 100 x 1 KB batches, 3 partitions', 'MB/s', { atLeast: 0.4 }, { atLeast: 0.8 }],
+  later: ['the same produce load, seconds 4 to 8', 'MB/s', { atLeast: 0.4 }, { atLeast: 0.8 }],
 };
 const OF_DISK = { atLeast: 0.8 };
 const MODES = { os: 'os', group: 'group-commit' };
@@ -102,7 +118,7 @@ export async function clusterFlowSuite(report, runs, options) {
       figures[`one-${mode}`] = await ofOne(flush);
       figures[mode] = await withNodes(ours, ofThree, { flush });
     }
-    if (ours) figures.disk = { ingest: await thirdOfDisk() };
+    if (ours) figures.disk = await diskFigures();
     if (kafka) figures.kafka = await withNodes(kafka, ofThree);
     all.push(figures);
   }
@@ -112,14 +128,21 @@ export async function clusterFlowSuite(report, runs, options) {
     for (const [mode, flush] of Object.entries(MODES)) {
       const row = { name: `3 nodes: ${name}`, mode: flush, unit, ours: of(mode, key) };
       // One node alone may use up the disk; three copies on the same one are then a third as fast at best.
-      const isOfDisk = mode === 'group' && key === 'ingest';
+      const isOfDisk = mode === 'group' && unit === 'MB/s';
       const ofOurs = isOfDisk ? undefined : ofSingle;
       report.add({ ...row, yardstickName: 'our single node', yardstick: of(`one-${mode}`, key), goal: ofOurs });
       if (isOfDisk)
-        report.add({ ...row, yardstickName: 'one of three bare writers', yardstick: of('disk', key), goal: OF_DISK });
+        report.add({
+          ...row,
+          yardstickName: 'one of three bare writers',
+          yardstick: of('disk', 'ingest'),
+          goal: OF_DISK,
+        });
       // Apache Kafka does not flush before it acknowledges.
       const goal = mode === 'os' ? ofKafka : undefined;
       report.add({ ...row, yardstickName: PEER, yardstick: of('kafka', key), goal });
     }
   }
+  const bare = { name: 'bare writers that flush, three copies on one disk', unit: 'MB/s', yardstickName: 'one copy' };
+  if (ours) report.add({ ...bare, ours: of('disk', 'threeCopies'), yardstick: of('disk', 'oneCopy') });
 }
