@@ -13,6 +13,8 @@ import type { History, Reading } from './history.js';
 
 const SEND_EVERY_MS = 10;
 const UNSETTLED_MAX = 500;
+const LARGE_EVERY = 199;
+const LARGE_BYTES = 40_000;
 const POLL_MS = 200;
 /** How long the end of a run may take to read everything. */
 const FINAL_MS_MAX = 120_000;
@@ -82,7 +84,7 @@ export class Recorder {
   #send(producer: Producer, process: number, partition: number, settled: () => void): void {
     const send = this.history.send(process, partition);
     producer.enqueue(
-      { topic: this.target.topic, partition, value: String(send.value) },
+      { topic: this.target.topic, partition, value: textOf(send.value) },
       (error, _partition, offset) => {
         settled();
         if (error !== undefined) return; // It may be there or not.
@@ -162,5 +164,8 @@ async function endsOf(client: KafkaClient, target: Target): Promise<number[]> {
 
 const partitionsOf = ({ topic, partitions }: Target): { topic: string; partition: number }[] =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
+
+/** Some are padded with blanks: followers keep large batches otherwise than small ones, and take them in several reads. */
+const textOf = (value: number): string => String(value).padEnd(value % LARGE_EVERY === 0 ? LARGE_BYTES : 0);
 
 const numberOf = (value: Uint8Array | null): number => Number(fromUtf8(value ?? new Uint8Array()));
