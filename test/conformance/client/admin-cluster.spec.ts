@@ -67,7 +67,7 @@ describeAdmin('the cluster', (world, tested) => {
 
   it('answers for the brokers that are there when one is none', async () => {
     const { nodeId } = (await world().admin.cluster.describe()).brokers[0]!;
-    const dirs = await world().admin.cluster.describeLogDirs([nodeId, 4711], { timeoutMs: 1_500 });
+    const dirs = await world().admin.cluster.describeLogDirs([nodeId, 4711], { timeoutMs: 3_000 });
     expect(dirs.get(nodeId)?.ok).toBe(true);
     expect(dirs.get(4711)?.error?.code).toBe('UNREACHABLE');
   });

@@ -49,8 +49,7 @@ export class AdminWorld {
     const name = topic.name ?? this.name('topic');
     (await this.admin.topics.create([{ ...topic, name }])).check();
     this.#topics.push(name);
-    // Apache Kafka answers when its controller knows the topic; its brokers know it a moment later.
-    await until(`${name} is there`, async () => (await this.admin.topics.describe([name])).get(name)?.ok);
+    await usable(this.admin, name);
     return name;
   }
 
@@ -77,6 +76,17 @@ export class AdminWorld {
     for (const client of this.#clients) await client.close();
     await this.running.close();
   }
+}
+
+/** Waits for a new topic: Apache Kafka answers when its controller knows it; brokers know it later, then make replicas. */
+export async function usable(admin: Admin, topic: string): Promise<void> {
+  await until(`${topic} is usable`, async () => {
+    const { partitions } = (await admin.topics.describe([topic])).value(topic);
+    (
+      await admin.offsets.list(partitions.map(({ partition }) => ({ topic, partition, at: 'latest' as const })))
+    ).check();
+    return true;
+  });
 }
 
 /** The same behaviours for each broker. */

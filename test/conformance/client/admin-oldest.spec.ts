@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Admin, type AskOptions, type BodyOf, type Cluster, KafkaClient, type Target } from '@trunkline/client';
 import { type AnyApi, advertisedVersions } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
+import { usable } from './admin-kit.js';
 import { type RunningBroker, itSinceFour, kafkaBrokers, nodePorts } from './brokers.js';
 
 /** The same cluster, asked in the oldest versions that brokers still know and the caller accepts. */
@@ -32,7 +33,7 @@ for (const tested of kafkaBrokers()) {
       client = new KafkaClient({ bootstrap: running.bootstrap }, nodePorts());
       admin = new Admin(inOldestVersions(client.cluster), { timeoutMs: 15_000 });
       (await admin.topics.create([{ name: topic, partitions: 2 }])).check();
-      await until('the topic is there', async () => (await admin.topics.describe([topic])).get(topic)?.ok);
+      await usable(admin, topic);
     });
     afterAll(async () => {
       (await admin.topics.delete([topic])).check();

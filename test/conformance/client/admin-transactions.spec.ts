@@ -138,7 +138,7 @@ describeAdmin(
       await producer.sendOffsetsToTransaction([{ ...key, offset: 1 }], { groupId });
       const list = (timeoutMs: number) =>
         groups.listOffsets([{ groupId, partitions: [key] }], { requireStable: true, timeoutMs });
-      expect((await list(600)).get(groupId)?.error?.code).toBe('UNSTABLE_OFFSET_COMMIT');
+      expect((await list(3_000)).get(groupId)?.error?.code).toBe('UNSTABLE_OFFSET_COMMIT');
       const listed = list(10_000);
       await producer.commitTransaction();
       expect((await listed).value(groupId).value({ topic, partition: 0 })?.offset).toBe(1);

@@ -79,10 +79,10 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
 
     afterAll(() => broker.close());
 
-    async function connectClient(): Promise<void> {
+    async function connectClient(requestTimeoutMs = 30_000): Promise<void> {
       wire = new Wire();
       await wire.start(broker.bootstrap);
-      const options = { bootstrap: broker.bootstrap, requestTimeoutMs: 30_000 };
+      const options = { bootstrap: broker.bootstrap, requestTimeoutMs };
       client = new KafkaClient(options, nodePorts({ network: wire.network }));
       await client.connect();
     }
@@ -135,7 +135,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
     });
 
     it('finds the coordinator again after the broker was killed', async () => {
-      await connectClient();
+      await connectClient(90_000); // It bounds the lookup, which has to outlast a whole restart.
       const found = await client.cluster.coordinator('group', 'cluster-failures');
       await broker.kill();
       const asking = client.cluster.coordinator('group', 'cluster-failures-2');

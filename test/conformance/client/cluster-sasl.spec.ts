@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient, type SaslOptions } from '@trunkline/client';
-import { type ApacheKafka, describeUnless, startApacheKafka, until } from '@trunkline/testing';
+import { Metadata } from '@trunkline/protocol';
+import { type ApacheKafka, describeUnless, startApacheKafka } from '@trunkline/testing';
 import { freePortPair, nodePorts, ownKafkaLeftOut } from './brokers.js';
 
 const SESSION_MS = 3_000;
@@ -51,17 +52,31 @@ describeUnless(ownKafkaLeftOut, 'SASL at Apache Kafka', () => {
     it(`goes on with ${mechanism} over several sessions, on one connection`, async () => {
       const ends: string[] = [];
       const connected: string[] = [];
+      let renewing: () => void = () => {};
       const observer = {
+        requestSent: (api: string) => {
+          if (api === 'SaslHandshake') renewing();
+        },
         connected: (_: number, lane: string) => void connected.push(lane),
         disconnected: (_: number, __: string, reason: Error) => void ends.push(reason.message),
       };
       const client = clientOf(sasl, { observer });
       await client.connect();
-      const startedMs = Date.now();
-      await until('several sessions are over', async () => {
-        await client.cluster.refresh([]);
-        return Date.now() - startedMs > 2.5 * SESSION_MS;
-      });
+      // Asks while a session is renewed: a request just before that would, after a short stall, find it expired.
+      for (let session = 0; session < 3; session++) {
+        await new Promise<void>((resolve, reject) => {
+          // Timers run in the order they are due, so no stall puts this one before the client's.
+          const expiry = client.cluster.after(SESSION_MS, () =>
+            reject(new Error('the session was not renewed in time')),
+          );
+          renewing = () => {
+            expiry.cancel();
+            resolve();
+          };
+        });
+        const { body } = await client.cluster.ask({ kind: 'anyone' }, Metadata, { topics: [] });
+        expect(body.brokers).toHaveLength(1);
+      }
       expect(ends).toEqual([]);
       expect(connected).toEqual(['control']);
     });

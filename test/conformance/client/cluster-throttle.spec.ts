@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
+import { until } from '@trunkline/testing';
 import { type RunningBroker, apacheKafka, apacheKafkaLeftOut, nodePorts } from './brokers.js';
 
 const TOPIC = `cluster-throttle-${Date.now()}`;
@@ -34,6 +35,9 @@ describeOrNot(`a client whose quota is used up, on Apache Kafka`, () => {
 
   it('sends nothing until the throttle time is over, and loses nothing', async () => {
     await setQuota(20_000);
+    // The controller answers before the broker knows, and what is sent until then does not count.
+    const { clientQuotas } = admin.admin();
+    await until('the quota shows', async () => (await clientQuotas.describe({ 'client-id': CLIENT_ID })).length > 0);
     const { clock } = nodePorts();
     let freeAtMs = 0;
     let throttles = 0;

@@ -16,10 +16,10 @@ describeUnless(ownKafkaLeftOut, 'TLS and SASL at Apache Kafka', () => {
   afterEach(() => client.close());
   afterAll(() => kafka?.close());
 
-  async function connect(tls: TlsOptions): Promise<number> {
+  async function connect(tls: TlsOptions, requestTimeoutMs = 3_000): Promise<number> {
     const ports = nodePorts({ network: new TlsNetwork(tls) });
     client = new KafkaClient(
-      { bootstrap: kafka.bootstrap, sasl: { mechanism: 'PLAIN', ...USER }, requestTimeoutMs: 3_000 },
+      { bootstrap: kafka.bootstrap, sasl: { mechanism: 'PLAIN', ...USER }, requestTimeoutMs },
       ports,
     );
     await client.connect();
@@ -27,7 +27,8 @@ describeUnless(ownKafkaLeftOut, 'TLS and SASL at Apache Kafka', () => {
   }
 
   it('lets in who trusts its certificate', async () => {
-    expect(await connect({ ca: kafka.certificate })).toBe(1);
+    // The first handshake of a cold JVM is slow.
+    expect(await connect({ ca: kafka.certificate }, 30_000)).toBe(1);
   });
 
   it('is not believed without a certificate to trust', async () => {

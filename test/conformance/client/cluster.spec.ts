@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
 import { ZERO_UUID } from '@trunkline/kernel';
 import { ApiVersions, CreateTopics, DeleteTopics, FindCoordinator, Metadata } from '@trunkline/protocol';
+import { until } from '@trunkline/testing';
 import { type RunningBroker, type TestedBroker, kafkaBrokers, nodePorts } from './brokers.js';
 
 const TOPIC = `cluster-${Date.now()}`;
@@ -20,6 +21,13 @@ function describeCluster(tested: TestedBroker): void {
       const topics = [{ name: TOPIC, numPartitions: 3, replicationFactor: 1, assignments: [], configs: [] }];
       const { body } = await client.cluster.ask({ kind: 'controller' }, CreateTopics, { topics, timeoutMs: 10_000 });
       expect(body.topics[0]?.errorCode).toBe(0);
+      // Brokers know the topic a moment after the controller. Another client waits, so that it stays new to this one.
+      const other = new KafkaClient({ bootstrap: running.bootstrap }, nodePorts());
+      try {
+        await until('the topic is there', () => other.cluster.topic(TOPIC));
+      } finally {
+        await other.close();
+      }
     });
 
     afterAll(async () => {

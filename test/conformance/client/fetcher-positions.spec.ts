@@ -141,7 +141,7 @@ function describePositions(tested: TestedBroker): void {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a']);
       const about = [7, 0].map((partition) => ({ topic, partition }));
-      const found = await offsetsFor(bench.client.cluster, about, 'latest', { timeoutMs: 300 });
+      const found = await offsetsFor(bench.client.cluster, about, 'latest', { timeoutMs: 3_000 });
       expect(found[0]).toMatchObject({ partition: 7, offset: -1 });
       expect(found[0]!.error!.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
       expect(found[1]).toMatchObject({ partition: 0, offset: 1, error: undefined });

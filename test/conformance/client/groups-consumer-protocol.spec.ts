@@ -149,13 +149,16 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       const base = { groupId: world.name('static'), topics: [topic], protocol };
       const other = world.member({ ...base, instanceId: 'other' });
       const first = world.member({ ...base, instanceId: 'one' });
+      // One may have everything for a moment, and give half of it away.
+      await until('each has half', () => [other, first].every(({ owned }) => owned.size === 2), 60_000);
       await shared([other, first], { [topic]: 4 });
+      const toldBefore = other.told.length;
       const { names } = first;
       await first.member.close();
       const again = world.member({ ...base, instanceId: 'one' });
       await shared([other, again], { [topic]: 4 });
       expect(again.names).toEqual(names);
-      expect(other.told.filter((line) => line.startsWith('-'))).toEqual([]);
+      expect(other.told.slice(toldBefore).filter((line) => line.startsWith('-'))).toEqual([]);
     });
 
     it('waits for an instance id that another has, and says so', async () => {
@@ -173,6 +176,8 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       const topic = await world.topic(40);
       const groupId = world.name('storm');
       const members: Probe[] = Array.from({ length: 20 }, () => world.member({ groupId, topics: [topic], protocol }));
+      // The first ones may share everything for a moment, until they hear of the others.
+      await until('each has two', () => members.every(({ owned }) => owned.size === 2), 60_000);
       await shared(members, { [topic]: 40 });
       expect(members.map(({ owned }) => owned.size)).toEqual(members.map(() => 2));
     });

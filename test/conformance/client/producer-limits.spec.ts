@@ -48,6 +48,9 @@ for (const tested of kafkaBrokers())
 
       it('writes with acks 0, and knows no offset', async () => {
         const topic = await kit.topic();
+        // What comes before the replica is there is refused, and with acks 0 never sent again.
+        await kit.known(topic, 1);
+        await until('the replica is there', async () => (await kit.endOffset(topic)) === 0);
         const producer = kit.producer({ acks: 0 });
         const sent = await Promise.all(numbers(10).map((value) => producer.send({ topic, value })));
         expect(sent.every(({ offset }) => offset === -1)).toBe(true);

@@ -43,7 +43,8 @@ for (const tested of kafkaBrokers())
     it('times out what it does not take in time', async () => {
       const topic = await kit.topic();
       const producer = kit.producer({ deliveryTimeoutMs: 500 });
-      await producer.send({ topic, value: 'there' });
+      // A new topic and a first producer id may take longer than this producer waits.
+      await until('it has written once', () => producer.send({ topic, value: 'there' }));
       const restarted = restart();
       const results = await Promise.allSettled([producer.send({ topic, value: 'x' })]);
       await restarted;

@@ -277,6 +277,7 @@ for (const tested of kafkaBrokers())
 
       it('refuses a partition that never comes', async () => {
         const topic = await kit.topic(2);
+        await kit.known(topic, 2);
         const producer = kit.producer({ unknownTopicTimeoutMs: 2_000 });
         await expect(producer.send({ topic, partition: 2, value: 'x' })).rejects.toThrow('it has 2 partitions');
       });

@@ -6,6 +6,7 @@ import {
   type ShareRecord,
 } from '@trunkline/client';
 import { IncrementalAlterConfigs } from '@trunkline/protocol';
+import { until } from '@trunkline/testing';
 import { nodePorts } from './brokers.js';
 import { ClientWorld, type LentBroker } from './client-kit.js';
 
@@ -30,6 +31,13 @@ export class ShareWorld extends ClientWorld {
     const { body } = await this.client.cluster.ask({ kind: 'anyone' }, IncrementalAlterConfigs, ask);
     const { errorCode, errorMessage } = body.responses[0]!;
     if (errorCode !== 0) throw new Error(`group ${resourceName}: ${errorMessage}`);
+    // The controller answers before the broker knows: a group that began by then would go by the defaults.
+    const admin = this.client.admin();
+    const resource = { type: 'group', name: resourceName } as const;
+    await until(`${resourceName} has its configs`, async () => {
+      const shown = (await admin.configs.describe([resource])).value(resource);
+      return entries.every(({ name, value }) => shown.get(name)?.value === value);
+    });
     return resourceName;
   }
 

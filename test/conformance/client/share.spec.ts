@@ -38,6 +38,15 @@ function describeShare(tested: TestedBroker): void {
       const consumer = world.consumer([topic], { groupId });
       await until('it is assigned', () => consumer.assignment.length === 1);
       expect(await consumer.poll(500)).toEqual([]);
+      // The first fetch fixes where the group begins, maybe after its poll is over: only a record shows that it has.
+      let lastOffset = 0;
+      const first = await until('the group has begun', async () => {
+        lastOffset = await world.say(topic, 0, ['probe']);
+        const records = await consumer.poll(500);
+        return records.length > 0 ? records : undefined;
+      });
+      const rest = await take(consumer, lastOffset - first.at(-1)!.offset);
+      expect(new Set(valuesOf([...first, ...rest]))).toEqual(new Set(['probe']));
       await world.produce(topic, ['after']);
       expect(valuesOf(await take(consumer, 1))).toEqual(['after']);
     });

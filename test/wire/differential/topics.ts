@@ -34,6 +34,12 @@ export async function makeTopic(
   if (made === undefined || made.errorCode !== 0) {
     throw new Error(`${name} was not made: ${made?.errorCode} ${made?.errorMessage}`);
   }
+  // A topic of this name that was just deleted may still show, and would pass for usable.
+  await until(`${name} has its id`, async () => {
+    const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
+    const { topics } = await client.send(Metadata, 12, asked);
+    return topics[0]?.topicId === made.topicId;
+  });
   await usable(client, name);
   return { name, id: made.topicId };
 }
