@@ -75,14 +75,15 @@ export class RecordedJobs {
 
   async #give(): Promise<void> {
     const given: Promise<void>[] = [];
-    for (let value = 0; !this.#isOver; value++) {
-      if (this.#waiting < WAITING_MAX) given.push(this.#giveOne(value));
+    while (!this.#isOver) {
+      if (this.#waiting < WAITING_MAX) given.push(this.#giveOne());
       await pause(EVERY_MS);
     }
     await Promise.all(given);
   }
 
-  async #giveOne(value: number): Promise<void> {
+  async #giveOne(): Promise<void> {
+    const value = this.history.jobs.length; // Workers find a job by it.
     const job: Job = { value, isHopeless: value % HOPELESS_EVERY === HOPELESS_EVERY - 1, isAccepted: false };
     this.history.jobs.push(job);
     this.#waiting += 1;
