@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Heartbeat, ListGroups, SaslAuthenticate, SaslHandshake } from '@trunkline/protocol';
-import { ANYONE, BEAT, codeOf, node, ScriptedWorld, turns } from '../../test/scripted-world.js';
+import { ANYONE, BEAT, codeOf, node, OK, ScriptedWorld, turns } from '../../test/scripted-world.js';
 
 let world: ScriptedWorld;
 
@@ -74,6 +74,21 @@ describe('SASL', () => {
         .slice(-4),
     ).toEqual(['SaslHandshake', 'SaslAuthenticate', 'Heartbeat', 'ListGroups']);
     expect(world.broker(1).connections).toBe(1);
+  });
+
+  it('is done again behind a request in flight, which gets its answer', async () => {
+    const cluster = world.start(1, { sasl });
+    authenticates(10_000);
+    await cluster.refresh();
+    const broker = world.broker(1);
+    broker.on(Heartbeat, () => {
+      world.clock.advance(9_600); // The renewal comes due between question and answer.
+      return OK;
+    });
+    expect((await cluster.ask(node(1), Heartbeat, BEAT)).body).toMatchObject(OK);
+    await turns();
+    expect(broker.heard.map(({ api }) => api).slice(-3)).toEqual(['Heartbeat', 'SaslHandshake', 'SaslAuthenticate']);
+    expect([broker.connections, broker.open]).toEqual([1, 1]);
   });
 
   it('ends the connection when it cannot be done again', async () => {
