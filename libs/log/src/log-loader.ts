@@ -145,7 +145,7 @@ class Loader {
       throw new DamagedLog(`${this.#dir} is damaged: ${why}`);
     }
     const segment = Segment.create(this.options.disk, this.#dir, start, this.options.clock.nowMs());
-    await segment.ready();
+    await segment.syncName();
     segments.push(segment);
     return start;
   }

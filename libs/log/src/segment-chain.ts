@@ -119,7 +119,7 @@ export class SegmentChain {
   async restartAt(at: Offset): Promise<void> {
     if (this.active.baseOffset !== at) {
       const next = Segment.create(this.world.disk, this.dir, at, this.world.clock.nowMs());
-      await next.ready();
+      await next.syncName();
       this.#segments.push(next);
     }
     await this.removeFirst(this.#segments.length - 1);

@@ -32,6 +32,8 @@ export class Segment {
   #checkedFrom = 0;
   #checkedUntil = 0;
   #usedSinceRest = false;
+  /** Its name may not be on disk yet. */
+  #isNew = false;
   #closed = false;
 
   private constructor(
@@ -43,7 +45,10 @@ export class Segment {
     this.createdAtMs = nowMs;
   }
 
-  /** A new, empty segment. Its file is made at once, in the background; `ready` tells how that went. */
+  /**
+   * A new, empty segment. Its file is made at once, in the background; `ready` tells how that went. Its name is durable
+   * with the first `sync`: the disk may be busy for seconds with the segment before, and writes need not wait for that.
+   */
   static create(disk: Disk, dir: string, baseOffset: Offset, nowMs: number): Segment {
     const segment = new Segment(disk, dir, baseOffset, nowMs);
     segment.resetIndexes();
@@ -229,9 +234,17 @@ export class Segment {
     }
   }
 
-  /** Makes its content durable; nothing to do when it was removed meanwhile. */
+  /** Makes its content and its name durable; nothing to do when it was removed meanwhile. */
   async sync(): Promise<void> {
     if (!this.#closed) await this.#using((file) => file.sync());
+    if (this.#isNew && !this.#closed) await this.syncName();
+  }
+
+  /** Resolves when its file is there for good. */
+  async syncName(): Promise<void> {
+    await this.ready();
+    await this.disk.syncDir(this.dir);
+    this.#isNew = false;
   }
 
   /**
@@ -304,7 +317,7 @@ export class Segment {
   async #make(): Promise<DiskFile> {
     const file = await this.disk.open(this.path);
     await file.truncate(0);
-    await this.disk.syncDir(this.dir);
+    this.#isNew = true;
     this.#file = file;
     return file;
   }

@@ -43,8 +43,8 @@ export const STORAGE = [
     changes: [
       {
         file: 'libs/log/src/segment.ts',
-        find: 'await file.truncate(0);\n    await this.disk.syncDir(this.dir);',
-        by: 'await file.truncate(0);',
+        find: 'await this.disk.syncDir(this.dir);',
+        by: '',
       },
     ],
   },
