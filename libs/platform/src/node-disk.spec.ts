@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { once } from 'node:events';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import type { DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from './node-disk.js';
 
 const disk = new NodeDisk();
@@ -15,6 +16,32 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 const text = (value: string): Uint8Array => Buffer.from(value);
 const isRoot = process.getuid?.() === 0;
+
+describe('syncs of much data', () => {
+  const much = new Uint8Array(32 * 1024 * 1024);
+  afterEach(() => void jest.restoreAllMocks());
+
+  async function written(name: string, bytes: Uint8Array): Promise<DiskFile> {
+    const file = await disk.open(`${dir}/${name}`);
+    await file.write(0, [bytes]);
+    return file;
+  }
+
+  it('take turns, let small ones pass, and keep their file open until it is their turn', async () => {
+    const [first, second, small] = [await written('a', much), await written('b', much), await written('c', text('c'))];
+    let endFirst: fs.NoParamCallback | undefined;
+    const hold = (_: number, told: fs.NoParamCallback): void => void (endFirst = told);
+    const syncs = jest.spyOn(fs, 'fdatasync').mockImplementationOnce(hold as typeof fs.fdatasync);
+    const outcomes = Promise.allSettled([first.sync(), second.sync(), second.close()]);
+    await small.size();
+    await small.sync();
+    const begun = syncs.mock.calls.length;
+    endFirst!(new Error('EIO'));
+    expect((await outcomes).map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled']);
+    expect([begun, syncs.mock.calls.length]).toEqual([2, 3]);
+    await Promise.all([first.close(), small.close()]);
+  });
+});
 
 describe('a file on disk', () => {
   it('holds what was written, now or later, in one chunk or many', async () => {

@@ -1,7 +1,15 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import { byteLength, type Disk, type DiskFile, systemCode } from '@trunkline/kernel';
+import { byteLength, type Disk, type DiskFile, Lane, systemCode } from '@trunkline/kernel';
 import { takeLock } from './node-lock.js';
+
+/**
+ * A sync of so much holds one of Node's four threads for files a tenth of a second, that of a whole segment for seconds.
+ * Partitions that are written evenly roll together: their syncs take turns, or no thread would be left to write or read.
+ */
+const LONG_SYNC_BYTES = 32 * 1024 * 1024;
+const LONG_SYNCS_MAX = 1_000_000;
+const longSyncs = new Lane('long syncs', LONG_SYNCS_MAX);
 
 /** A disk took fewer bytes than it was given, and does not say why. */
 class ShortWrite extends Error {
@@ -11,6 +19,8 @@ class ShortWrite extends Error {
 class NodeDiskFile implements DiskFile {
   readonly #path: string;
   readonly #fd: number;
+  #unsyncedBytes = 0;
+  #longSync: Promise<void> | undefined;
   #closed = false;
 
   constructor(name: string, fd: number) {
@@ -43,6 +53,7 @@ class NodeDiskFile implements DiskFile {
 
   async write(at: number, chunks: readonly Uint8Array[]): Promise<void> {
     const total = byteLength(chunks);
+    this.#unsyncedBytes += total;
     let done = 0;
     let rest = chunks;
     while (done < total) {
@@ -62,6 +73,7 @@ class NodeDiskFile implements DiskFile {
 
   writeNow(at: number, chunks: readonly Uint8Array[]): void {
     const total = byteLength(chunks);
+    this.#unsyncedBytes += total;
     let done = 0;
     let rest = chunks;
     while (done < total) {
@@ -89,12 +101,20 @@ class NodeDiskFile implements DiskFile {
   }
 
   sync(): Promise<void> {
+    if (this.#unsyncedBytes < LONG_SYNC_BYTES) return this.#syncNow();
+    this.#longSync = longSyncs.run(() => this.#syncNow());
+    return this.#longSync;
+  }
+
+  #syncNow(): Promise<void> {
+    this.#unsyncedBytes = 0;
     return settle((told) => fs.fdatasync(this.#fd, told));
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    await this.#longSync?.catch(() => {}); // By its turn the descriptor could be another file's. Its caller hears how it went.
     await settle((told) => fs.close(this.#fd, told));
   }
 }
