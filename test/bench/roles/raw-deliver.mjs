@@ -5,8 +5,7 @@ import { Wire, batchOf, fetchFrame, fetched, produceFrame } from '../lib/kafka-w
 import { batchesIn } from '@trunkline/records';
 
 // Of a cluster, the two topics may be led by different nodes.
-const { port, readPort = port, publish, read, count, inFlight } = args();
-const WARM = 500;
+const { port, readPort = port, publish, read, count, inFlight, warm = 500 } = args();
 const sent = [];
 const times = new Float64Array(count);
 let received = 0;
@@ -31,10 +30,10 @@ const consumer = await Wire.connect(readPort, (frame) => {
   consumer.send(fetchFrame(read, 0, offset, 5_000));
   for (; came > 0; came--) {
     const tookUs = (nowMs() - sent.shift()) * 1e3;
-    if (received === WARM) startedMs = nowMs();
-    if (received >= WARM) times[received - WARM] = tookUs;
+    if (received === warm) startedMs = nowMs();
+    if (received >= warm) times[received - warm] = tookUs;
     received += 1;
-    if (received === count + WARM) {
+    if (received === count + warm) {
       say({ ...latencies(times), perSecond: (count / (nowMs() - startedMs)) * 1e3 });
       return;
     }

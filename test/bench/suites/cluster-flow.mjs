@@ -14,6 +14,8 @@ const LATER = { ...INGEST, ms: 4_000 };
 const DISK = { ms: 2_000, bytes: 2 ** 24 };
 /** Half of what a partition has in flight: one half is flushed while the other comes. */
 const AS_PRODUCED = { ms: 2_000, bytes: (INGEST.connections * INGEST.window * INGEST.records * INGEST.size) / 2 };
+/** More than a load writes, all copies together. */
+const TOUCHED_BYTES = 6 * 2 ** 30;
 const COUNT = 1_500;
 /** The first replica leads. Requests and replies are led by two nodes, as they would be. */
 const TOPICS = {
@@ -32,6 +34,17 @@ const FLOWS = ['deliver', 'rpc1', 'rpc64', 'ingest', 'later'];
 /** An ISR may lag behind for a moment after topics were made. */
 const SETTLE_MS = 1_000;
 
+/**
+ * MB/s of each of the servers, loaded at once. Everybody begins with free memory in the same state: the quick one, in which
+ * the single node is at its best.
+ */
+async function ingest(load, ...servers) {
+  await play('memory-toucher.mjs', { bytes: TOUCHED_BYTES });
+  const loads = servers.map((at) => ({ ...load, leaders: TOPICS.ingest.map((_, index) => at('ingest', index)) }));
+  const rates = await Promise.all(loads.map((each) => play('cluster-ingest.mjs', each)));
+  return rates.reduce((sum, { mbPerSecond }) => sum + mbPerSecond, 0) / rates.length;
+}
+
 /** `at(topic, partition)`: the port of its leader. */
 async function flow(at) {
   const figures = {};
@@ -49,13 +62,12 @@ async function flow(at) {
     figures[`rpc${inFlight}`] = inFlight === 1 ? p50 : perSecond;
     await responder.stop();
   }
-  const leaders = TOPICS.ingest.map((_, partition) => at('ingest', partition));
-  figures.ingest = (await play('cluster-ingest.mjs', { ...INGEST, leaders })).mbPerSecond;
-  figures.later = (await play('cluster-ingest.mjs', { ...LATER, leaders })).mbPerSecond;
+  figures.ingest = await ingest(INGEST, at);
+  figures.later = await ingest(LATER, at);
   return figures;
 }
 
-async function ofThree(nodes) {
+async function ofThree(nodes, measure = flow) {
   const client = new ClusterClient(nodes);
   try {
     await nodes.start();
@@ -66,18 +78,18 @@ async function ofThree(nodes) {
       leaders.set(topic, partitions.map(({ leaderId }) => leaderId)); // prettier-ignore
     }
     await pause(SETTLE_MS);
-    return await flow((topic, partition) => nodes.port(leaders.get(topic)[partition]));
+    return await measure((topic, partition) => nodes.port(leaders.get(topic)[partition]));
   } finally {
     client.close();
   }
 }
 
-async function ofOne(flush) {
+async function ofOne(flush, measure = flow) {
   const broker = await startBroker(flush);
   try {
     for (const [topic, { length }] of Object.entries(TOPICS))
       await makeTopic(broker.port, topic, { partitions: length });
-    return await flow(() => broker.port);
+    return await measure(() => broker.port);
   } finally {
     await broker.stop();
   }
@@ -143,6 +155,36 @@ export async function clusterFlowSuite(report, runs, options) {
       report.add({ ...row, yardstickName: PEER, yardstick: of('kafka', key), goal });
     }
   }
+  for (const key of ours ? ['ingest', 'later'] : []) {
+    const pairs = all.map((figures) => `${Math.round(figures.os[key])}/${Math.round(figures['one-os'][key])}`);
+    console.log(`${ROWS[key][0]} [os], three nodes/one, run by run: ${pairs.join(' ')}`);
+  }
   const bare = { name: 'bare writers that flush, three copies on one disk', unit: 'MB/s', yardstickName: 'one copy' };
   if (ours) report.add({ ...bare, ours: of('disk', 'threeCopies'), yardstick: of('disk', 'oneCopy') });
+}
+
+/** Three single nodes that know nothing of each other, each with a producer of its own. */
+function ofThreeApart(measure, ...started) {
+  return started.length === 3 ? measure(...started) : ofOne('os', (at) => ofThreeApart(measure, ...started, at));
+}
+
+/**
+ * What three nodes lose by sharing a machine, apart from what they lose by replication. With RF 3 each node receives, checks
+ * and writes each byte, and so does each of three single nodes that are given the same.
+ */
+export async function clusterSharingSuite(report, runs, options) {
+  const { ours } = kindsOf(options);
+  if (ours === undefined) return;
+  const measure = (...servers) => ingest(INGEST, ...servers);
+  const [alone, apart, cluster] = [[], [], []];
+  for (let run = 0; run < runs; run++) {
+    alone.push(await ofOne('os', measure));
+    apart.push(await ofThreeApart(measure));
+    cluster.push(await withNodes(ours, (nodes) => ofThree(nodes, measure), { flush: 'os' }));
+  }
+  const add = (name, rates, yardstickName, others) =>
+    report.add({ name, mode: 'os', unit: 'MB/s', ours: median(rates), yardstickName, yardstick: median(others) });
+  add('produce: each of 3 single nodes side by side', apart, 'one alone', alone);
+  add('produce: 3 nodes, RF 3', cluster, 'one alone', alone);
+  add('produce: 3 nodes, RF 3', cluster, 'each of 3 side by side', apart);
 }

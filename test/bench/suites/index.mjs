@@ -3,7 +3,7 @@ import { clientSuite } from './client.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
 import { clusterCatchUpSuite } from './cluster-catch-up.mjs';
 import { clusterFailoverSuite } from './cluster-failover.mjs';
-import { clusterFlowSuite } from './cluster-flow.mjs';
+import { clusterFlowSuite, clusterSharingSuite } from './cluster-flow.mjs';
 import { clusterGrowthSuite } from './cluster-growth.mjs';
 import { developerSuite } from './developer.mjs';
 import { kafkaSuite } from './kafka.mjs';
@@ -11,11 +11,13 @@ import { librarySteadySuite, librarySuite } from './library.mjs';
 import { overheadSuite } from './overhead.mjs';
 import { queueSuite } from './queue.mjs';
 import { redisSuite } from './redis.mjs';
+import { rollsSuite } from './rolls.mjs';
 import { startSuite } from './start.mjs';
 
 /** What `--only` chooses from. */
 export const suites = {
   broker: brokerSuite,
+  rolls: rollsSuite,
   library: librarySuite,
   'library-steady': librarySteadySuite,
   queue: queueSuite,
@@ -27,6 +29,7 @@ export const suites = {
   developer: developerSuite,
   'cluster-boot': clusterBootSuite,
   'cluster-flow': clusterFlowSuite,
+  'cluster-sharing': clusterSharingSuite,
   'cluster-catch-up': clusterCatchUpSuite,
   'cluster-failover': clusterFailoverSuite,
   'cluster-growth': clusterGrowthSuite,

@@ -1,5 +1,6 @@
 // The Nest library over our broker, beside what Nest teams use today: the Redis transport and BullMQ.
 import { rmSync } from 'node:fs';
+import { makeTopic } from '../lib/kafka-wire.mjs';
 import { median, play, Role } from '../lib/measure.mjs';
 import { folder, hasRedis, startBroker, startRedis } from '../lib/servers.mjs';
 
@@ -73,17 +74,34 @@ async function bareCall({ rpc1 }) {
   }
 }
 
+/** The same over our broker and Kafka's protocol, with records that are ready made: no client, no bus, no JSON, no Nest. */
+async function wireCall({ rpc1 }) {
+  const broker = await startBroker('os');
+  const { port } = broker;
+  let responder;
+  try {
+    for (const topic of ['request', 'reply']) await makeTopic(port, topic);
+    responder = new Role('raw-responder.mjs', { port, read: 'request', publish: 'reply', inFlight: 1 });
+    await responder.next();
+    return { rpc1: await play('raw-deliver.mjs', { port, publish: 'request', read: 'reply', ...rpc1 }) };
+  } finally {
+    await responder?.stop();
+    await broker.stop();
+  }
+}
+
 /** The goals of {@link librarySuite} once more, and how much of the first a broker and a library can have at all. */
 export async function librarySteadySuite(report, runs) {
   const all = [];
   for (let run = 0; run < runs; run++) {
-    const [os, bare] = [await ours('os', LATER), await bareCall(LATER)];
-    all.push({ os, bare, redis: hasRedis() ? await peers(LATER) : undefined });
+    const [os, bare, wire] = [await ours('os', LATER), await bareCall(LATER), await wireCall(LATER)];
+    all.push({ os, bare, wire, redis: hasRedis() ? await peers(LATER) : undefined });
   }
   const nest = "Nest's Redis transport";
   const rows = [
     ['call p50, after 20,000', 'os', 'µs', 'rpc1', nest, { atMost: 0.6 }],
     ['its floor: sockets and a file alone', 'bare', 'µs', 'rpc1', nest, undefined],
+    ['our broker without client and library', 'wire', 'µs', 'rpc1', nest, undefined],
     ['calls, 64 in flight, after 100,000', 'os', '1/s', 'rpc64', nest, { atLeast: 2.5 }],
     ['queue: add and work, concurrency 50, after 100,000', 'os', 'jobs/s', 'queue', 'BullMQ', { atLeast: 8 }],
   ];
