@@ -44,6 +44,13 @@ describe('FetchMachine', () => {
     `);
   });
 
+  it('does not wait again for a late fetch when it is woken, however the times are rounded', () => {
+    // (502.3 + 10) - 502.3 is less than 10.
+    const script = new FetchScript().image(TWO).wait(2.3).add('t', 0, 5).work().wait(500).add('t', 1, 0);
+    const { wakeAtMs } = script.machine.work(script.nowMs);
+    expect(script.machine.work(wakeAtMs!)).toMatchObject({ fetches: [{ laneIndex: 1 }], wakeAtMs: undefined });
+  });
+
   it('starts anew without a pause when the broker has lost the session', () => {
     const script = new FetchScript().image(ONE).add('t', 0, 5).work();
     script.answer('1.0', {});

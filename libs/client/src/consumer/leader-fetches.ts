@@ -79,8 +79,10 @@ export class LeaderFetches {
       return;
     }
     const leftMs = main.dueMs - nowMs;
-    if (Math.abs(leftMs) < JOIN_MS) {
-      orders.wakeAt(main.dueMs + JOIN_MS);
+    // Compared with the very time of the wake: a difference may be rounded to "not yet" then.
+    const lateMs = main.dueMs + JOIN_MS;
+    if (leftMs < JOIN_MS && nowMs < lateMs) {
+      orders.wakeAt(lateMs);
       return;
     }
     const index = this.#sideLane(wanted, room, orders);
