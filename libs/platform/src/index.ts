@@ -13,6 +13,7 @@ export * from './node-random.js';
 export * from './node-version.js';
 export * from './seeded-random.js';
 export * from './start-failure.js';
+export * from './text-file.js';
 export * from './tls-network.js';
 export * from './virtual-clock.js';
 export { CodecMissing, NotValid, TooLarge } from './too-large.js';
