@@ -15,7 +15,7 @@ async function bundle(dist) {
     conditions: ['trunkline-modules'], // Module by module, so that what nobody imports is left out.
     platform: 'node',
     format: 'esm',
-    target: 'node22',
+    target: 'node20.19',
     // Names stay as they are: to shorten them and keep what they are called costs a call for each closure that is made.
     minifyWhitespace: true,
     minifySyntax: true,

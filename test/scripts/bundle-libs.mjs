@@ -33,7 +33,7 @@ async function bundle(lib) {
     packages: 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node22',
+    target: 'node20.19',
     sourcemap: 'linked',
     legalComments: 'none',
     logLevel: 'warning',

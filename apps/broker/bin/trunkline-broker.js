@@ -4,7 +4,8 @@ import { existsSync, statSync } from 'node:fs';
 import module from 'node:module';
 import { fileURLToPath } from 'node:url';
 
-const NODE_MAJOR_MIN = 22;
+const [major, minor] = process.versions.node.split('.').map(Number);
+const [neededMajor, neededMinor] = major <= 20 ? [20, 19] : [22, 3];
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const dist = fileURLToPath(new URL('../dist/', import.meta.url));
 
@@ -18,14 +19,14 @@ function bundleIsFresh() {
 }
 
 const problem =
-  Number(process.versions.node.split('.')[0]) < NODE_MAJOR_MIN
-    ? `Node ${process.versions.node} is too old, ${NODE_MAJOR_MIN}.22 or newer is needed; inside the repository use "npx trunkline-broker ..."`
+  major < neededMajor || (major === neededMajor && minor < neededMinor)
+    ? `Node ${process.versions.node} is too old, ${neededMajor}.${neededMinor} or newer is needed`
     : !existsSync(`${dist}main.js`)
       ? `${dist}main.js is missing; run "npm run build" first`
       : undefined;
 
 if (problem === undefined) {
-  module.enableCompileCache(); // Compiled code is kept between starts, in the system's temp directory.
+  module.enableCompileCache?.(); // Since Node 22.8: keeps compiled code between starts, in the temp directory.
   const { main } = await import(bundleIsFresh() ? '../dist/bundle/main.js' : '../dist/main.js');
   main();
 } else {

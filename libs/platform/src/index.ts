@@ -17,4 +17,4 @@ export * from './text-file.js';
 export * from './tls-network.js';
 export * from './virtual-clock.js';
 export { CodecMissing, NotValid, TooLarge } from './too-large.js';
-export { LockHeld } from './node-lock.js';
+export { LockHeld } from './lock/held-lock.js';

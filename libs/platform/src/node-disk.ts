@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { byteLength, type Disk, type DiskFile, Lane, systemCode } from '@trunkline/kernel';
-import { takeLock } from './node-lock.js';
+import { takeLock } from './lock/take-lock.js';
 
 /**
  * A sync of so much holds one of Node's four threads for files a tenth of a second, that of a whole segment for seconds.

@@ -1,9 +1,13 @@
-/** The oldest that every lib is tried on: `engines` of each package.json says the same. */
-const OLDEST = { major: 22, minor: 22 };
+/** The oldest supported Node version. `engines` in each package.json says the same. */
+const OLDEST = { major: 20, minor: 19 };
 
-/** What is wrong with this version of Node, as a sentence; undefined when it is new enough. */
+/** Node 21 and the first releases of Node 22 lack `process.getBuiltinModule`, which 20.19 has. */
+const OLDEST_AFTER_20 = { major: 22, minor: 3 };
+
+/** Returns an error message if this Node version is not supported, and undefined if it is. */
 export function nodeVersionFault(version: string = process.versions.node): string | undefined {
   const [major = 0, minor = 0] = version.split('.').map(Number);
-  if (major > OLDEST.major || (major === OLDEST.major && minor >= OLDEST.minor)) return undefined;
-  return `Node ${version} is too old: start the application with ${OLDEST.major}.${OLDEST.minor} or newer`;
+  const needed = major <= OLDEST.major ? OLDEST : OLDEST_AFTER_20;
+  if (major > needed.major || (major === needed.major && minor >= needed.minor)) return undefined;
+  return `Node ${version} is too old: start the application with ${needed.major}.${needed.minor} or newer`;
 }
