@@ -1,4 +1,4 @@
-import { type Observable, Subject, takeUntil } from 'rxjs';
+import { Observable, Subject } from 'rxjs';
 
 /** One answer to a request, in the shape that Nest's transports give to their serializers. */
 export interface Answer {
@@ -43,7 +43,7 @@ export class Answers {
     signal.addEventListener('abort', abort, { once: true });
     if (signal.aborted) abort();
     else {
-      values.pipe(takeUntil(this.#stopped)).subscribe({
+      takeUntil(values, this.#stopped).subscribe({
         next: (response) => this.#next(response),
         error: (err: unknown) => {
           if (!this.#hasAnswered && this.isThrown(err)) this.#fail(err);
@@ -98,6 +98,14 @@ export class Answers {
     }
     this.#isSending = false;
   }
+}
+
+/** rxjs 7.1, which Nest accepts, does not export its operators from the package root. */
+function takeUntil(values: Observable<unknown>, stopped: Observable<void>): Observable<unknown> {
+  return new Observable((subscriber) => {
+    subscriber.add(stopped.subscribe(() => subscriber.complete()));
+    return values.subscribe(subscriber);
+  });
 }
 
 /** An error for what a source may emit as one; filters of Nest make plain objects of exceptions. */

@@ -1,8 +1,16 @@
-import { type CustomTransportStrategy, KafkaHeaders, KafkaParser, Server, Transport } from '@nestjs/microservices';
+import {
+  type CustomTransportStrategy,
+  KafkaHeaders,
+  KafkaParser,
+  KafkaRetriableException,
+  type MessageHandler,
+  type MsPattern,
+  type ReadPacket,
+  Server,
+  Transport,
+} from '@nestjs/microservices';
 import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
-import { KafkaRetriableException } from '@nestjs/microservices/exceptions/kafka-retriable-exception.js';
-import type { MessageHandler, MsPattern, ReadPacket } from '@nestjs/microservices';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type Bus, type BusHealth, HEADER, type Message, Outbox, bytes, limitsOf, topic } from '@trunkline/bus';
 import { utf8 } from '@trunkline/kernel';
@@ -112,7 +120,7 @@ export class TrunklineServer
     // Without an address for the answer it is an event, whatever the handler was made for.
     const replyTo = handler?.isEventHandler === true ? undefined : replyToOf(message.headers);
     if (replyTo !== undefined) return await this.#answer(handler, packet, context, replyTo);
-    if (handler === undefined) throw misuse(`no handler for the pattern ${this.getPatternAsString(packet.pattern)}`);
+    if (handler === undefined) throw misuse(`no handler for the pattern ${this.normalizePattern(packet.pattern)}`);
     await this.#hooked(context, async () => {
       const result = this.#run(handler, packet, context);
       await lastValueFrom(result, { defaultValue: undefined }).catch((reason: unknown) => {
@@ -139,13 +147,17 @@ export class TrunklineServer
     return this.transformToObservable(handler(packet.data, context) as Promise<unknown>);
   }
 
-  /** Runs it between Nest's processing hooks; these need not pass on what it returns. */
+  /** Runs a handler between Nest's processing hooks, which Nest 11.0 does not have. */
   #hooked(context: TrunklineContext, run: () => Promise<void>): Promise<void> {
+    if (typeof this.onProcessingStartHook !== 'function') return run();
+    const transportId = this.transportId ?? Transport.KAFKA;
+    // The start hook need not return the result of its callback.
     return new Promise((resolve, reject) => {
-      this.runWithProcessingHooks(context, async (end) => {
+      const started: unknown = this.onProcessingStartHook(transportId, context, async () => {
         await run().then(resolve, reject);
-        end();
+        this.onProcessingEndHook?.(transportId, context);
       });
+      Promise.resolve(started).catch(reject);
     });
   }
 
