@@ -1,34 +1,32 @@
 import { AsyncResource } from 'node:async_hooks';
-import type { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
-import type { ExternalErrorProxy } from '@nestjs/core/helpers/external-proxy.js';
-import type { InterceptorsContextCreator } from '@nestjs/core/interceptors/interceptors-context-creator.js';
+import type { ExternalContextCreator } from '@nestjs/core';
 import { type Message, isPromise } from '@trunkline/bus';
-import { type NestParameter, areAtHand, resultOf } from './shortcuts.js';
+import { type NestInternals, withOverrides } from './nest-internals.js';
+import { type NestParameter, needNoPipes, resultOf } from './shortcuts.js';
 import type { RunHandler } from './wiring.js';
 
 type Filtered = (reason: unknown, payload: unknown, message: Message) => Promise<unknown>;
 
 /**
- * Notes what Nest puts around one handler. One that has filters only is called directly: Nest's way to it is four promises
- * a message. A Nest that does not show all of it here keeps its own way, so no guard is ever left out.
+ * Records the enhancers that Nest applies to one handler. A handler with only filters is called directly, which saves four
+ * promises per message. If Nest does not report every kind of enhancer here, its own pipeline runs, so no guard is skipped.
  */
 export class Enhancers {
-  /** To make that one handler with. */
+  /** Create that one handler's pipeline with this. */
   readonly contexts: ExternalContextCreator;
   #guards: number | undefined;
   #interceptors: number | undefined;
   #unpiped: readonly NestParameter[] | undefined;
   #filtered: Filtered | undefined;
 
-  constructor(contexts: ExternalContextCreator) {
-    const interceptors = Reflect.get(contexts, 'interceptorsContextCreator') as InterceptorsContextCreator;
-    const errors = Reflect.get(contexts, 'externalErrorProxy') as ExternalErrorProxy;
+  constructor(contexts: ExternalContextCreator, internals: NestInternals) {
+    const { interceptorsContextCreator: interceptors, externalErrorProxy: errors } = internals;
     const createGuardsFn: typeof contexts.createGuardsFn = (guards, ...rest) => {
       this.#guards = guards.length;
       return contexts.createGuardsFn(guards, ...rest);
     };
     const createPipesFn: typeof contexts.createPipesFn = (pipes, parameters) => {
-      if (areAtHand(pipes, parameters)) this.#unpiped = parameters;
+      if (needNoPipes(pipes, parameters)) this.#unpiped = parameters;
       return contexts.createPipesFn(pipes, parameters);
     };
     const create: typeof interceptors.create = (...args) => {
@@ -40,7 +38,7 @@ export class Enhancers {
       this.#filtered = (reason, ...given) => errors.createProxy(() => Promise.reject(reason), ...filters)(...given);
       return errors.createProxy(target, ...filters);
     };
-    this.contexts = Object.assign(Object.create(contexts) as ExternalContextCreator, {
+    this.contexts = withOverrides(contexts, {
       createGuardsFn,
       createPipesFn,
       interceptorsContextCreator: { create },

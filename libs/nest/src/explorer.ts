@@ -1,7 +1,10 @@
 import type { DiscoveryService, MetadataScanner } from '@nestjs/core';
-import type { InstanceWrapper } from '@nestjs/core/internal';
 import type { HandlerMetadata } from './contract-metadata.js';
 import { handlersOf } from './decorators.js';
+
+// Nest does not export these two classes from its root.
+type InstanceWrapper = ReturnType<DiscoveryService['getProviders']>[number];
+export type HostModule = NonNullable<InstanceWrapper['host']>;
 
 /** A method of a provider or controller that a decorator marked as a handler. */
 export interface FoundHandler {
@@ -16,7 +19,11 @@ export interface FoundHandler {
 export function exploreHandlers(discovery: DiscoveryService, scanner: MetadataScanner): FoundHandler[] {
   const found: FoundHandler[] = [];
   const seen = new Set<object>();
-  for (const wrapper of [...discovery.getProviders(), ...discovery.getControllers()]) {
+  const wrappers = [...discovery.getProviders(), ...discovery.getControllers()];
+  // A factory may return another provider's instance. The enhancers belong to the provider that Nest constructed.
+  const constructed = new Set<unknown>(wrappers.filter((one) => !one.isNotMetatype).map((one) => one.instance));
+  for (const wrapper of wrappers) {
+    if (wrapper.isNotMetatype && constructed.has(wrapper.instance)) continue;
     const prototype = prototypeOf(wrapper);
     if (prototype === undefined || wrapper.isAlias || seen.has(wrapper.instance)) continue;
     seen.add(wrapper.instance);

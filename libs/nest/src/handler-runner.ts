@@ -1,19 +1,12 @@
-import type { ArgumentsHost } from '@nestjs/common';
-import { ContextIdFactory, type ModulesContainer } from '@nestjs/core';
-import type { ExternalExceptionFilterContext } from '@nestjs/core/exceptions/external-exception-filter-context.js';
-import type { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
-import { Injector } from '@nestjs/core/internal';
-import { CallFailed, type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
-import { PARAMETERS_METADATA } from './contract-metadata.js';
-import { Enhancers } from './enhancers.js';
+import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
+import type { Message } from '@trunkline/bus';
+import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { outcomeOf } from './errors.js';
-import type { FoundHandler } from './explorer.js';
-import { resultOf, shortcuts } from './shortcuts.js';
+import type { FoundHandler, HostModule } from './explorer.js';
+import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from './wiring.js';
-import { parametersFactory } from './parameters.js';
 
-/** `ExecutionContext.getType()` of handlers. */
-export const CONTEXT_TYPE = 'trunkline';
+export { CONTEXT_TYPE } from './handler-pipeline.js';
 
 /** What request-scoped providers get when they inject Nest's `REQUEST`. */
 export interface TrunklineRequest {
@@ -21,114 +14,51 @@ export interface TrunklineRequest {
   readonly message: Message;
 }
 
-type Method = (...args: unknown[]) => unknown;
-
 /** Runs handler methods through Nest's guards, pipes, interceptors and filters, request scope included. */
 export class HandlerRunner {
   readonly #contexts: ExternalContextCreator;
-  readonly #injector = new Injector();
+  readonly #modules: ModulesContainer;
 
   constructor(contexts: ExternalContextCreator, modules: ModulesContainer) {
-    // Nest looks for the module of an external handler among providers only; a controller's class guards would not be found.
-    this.#contexts = Object.assign(Object.create(contexts) as ExternalContextCreator, {
-      getContextModuleKey: (type: Parameters<ExternalContextCreator['getContextModuleKey']>[0]): string => {
-        if (type === undefined) return '';
-        for (const [key, module] of modules.entries()) {
-          if (module.hasProvider(type) || module.controllers.has(type)) return key;
-        }
-        return '';
-      },
-      filtersContextCreator: quietAboutOutcomes(contexts),
-      ...shortcuts(contexts),
-    });
+    this.#contexts = contexts;
+    this.#modules = modules;
   }
 
-  /** The handler as a function of payload and message. `isCall` decides how Nest's HTTP errors are told to a caller. */
+  /** Returns the handler as a function of payload and message. `isCall` decides how Nest's HTTP errors are reported. */
   runner(handler: FoundHandler, isCall: boolean): RunHandler {
     const failed = (reason: unknown): never => {
       throw outcomeOf(reason, isCall);
     };
-    if (handler.wrapper.isDependencyTreeStatic()) return this.#static(handler, failed);
-    const run = this.#scoped(handler);
+    const { wrapper } = handler;
+    const [moduleKey, host] = this.#hostOf(handler);
+    checkDeclaredEnhancers(handler, host);
+    const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
+    if (wrapper.isDependencyTreeStatic()) return pipeline.singleton(wrapper.instance, failed);
+    const run = requestScoped(handler, host, pipeline);
     return (payload, message) => run(payload, message).catch(failed);
   }
 
-  #static({ wrapper, methodName }: FoundHandler, failed: (reason: unknown) => never): RunHandler {
-    const { instance } = wrapper;
-    const callback = Reflect.get(instance, methodName) as Method;
-    const enhancers = new Enhancers(this.#contexts);
-    const run = enhancers.contexts.create(
-      instance,
-      callback,
-      methodName,
-      PARAMETERS_METADATA,
-      parametersFactory,
-      undefined,
-      wrapper.id,
-      undefined,
-      CONTEXT_TYPE,
-    );
-    const direct = enhancers.directCall(callback.bind(instance), failed);
-    return direct ?? ((payload, message) => run(payload, message).catch(failed));
-  }
-
-  /** A new instance of the handler's class, and of all it injects by request, for each message. */
-  #scoped({ wrapper, methodName }: FoundHandler): (...given: Parameters<RunHandler>) => Promise<unknown> {
-    const { host } = wrapper;
-    if (host === undefined) throw new Error(`${String(wrapper.name)} belongs to no module`);
-    const collection = host.controllers.has(wrapper.token) ? host.controllers : host.providers;
-    const isDurable = wrapper.isDependencyTreeDurable();
-    return async (payload, message) => {
-      const request: TrunklineRequest = { payload, message };
-      const contextId = ContextIdFactory.getByRequest(request);
-      const parent: unknown = contextId.payload;
-      const provided = isDurable ? parent : Object.assign(request, parent);
-      this.#contexts.registerRequestProvider(provided, contextId);
-      const instance: object = await this.#injector.loadPerContext(wrapper.instance, host, collection, contextId);
-      const callback = Reflect.get(instance, methodName) as Method;
-      const run = this.#contexts.create(
-        instance,
-        callback,
-        methodName,
-        PARAMETERS_METADATA,
-        parametersFactory,
-        contextId,
-        wrapper.id,
-        undefined,
-        CONTEXT_TYPE,
-      );
-      return run(payload, message);
-    };
+  #hostOf({ wrapper, where }: FoundHandler): readonly [string, HostModule] {
+    for (const entry of this.#modules.entries()) if (entry[1] === wrapper.host) return entry;
+    throw new Error(`${where} does not belong to a module`);
   }
 }
 
-type FiltersContext = Pick<ExternalExceptionFilterContext, 'create'>;
-
-/**
- * Nest logs what no filter handled, with its stack, before it throws on. `Reject`, `RetryLater` and `CallFailed` are
- * answers, not errors, and a caller may give up: these are thrown on without a line.
- */
-function quietAboutOutcomes(contexts: ExternalContextCreator): FiltersContext {
-  const inner: unknown = Reflect.get(contexts, 'filtersContextCreator');
-  const made = inner as ExternalExceptionFilterContext;
-  return {
-    create: (...args) => {
-      const handler = made.create(...args);
-      const loud = handler.next.bind(handler);
-      const next = (reason: Error, host: ArgumentsHost): unknown => {
-        if (!isOutcome(reason)) return loud(reason, host);
-        const handled: unknown = handler.invokeCustomFilters(reason, host);
-        if (handled === undefined) throw reason;
-        return handled;
-      };
-      // Filters of microservices answer with observables, and so they throw.
-      handler.next = async (reason, host) => resultOf(await next(reason, host));
-      return handler;
-    },
+/** Resolves the handler's class, and its request-scoped dependencies, for each message. */
+function requestScoped(
+  { wrapper }: FoundHandler,
+  host: HostModule,
+  pipeline: HandlerPipeline,
+): (payload: unknown, message: Message) => Promise<unknown> {
+  // The ModuleRef of the handler's own module: another module may provide the same token.
+  const moduleRef = host.getProviderByKey<ModuleRef>(ModuleRef).instance;
+  const isDurable = wrapper.isDependencyTreeDurable();
+  return async (payload, message) => {
+    const request: TrunklineRequest = { payload, message };
+    const contextId = ContextIdFactory.getByRequest(request);
+    const parent: unknown = contextId.payload;
+    moduleRef.registerRequestByContextId(isDurable ? parent : Object.assign(request, parent), contextId);
+    const instance = await moduleRef.resolve<object>(wrapper.token, contextId, { strict: true });
+    return pipeline.scoped(instance, contextId)(payload, message);
   };
-}
-
-function isOutcome(reason: Error): boolean {
-  if (reason instanceof TrunklineError) return reason.code === 'ABORTED';
-  return reason instanceof Reject || reason instanceof RetryLater || reason instanceof CallFailed;
 }

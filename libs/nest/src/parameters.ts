@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import type { Message } from '@trunkline/bus';
-import type { ParamsFactory } from '@nestjs/core/helpers/external-context-creator.js';
+import type { ParamsFactory } from '@nestjs/core';
 import type { PipeTransform, Type } from '@nestjs/common';
 import { PARAMETERS_METADATA } from './contract-metadata.js';
 
@@ -12,6 +12,8 @@ const PAYLOAD = 3;
 const KEY = 101;
 const HEADERS = 102;
 const CONTEXT = 103;
+
+const ROUTE_ARGUMENTS_METADATA = '__routeArguments__';
 
 type Pipe = PipeTransform | Type<PipeTransform>;
 
@@ -45,7 +47,20 @@ function parameter(kind: number, data: string | undefined, pipes: readonly Pipe[
   return (target, key, index) => {
     if (key === undefined) throw new TypeError('a parameter decorator of a handler belongs on a method');
     define(target, key, kind, { index, data, pipes });
+    registerPipeClasses(target, `${String(key)}:${kind}:${index}`, pipes);
   };
+}
+
+/**
+ * Nest instantiates a parameter's pipe classes only if it finds them in a method's route arguments, and otherwise skips
+ * them silently. They are listed on an empty, non-enumerable method, because the handler may also be an HTTP route.
+ */
+function registerPipeClasses(target: object, parameterName: string, pipes: readonly Pipe[]): void {
+  const classes = pipes.filter((pipe) => typeof pipe === 'function');
+  if (classes.length === 0) return;
+  const holder = `trunkline:pipes:${target.constructor.name}:${parameterName}`;
+  Object.defineProperty(target, holder, { value: () => {}, configurable: true, writable: true });
+  Reflect.defineMetadata(ROUTE_ARGUMENTS_METADATA, { [holder]: { pipes: classes } }, target.constructor, holder);
 }
 
 function define(target: object, key: string | symbol, kind: number, metadata: ParameterMetadata): void {

@@ -1,8 +1,8 @@
-import type { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
-import type { InterceptorsConsumer } from '@nestjs/core/interceptors/interceptors-consumer.js';
+import type { ExternalContextCreator } from '@nestjs/core';
 import { isObservable, lastValueFrom } from 'rxjs';
+import type { NestInternals } from './nest-internals.js';
 
-/** A parameter of a handler as Nest knows it. `type` is a number when it is one of ours, a text when an application made it. */
+/** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
 export interface NestParameter {
   readonly index: number;
   readonly type: unknown;
@@ -10,19 +10,18 @@ export interface NestParameter {
   extractValue(...args: unknown[]): unknown;
 }
 
-type Intercept = InterceptorsConsumer['intercept'];
+type Intercept = NestInternals['interceptorsConsumer']['intercept'];
 
 /**
- * Ways around what Nest does for each message although this handler has no pipes and no interceptors: eight promises, which
- * cost more than the rest of the way from the log to the handler. With pipes or interceptors it is Nest's own way.
+ * Overrides that skip Nest's pipe and interceptor stages for a handler that has none. The empty stages create eight promises
+ * per message, which costs more than the rest of the delivery. With pipes or interceptors, Nest's own code runs.
  */
-export function shortcuts(contexts: ExternalContextCreator) {
-  const consumer = Reflect.get(contexts, 'interceptorsConsumer') as InterceptorsConsumer;
+export function shortcuts(contexts: ExternalContextCreator, { interceptorsConsumer: consumer }: NestInternals): object {
   const intercept: Intercept = (interceptors, args, instance, callback, next, type) =>
     interceptors.length === 0 ? next() : consumer.intercept(interceptors, args, instance, callback, next, type);
   return {
     createPipesFn: (pipes: readonly unknown[], parameters: readonly NestParameter[]): unknown =>
-      areAtHand(pipes, parameters)
+      needNoPipes(pipes, parameters)
         ? (args: unknown[], ...given: unknown[]) => {
             for (const parameter of parameters) args[parameter.index] = parameter.extractValue(...given);
           }
@@ -32,13 +31,13 @@ export function shortcuts(contexts: ExternalContextCreator) {
   };
 }
 
-/** What a handler or a filter answers; the last value of an observable, which is none when it has none. */
+/** The result of a handler or filter. An observable resolves to its last value, or to undefined if it is empty. */
 export function resultOf(result: unknown): unknown {
   return isObservable(result) ? lastValueFrom(result, { defaultValue: undefined }) : result;
 }
 
-/** Whether nobody has to look at the parameters, nor wait for one. */
-export function areAtHand(pipes: readonly unknown[], parameters: readonly NestParameter[]): boolean {
+/** Whether every parameter can be extracted synchronously, with no pipe. */
+export function needNoPipes(pipes: readonly unknown[], parameters: readonly NestParameter[]): boolean {
   const isPlain = ({ type, pipes: own }: NestParameter) => typeof type === 'number' && own.length === 0;
   return pipes.length === 0 && parameters.length > 0 && parameters.every(isPlain);
 }

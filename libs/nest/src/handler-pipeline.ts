@@ -1,0 +1,117 @@
+import type { ContextId, ExternalContextCreator } from '@nestjs/core';
+import type { Message } from '@trunkline/bus';
+import { PARAMETERS_METADATA } from './contract-metadata.js';
+import { Enhancers } from './enhancers.js';
+import type { FoundHandler } from './explorer.js';
+import { type NestInternals, internalsOf, withOverrides } from './nest-internals.js';
+import { outcomeFilters } from './outcome-filters.js';
+import { parametersFactory } from './parameters.js';
+import { resultOf, shortcuts } from './shortcuts.js';
+import type { RunHandler } from './wiring.js';
+
+/** `ExecutionContext.getType()` of handlers. */
+export const CONTEXT_TYPE = 'trunkline';
+
+type Method = (...args: unknown[]) => unknown;
+type Run = (payload: unknown, message: Message) => Promise<unknown>;
+type Failed = (reason: unknown) => never;
+
+/** Wraps one handler method in its guards, interceptors, pipes and filters. */
+export interface HandlerPipeline {
+  /** For a singleton. `failed` receives the errors that no filter handles. */
+  singleton(instance: object, failed: Failed): RunHandler;
+  /** For the instance that was created for one message. */
+  scoped(instance: object, contextId: ContextId): Run;
+}
+
+/**
+ * `moduleKey` names the module that holds the handler's enhancers. Most versions of Nest find that module only for class
+ * providers, and silently skip the guard classes of a controller, so both pipelines supply the key themselves.
+ */
+export function handlerPipeline(
+  contexts: ExternalContextCreator,
+  handler: FoundHandler,
+  moduleKey: string,
+): HandlerPipeline {
+  const internals = internalsOf(contexts);
+  return internals === undefined
+    ? publicPipeline(contexts, handler, moduleKey)
+    : optimizedPipeline(contexts, internals, handler, moduleKey);
+}
+
+/** Skips the stages that a handler does not use, and does not log expected outcomes. */
+function optimizedPipeline(
+  contexts: ExternalContextCreator,
+  internals: NestInternals,
+  handler: FoundHandler,
+  moduleKey: string,
+): HandlerPipeline {
+  const optimized = withOverrides(contexts, {
+    getContextModuleKey: () => moduleKey,
+    handlerMetadataStorage: singleEntryCache(),
+    filtersContextCreator: outcomeFilters(internals.filtersContextCreator),
+    ...shortcuts(contexts, internals),
+  });
+  return {
+    singleton: (instance, failed) => {
+      const enhancers = new Enhancers(optimized, internals);
+      const run = wrap(enhancers.contexts, handler, instance);
+      const direct = enhancers.directCall(methodOf(handler, instance).bind(instance), failed);
+      return direct ?? ((payload, message) => run(payload, message).catch(failed));
+    },
+    scoped: (instance, contextId) => wrap(optimized, handler, instance, contextId),
+  };
+}
+
+/** Uses only public methods, called on Nest's own object, so it also works if the fields become `#private`. */
+function publicPipeline(contexts: ExternalContextCreator, handler: FoundHandler, moduleKey: string): HandlerPipeline {
+  const create = (instance: object, contextId?: ContextId): Run => {
+    // `create` is synchronous, so no other user of this object sees the override.
+    const own = Object.getOwnPropertyDescriptor(contexts, 'getContextModuleKey');
+    contexts.getContextModuleKey = () => moduleKey;
+    try {
+      const run = wrap(contexts, handler, instance, contextId);
+      // Microservice filters return observables, and rethrow through them.
+      return (payload, message) => run(payload, message).then(resultOf);
+    } finally {
+      if (own === undefined) Reflect.deleteProperty(contexts, 'getContextModuleKey');
+      else Object.defineProperty(contexts, 'getContextModuleKey', own);
+    }
+  };
+  return {
+    singleton: (instance, failed) => {
+      const run = create(instance);
+      return (payload, message) => run(payload, message).catch(failed);
+    },
+    scoped: create,
+  };
+}
+
+function wrap(contexts: ExternalContextCreator, handler: FoundHandler, instance: object, contextId?: ContextId): Run {
+  return contexts.create(
+    instance,
+    methodOf(handler, instance),
+    handler.methodName,
+    PARAMETERS_METADATA,
+    parametersFactory,
+    contextId,
+    handler.wrapper.id,
+    undefined,
+    CONTEXT_TYPE,
+  );
+}
+
+function methodOf({ methodName }: FoundHandler, instance: object): Method {
+  return Reflect.get(instance, methodName) as Method;
+}
+
+/** Nest 11 caches parameter metadata by class name, which mixes up classes that share a name. Each handler gets its own cache. */
+function singleEntryCache(): { get(): unknown; set(instance: object, key: string, metadata: unknown): void } {
+  let cached: unknown;
+  return {
+    get: () => cached,
+    set: (_instance, _key, metadata) => {
+      cached = metadata;
+    },
+  };
+}
