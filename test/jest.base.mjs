@@ -6,7 +6,7 @@ export const rootDir = fileURLToPath(new URL('..', import.meta.url));
 export const base = {
   rootDir,
   reporters: ['default', '<rootDir>/test/figure-reporter.mjs'],
-  testEnvironment: 'node',
+  testEnvironment: '<rootDir>/test/jest/environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['trunkline-source', 'node', 'node-addons'] },
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },

@@ -5,7 +5,10 @@ import { base } from './jest.base.mjs';
 export default {
   ...base,
   reporters: [...base.reporters, '<rootDir>/test/conformance/proof-reporter.mjs'],
-  maxWorkers: Math.max(2, Math.floor(availableParallelism() / 2)),
+  testEnvironment: '<rootDir>/test/jest/quiet-environment.mjs',
+  // More workers than cores on a small machine: specs with real brokers mostly wait for timers and the disk.
+  maxWorkers: Math.max(4, Math.floor(availableParallelism() / 2)),
+  testSequencer: '<rootDir>/test/conformance/longest-first.mjs',
   testTimeout: 30_000, // A busy machine is slow; what hangs is still found.
   testMatch: [
     '<rootDir>/libs/*/src/**/*.spec.ts',

@@ -1,13 +1,18 @@
-// Jest begins with the largest files where it has no times of an earlier run, as on a fresh clone. These are short, and hold
-// all that every engine must do: one that began last would run on alone for minutes.
+// Without timings from an earlier run, as on a fresh clone, Jest starts the largest files first. These files are small
+// but slow: one that started last would run alone long after the others had finished.
 import jestSequencer from '@jest/test-sequencer';
 
-const LONG = /engines\/(kafka-apache|cluster|redis-cluster|kafka-trunkline)\.spec|groups-(restart|mixed)\.spec/;
+const LONG = [
+  /engines\/(kafka-apache|cluster|redis-cluster|kafka-trunkline)\.spec/,
+  /groups-(restart|mixed)\.spec/,
+  /conformance\/(embedded|memory|cluster-groups|retries-over-restarts|nest-health)\.spec/,
+  /simulation\/corpus\.spec/,
+];
 
 export default class LongestFirst extends (jestSequencer.default ?? jestSequencer) {
   sort(tests) {
     const sorted = super.sort(tests);
-    const isLong = ({ path }) => LONG.test(path);
+    const isLong = ({ path }) => LONG.some((pattern) => pattern.test(path));
     return [...sorted.filter(isLong), ...sorted.filter((test) => !isLong(test))];
   }
 }
