@@ -1,7 +1,8 @@
 import { TrunklineError } from '@trunkline/bus';
 import { asError } from '@trunkline/kernel';
-import { Cluster, Redis, type RedisOptions as ClientOptions } from 'ioredis';
+import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
 import { asTrunklineError } from './errors.js';
+import { ioredis } from './ioredis.js';
 import type { RedisSettings } from './options.js';
 import type { Script } from './scripts.js';
 
@@ -102,6 +103,7 @@ function saidBy(reason: unknown): string {
 }
 
 function clientOf(settings: RedisSettings, connectionName: string): Redis | Cluster {
+  const { Cluster, Redis } = ioredis();
   const { url, nodes, username, password, tls, connectTimeoutMs, requestTimeoutMs } = settings;
   const pauseMs = (times: number): number => Math.min(PAUSE_MAX_MS, PAUSE_FIRST_MS * 2 ** Math.min(times, 10));
   const shared = {

@@ -1,4 +1,5 @@
-import { Cluster, type Redis } from 'ioredis';
+import type { Cluster, Redis } from 'ioredis';
+import { ioredis } from './ioredis.js';
 import { asTrunklineError } from './errors.js';
 import { leaseKey } from './keys.js';
 import type { RedisParts } from './parts.js';
@@ -42,7 +43,7 @@ export async function overviewOf(
   isWanted: (channel: string) => boolean,
 ): Promise<readonly ChannelOverview[]> {
   const { client } = parts.reads;
-  const nodes = client instanceof Cluster ? client.nodes('master') : [client];
+  const nodes = client instanceof ioredis().Cluster ? client.nodes('master') : [client];
   const found = await Promise.all(nodes.map((node) => channelsAt(node, parts)));
   const wanted = [...new Set(found.flat())].filter(isWanted).toSorted();
   return await Promise.all(wanted.map((channel) => channelOverview(parts, channel)));

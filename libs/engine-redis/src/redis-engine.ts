@@ -15,6 +15,7 @@ import type { Cluster, Redis } from 'ioredis';
 import { Channels } from './channels.js';
 import { Connection } from './connection.js';
 import { Keys, leaseKey } from './keys.js';
+import { ioredis } from './ioredis.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { type ChannelOverview, overviewOf } from './overview.js';
 import type { RedisParts } from './parts.js';
@@ -72,6 +73,7 @@ export class RedisEngine implements Engine {
   #isClosed = false;
 
   constructor(options: RedisOptions) {
+    ioredis(); // A missing package is reported here, not as a failed connection.
     this.#settings = redisSettings(options);
     this.#logger = options.logger ?? silentLogger;
     this.messageBytesMax = this.#settings.messageBytesMax;

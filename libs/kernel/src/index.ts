@@ -9,6 +9,7 @@ export * from './invariant.js';
 export * from './lane.js';
 export * from './logger.js';
 export * from './network.js';
+export * from './optional-peer.js';
 export * from './random.js';
 export * from './replicated-state.js';
 export * from './soon.js';

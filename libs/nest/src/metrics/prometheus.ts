@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import type { Bus } from '@trunkline/bus';
+import { explainMissingPeer } from '@trunkline/kernel';
 import { FIGURES, type Figure, commonLabels } from './figures.js';
 
 /** Where figures are shown: a `Registry` of prom-client. */
@@ -17,7 +18,7 @@ export function registryFor(wanted: boolean | MetricsRegistry | undefined): Metr
     const { register } = createRequire(import.meta.url)('prom-client') as typeof import('prom-client');
     return register;
   } catch (reason) {
-    if (wanted === true) throw reason;
+    if (wanted === true) throw explainMissingPeer('prom-client', 'The option "metrics: true"', reason);
     return undefined;
   }
 }

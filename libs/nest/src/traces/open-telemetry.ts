@@ -1,4 +1,8 @@
 import { createRequire } from 'node:module';
+import { explainMissingPeer } from '@trunkline/kernel';
+
+/** Where every 1.x copy of the API keeps what an SDK has registered. */
+const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 
 /** OpenTelemetry's API, as the application has it. */
 export type OpenTelemetry = typeof import('@opentelemetry/api');
@@ -9,11 +13,13 @@ export type OpenTelemetry = typeof import('@opentelemetry/api');
  */
 export function openTelemetry(isWanted: boolean | undefined): OpenTelemetry | undefined {
   if (isWanted === false) return undefined;
+  // Other packages install the API too; without an SDK there is no need to load it.
+  if (isWanted === undefined && !(REGISTRY in globalThis)) return undefined;
   let api: OpenTelemetry;
   try {
     api = createRequire(import.meta.url)('@opentelemetry/api');
   } catch (reason) {
-    if (isWanted === true) throw reason;
+    if (isWanted === true) throw explainMissingPeer('@opentelemetry/api', 'The option "traces: true"', reason);
     return undefined;
   }
   return isWanted === true || hasSdk(api) ? api : undefined;
