@@ -6,6 +6,8 @@ import { placeOf, type Place, type SourceTree } from './source-tree.js';
 const SCOPE = '@trunkline/';
 /** What tests of applications import, ours as everybody's. */
 const TEST_KIT = 'nest/testing';
+/** Re-exported as `trunkline/testing` and `trunkline/transport`. */
+const NEST_SUBPATHS = [TEST_KIT, 'nest/transport'];
 
 /** Imports that the table does not allow, a sentence each. */
 export function* importViolations(tree: SourceTree): Generator<string> {
@@ -52,6 +54,7 @@ function packageFault(place: Place, imported: string, isAvailable: () => boolean
 
 function libFault({ kind, name, isProduct }: Place, lib: string): string | undefined {
   if (lib === TEST_KIT && kind === 'apps' && !isProduct) return undefined;
+  if (kind === 'libs' && name === 'entries' && NEST_SUBPATHS.includes(lib)) return undefined;
   if (lib.includes('/')) return `enters ${lib} by a path inside the package; import @trunkline/${lib.split('/')[0]}`;
   if (LAYERS[lib] === undefined && lib !== TESTING)
     return `may not import ${lib}: it is an app, or there is no such lib`;

@@ -55,7 +55,7 @@ function usedBy(tree: SourceTree, by: Place): ReadonlySet<string> {
   for (const [path, text] of tree) {
     const place = placeOf(path);
     if (place?.kind !== by.kind || place.name !== by.name || !place.isProduct) continue;
-    for (const imported of importsOf(text)) if (imported.startsWith(SCOPE)) used.add(imported.slice(SCOPE.length));
+    for (const imported of importsOf(text)) if (imported.startsWith(SCOPE)) used.add(imported.split('/')[1] ?? '');
   }
   return used;
 }

@@ -56,6 +56,24 @@ export const LAYERS: Readonly<Record<string, Row>> = {
   // It fills the bus's ports with Node's clock and dice, so it needs the platform; its `testing` entry runs in memory.
   nest: { imports: ['kernel', 'bus', 'platform', 'engine-memory'], pure: false, thirdParty: NEST },
   'engine-embedded': { imports: ['kernel', 'bus', 'engine-kafka', 'broker', 'platform'], pure: false },
+
+  // Only re-exports: the entry points of the `trunkline` package.
+  entries: {
+    imports: [
+      'bus',
+      'claims',
+      'client',
+      'engine-embedded',
+      'engine-kafka',
+      'engine-memory',
+      'engine-redis',
+      'kernel',
+      'nest',
+      'platform',
+      'postgres',
+    ],
+    pure: PURE,
+  },
 };
 
 /** May import every lib; only tests import it. */

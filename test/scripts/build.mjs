@@ -1,4 +1,4 @@
-// Builds the contracts (protobuf) and every lib and app. Fast when nothing has changed.
+// Builds the contracts (protobuf), every lib and app, and the `trunkline` package. Fast when nothing has changed.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +27,8 @@ const sources = ['libs', 'apps'].flatMap((kind) => readdirSync(kind).map((name) 
 const builtMs = existsSync(stamp) ? statSync(stamp).mtimeMs : 0;
 const isBuilt = sources.every((folder) => existsSync(`${folder}/dist`) && newest(`${folder}/src`) < builtMs);
 const isConfigured = ['proto', 'test/scripts'].every((folder) => newest(folder) < builtMs);
-if (!isBuilt || !isConfigured || statSync('tsconfig.json').mtimeMs > builtMs) build();
+const hasSameManifests = ['package.json', 'tsconfig.json'].every((file) => statSync(file).mtimeMs <= builtMs);
+if (!existsSync('dist') || !isBuilt || !isConfigured || !hasSameManifests) build();
 
 function build() {
   for (const app of ['email', 'query']) {
@@ -43,8 +44,7 @@ function build() {
   }
   const compiledAt = new Date(); // What changes from here on is not surely in this build.
   run('node_modules/typescript/bin/tsc', ['-b']);
-  run('test/scripts/bundle-libs.mjs', []);
-  run('test/scripts/bundle-apps.mjs', []);
+  run('test/scripts/bundle/main.mjs', []);
   mkdirSync('node_modules/.cache', { recursive: true });
   writeFileSync(stamp, '');
   utimesSync(stamp, compiledAt, compiledAt);

@@ -1,35 +1,20 @@
 #!/usr/bin/env node
-// Starts what `npm run build` made. Plain JavaScript, so that it can say what is missing.
-import { existsSync, statSync } from 'node:fs';
+// Starts the built program, in the checkout and in the installed package alike. Plain JavaScript, so that it can
+// report an old Node or a missing build.
+import { existsSync } from 'node:fs';
 import module from 'node:module';
-import { fileURLToPath } from 'node:url';
 
+const program = new URL('../../../dist/esm/broker.js', import.meta.url);
 const [major, minor] = process.versions.node.split('.').map(Number);
-const [neededMajor, neededMinor] = major <= 20 ? [20, 19] : [22, 3];
-const root = fileURLToPath(new URL('../../../', import.meta.url));
-const dist = fileURLToPath(new URL('../dist/', import.meta.url));
 
-/** Whether the bundle is younger than every compiled lib: `tsc -b` alone leaves an old one behind. */
-function bundleIsFresh() {
-  const madeMs = statSync(`${dist}bundle/main.js`, { throwIfNoEntry: false })?.mtimeMs;
-  if (madeMs === undefined) return false;
-  const built = ['kernel', 'platform', 'records', 'protocol', 'raft', 'log', 'coordinator', 'metadata', 'broker'];
-  const stamps = [`${dist}.tsbuildinfo`, ...built.map((lib) => `${root}libs/${lib}/dist/.tsbuildinfo`)];
-  return stamps.every((path) => (statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0) <= madeMs);
-}
-
-const problem =
-  major < neededMajor || (major === neededMajor && minor < neededMinor)
-    ? `Node ${process.versions.node} is too old, ${neededMajor}.${neededMinor} or newer is needed`
-    : !existsSync(`${dist}main.js`)
-      ? `${dist}main.js is missing; run "npm run build" first`
-      : undefined;
-
-if (problem === undefined) {
-  module.enableCompileCache?.(); // Since Node 22.8: keeps compiled code between starts, in the temp directory.
-  const { main } = await import(bundleIsFresh() ? '../dist/bundle/main.js' : '../dist/main.js');
-  main();
-} else {
-  process.stderr.write(`trunkline-broker: ${problem}\n`);
+if (major < 20 || (major === 20 && minor < 19)) {
+  process.stderr.write(`trunkline-broker: Node ${process.versions.node} is not supported; use 20.19 or newer\n`);
   process.exitCode = 1;
+} else if (!existsSync(program)) {
+  process.stderr.write('trunkline-broker: the program is not built; run "npm run build" in the checkout\n');
+  process.exitCode = 1;
+} else {
+  module.enableCompileCache?.(); // Keeps compiled code between starts, on Node 22 and newer.
+  const { main } = await import(program.href);
+  main();
 }

@@ -1,25 +1,20 @@
 #!/usr/bin/env node
-// Starts what `npm run build` made. Plain JavaScript, so that it can say what is missing.
+// Starts the built program, in the checkout and in the installed package alike. Plain JavaScript, so that it can
+// report an old Node or a missing build.
 import { existsSync } from 'node:fs';
 import module from 'node:module';
-import { fileURLToPath } from 'node:url';
 
+const program = new URL('../../../dist/esm/cli.js', import.meta.url);
 const [major, minor] = process.versions.node.split('.').map(Number);
-const [neededMajor, neededMinor] = major <= 20 ? [20, 19] : [22, 3];
-const built = fileURLToPath(new URL('../dist/bundle/main.js', import.meta.url));
 
-const problem =
-  major < neededMajor || (major === neededMajor && minor < neededMinor)
-    ? `Node ${process.versions.node} is too old, ${neededMajor}.${neededMinor} or newer is needed`
-    : !existsSync(built)
-      ? `${built} is missing; run "npm run build" first`
-      : undefined;
-
-if (problem === undefined) {
-  module.enableCompileCache?.(); // Since Node 22.8: keeps compiled code between starts, in the temp directory.
-  const { main } = await import('../dist/bundle/main.js');
-  await main();
-} else {
-  process.stderr.write(`trunkline: ${problem}\n`);
+if (major < 20 || (major === 20 && minor < 19)) {
+  process.stderr.write(`trunkline: Node ${process.versions.node} is not supported; use 20.19 or newer\n`);
   process.exitCode = 1;
+} else if (!existsSync(program)) {
+  process.stderr.write('trunkline: the program is not built; run "npm run build" in the checkout\n');
+  process.exitCode = 1;
+} else {
+  module.enableCompileCache?.(); // Keeps compiled code between starts, on Node 22 and newer.
+  const { main } = await import(program.href);
+  await main();
 }

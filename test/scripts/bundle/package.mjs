@@ -1,0 +1,85 @@
+// Builds dist/ of the `trunkline` package: every entry point as ESM and as CommonJS, and the two programs.
+// libs/entries/README.md explains which build is loaded when.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { basename } from 'node:path';
+import { replaceDirectory, writeBundle } from './bundler.mjs';
+import { collectDeclarations, packageOf, writeDeclarations } from './declarations.mjs';
+
+const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+const entries = Object.values(manifest.exports).flatMap(({ 'trunkline-source': source }) =>
+  source === undefined ? [] : basename(source, '.ts'),
+);
+const libraryInput = {
+  ...Object.fromEntries(entries.map((entry) => [entry, `./libs/entries/dist/${entry}.js`])),
+  'optional-peer': './libs/kernel/dist/optional-peer.js',
+};
+const programInput = { cli: './apps/cli/dist/main.js', broker: './apps/broker/dist/main.js' };
+
+/**
+ * The broker program always serves metrics, while an app gets them only if it installs prom-client. The broker's copy
+ * is installed under another name, so that it does not switch them on in every app.
+ */
+const aliases = { 'prom-client': 'broker-prom-client' };
+
+/** @returns {Promise<void>} */
+export async function bundlePackage() {
+  const declarations = collectDeclarations(entries.map((entry) => `libs/entries/dist/${entry}.d.ts`));
+  const optionalPeers = Object.keys(manifest.peerDependenciesMeta);
+  await replaceDirectory('dist', async (dist) => {
+    const common = { inlineWorkspaces: true, aliases };
+    const input = { ...libraryInput, ...programInput };
+    const chunks = await writeBundle({ ...common, input, dir: `${dist}/esm`, format: 'esm' });
+    await writeBundle({ ...common, input: libraryInput, dir: `${dist}/cjs`, format: 'cjs' });
+    writeFileSync(`${dist}/cjs/package.json`, '{ "type": "commonjs" }\n');
+    for (const format of ['esm', 'cjs'])
+      writeDeclarations(declarations.files, `${dist}/${format}/types`, optionalPeers);
+    writeTransportLoaders(dist, chunks.find(({ fileName }) => fileName === 'transport.js').exports);
+
+    const ownFiles = new Set(chunks.map(({ fileName }) => fileName));
+    const imported = chunks.flatMap(({ imports, dynamicImports }) => [...imports, ...dynamicImports]);
+    assertDeclared([...imported.filter((id) => !ownFiles.has(id)), ...declarations.packages]);
+  });
+}
+
+/**
+ * `trunkline/transport` extends classes of an optional peer, so it cannot load that peer lazily, and a failed static
+ * import ends the load before any of our code runs. These loaders catch that failure and add the install command.
+ *
+ * @param {string} dist
+ * @param {readonly string[]} names What the entry exports.
+ * @returns {void}
+ */
+function writeTransportLoaders(dist, names) {
+  const peer = `'@nestjs/microservices', 'trunkline/transport'`;
+  const forImport = [
+    `import { explainMissingPeer } from './optional-peer.js';`,
+    `export const { ${names.join(', ')} } = await import('./transport.js').catch((reason) => {`,
+    `  throw explainMissingPeer(${peer}, reason);`,
+    `});\n`,
+  ];
+  const forRequire = [
+    `try {`,
+    `  module.exports = require('./transport.js');`,
+    `} catch (reason) {`,
+    `  throw require('./optional-peer.js').explainMissingPeer(${peer}, reason);`,
+    `}\n`,
+  ];
+  writeFileSync(`${dist}/esm/transport-loader.js`, forImport.join('\n'));
+  for (const format of ['esm', 'cjs']) writeFileSync(`${dist}/${format}/transport-loader.cjs`, forRequire.join('\n'));
+}
+
+/**
+ * Every package resolves in the checkout, so an undeclared one would fail only on a user's machine.
+ *
+ * @param {readonly string[]} specifiers
+ * @returns {void}
+ */
+function assertDeclared(specifiers) {
+  const declared = { ...manifest.dependencies, ...manifest.peerDependencies };
+  const names = specifiers.filter((id) => !isBuiltin(id)).map((id) => packageOf(aliases[id] ?? id));
+  const missing = [...new Set(names)].filter((name) => !(name in declared));
+  if (missing.length > 0) {
+    throw new Error(`the package imports ${missing.join(', ')}; declare each in the root package.json`);
+  }
+}

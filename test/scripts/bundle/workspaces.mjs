@@ -1,0 +1,18 @@
+// Builds dist/bundle of each lib, which is what `import '@trunkline/x'` loads. The libs stay separate packages.
+import { readdirSync, readFileSync } from 'node:fs';
+import { replaceDirectory, writeBundle } from './bundler.mjs';
+
+const BUNDLED = /^\.\/dist\/bundle\/(.*)\.js$/;
+
+/** @returns {Promise<void>} */
+export async function bundleWorkspaces() {
+  for (const name of readdirSync('libs')) {
+    const { exports = {} } = JSON.parse(readFileSync(`libs/${name}/package.json`, 'utf8'));
+    const entries = Object.values(exports).flatMap((conditions) => BUNDLED.exec(conditions.default)?.[1] ?? []);
+    if (entries.length === 0) continue;
+    const input = Object.fromEntries(entries.map((entry) => [entry, `./libs/${name}/dist/${entry}.js`]));
+    await replaceDirectory(`libs/${name}/dist/bundle`, (dir) =>
+      writeBundle({ input, dir, format: 'esm', inlineWorkspaces: false }),
+    );
+  }
+}
