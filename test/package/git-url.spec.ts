@@ -1,0 +1,31 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { afterAll, expect, it } from '@jest/globals';
+import { Project, tarball } from './project.js';
+
+const repository = new Project('machine');
+const app = new Project('machine');
+afterAll(() => Promise.all([repository.close(), app.close()]));
+
+/** Commits the working tree to a new repository, so that uncommitted changes are tested too, as in the tarball. */
+async function commitWorkingTree(): Promise<void> {
+  const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
+  for (const path of String(listed).split('\0').filter(existsSync)) cpSync(path, join(repository.dir, path));
+  await repository.run('git', 'init');
+  await repository.run('git', 'add', '.');
+  await repository.run('git', '-c', 'user.name=test', '-c', 'user.email=test@example.com', 'commit', '-m', 'test');
+}
+
+it('installs the same files from a git URL as from the tarball', async () => {
+  await commitWorkingTree();
+  app.write('package.json', '{}');
+  await app.run('npm', 'install', `git+${pathToFileURL(repository.dir).href}`);
+  await app.run('tar', '-xzf', tarball());
+
+  expect(await app.run('diff', '-rq', '--exclude=node_modules', 'package', 'node_modules/trunkline')).toBe('');
+  expect(app.read('package-lock.json')).not.toContain('@trunkline/');
+  expect(await app.run('trunkline', '--version')).toContain(JSON.parse(app.read('package/package.json')).version);
+  expect(await app.run('node', '-p', 'require("trunkline").TrunklineModule.name')).toBe('TrunklineModule');
+});

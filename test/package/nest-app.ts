@@ -1,0 +1,92 @@
+import { cpSync, readFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { startRedis, until } from '@trunkline/testing';
+import { type NodeChoice, Project, tarball } from './project.js';
+
+export interface NestApp {
+  readonly node: NodeChoice;
+  /** The version of `@nestjs/cli` that generates the project. */
+  readonly cli: string;
+  readonly newFlags: readonly string[];
+  readonly platform: 'Express' | 'Fastify';
+  /** Installed beside what the generated project has. */
+  readonly packages: readonly string[];
+  /** Arguments of `nest build`, one string per build. */
+  readonly builds: readonly string[];
+}
+
+/** Tools of the generated project that are slow to install and take no part in building or testing. */
+const UNUSED_TOOLS = /lint|prettier|globals|mau|coverage/;
+
+/** Generates a project with `nest new`, installs the tarball, and builds, runs and tests the shop in it. */
+export function describeNestApp(title: string, app: NestApp): void {
+  describe(title, () => {
+    const project = new Project(app.node);
+    beforeAll(() => generate(project, app));
+    afterAll(() => project.close());
+
+    it('passes a trunkline/testing test with its stock test runner', async () => {
+      expect(await project.run('npm', 'test')).toMatch(/Tests:? +2 passed/);
+    });
+
+    it.each(app.builds)('runs on the embedded engine after nest build %s', async (flags) => {
+      project.delete('dist');
+      await project.run('nest', 'build', ...flags.split(' '));
+      await exercise(project, { DATA_DIR: join(project.dir, 'data', flags) });
+    });
+
+    it('runs on Redis', async () => {
+      const redis = await startRedis();
+      try {
+        await exercise(project, { REDIS_URL: redis.url });
+      } finally {
+        await redis.close();
+      }
+    });
+  });
+}
+
+async function generate(project: Project, { cli, newFlags, platform, packages }: NestApp): Promise<void> {
+  project.write('package.json', '{}');
+  await project.run('npm', 'install', `@nestjs/cli@${cli}`);
+  await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...newFlags);
+  cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
+  for (const path of ['shop', 'src', 'test']) project.delete(path);
+
+  const manifest = JSON.parse(project.read('package.json'));
+  const tools = Object.entries(manifest.devDependencies).filter(([name]) => !UNUSED_TOOLS.test(name));
+  project.write('package.json', JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(tools) }));
+  await project.run('npm', 'install', tarball(), ...packages);
+
+  const sources = new URL('app/', import.meta.url);
+  const adapter = `export { ${platform}Adapter as HttpAdapter } from '@nestjs/platform-${platform.toLowerCase()}';\n`;
+  project.write('src/http-adapter.ts', adapter);
+  for (const name of readdirSync(sources)) {
+    const code = readFileSync(new URL(name, sources), 'utf8');
+    // A CommonJS project imports its own files without an extension.
+    project.write(`src/${name}`, manifest.type === 'module' ? code : code.replaceAll(".js';", "';"));
+  }
+}
+
+async function exercise(project: Project, env: NodeJS.ProcessEnv): Promise<void> {
+  const app = project.start('node', ['dist/main.js'], env);
+  const [, url] = await app.printed(/^ready (\S+)\n/m);
+  const get = async (path: string): Promise<unknown> => (await fetch(`${url}/${path}`)).json();
+
+  await fetch(`${url}/orders/ada@example.com`, { method: 'POST' });
+  await until('the order has become a finished job', async () => JSON.stringify(await get('sent')) !== '[]');
+  expect(await get('sent')).toEqual(['ada@example.com']);
+  expect(await get('price/anvil')).toEqual({ price: 5 });
+  expect(await get('price/dynamite')).toEqual({ error: expect.stringContaining('Forbidden') });
+  expect(await get('greet/ada')).toEqual({ text: 'hello ada, call 1' });
+  expect(await get('greet/bob')).toEqual({ text: 'hello bob, call 1' });
+  expect(await get('double/21')).toEqual({ value: 42 });
+  expect(JSON.stringify(await get('asyncapi.json'))).toContain('"format":"email"');
+  expect(await get('health')).toMatchObject({ trunkline: { status: 'up' } });
+
+  await app.stop();
+  expect(app.output()).toContain('TrunklineModule dependencies initialized');
+  expect(app.output()).toContain('Shop.confirm');
+  expect(app.output()).not.toContain('Warning');
+}
