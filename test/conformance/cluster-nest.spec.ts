@@ -2,9 +2,9 @@ import 'reflect-metadata';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
-import { Bus, json, topic } from '@trunkline/bus';
-import { embedded } from '@trunkline/engine-embedded';
-import { Subscribe, TrunklineModule } from '@trunkline/nest';
+import { Bus, json, topic } from 'trunkline/bus';
+import { embedded } from 'trunkline/embedded';
+import { Subscribe, TrunklineModule } from 'trunkline';
 
 const OrderPlaced = topic('orders.placed', json<{ id: number }>());
 

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { describe, expect, it } from '@jest/globals';
-import { memory } from '@trunkline/engine-memory';
-import { Bus, TrunklineModule } from '@trunkline/nest';
+import { memory } from 'trunkline/memory';
+import { Bus, TrunklineModule } from 'trunkline';
 import { until } from '@trunkline/testing';
 import { Billing, LinesOf, OrderPlaced, TotalOf } from './billing.js';
 

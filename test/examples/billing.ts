@@ -1,7 +1,7 @@
 import { Injectable, Module } from '@nestjs/common';
-import { kafka } from '@trunkline/engine-kafka';
-import { Bus, Ctx, Key, type Message, Payload, Respond, Subscribe, TrunklineModule, Work } from '@trunkline/nest';
-import { call, dto, json, queue, topic } from '@trunkline/nest';
+import { kafka } from 'trunkline/kafka';
+import { Bus, Ctx, Key, type Message, Payload, Respond, Subscribe, TrunklineModule, Work } from 'trunkline';
+import { call, dto, json, queue, topic } from 'trunkline';
 import { IsEmail, IsString } from 'class-validator';
 
 export class Order {

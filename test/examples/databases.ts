@@ -1,8 +1,8 @@
 // What the page of @trunkline/postgres shows, with each library that it names: `test/conformance/engines/databases.spec.ts`
 // runs it on a PostgreSQL.
-import type { Bus, Message } from '@trunkline/bus';
-import { Subscribe, json, topic } from '@trunkline/nest';
-import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from '@trunkline/postgres';
+import type { Bus, Message } from 'trunkline/bus';
+import { Subscribe, json, topic } from 'trunkline';
+import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';
 import { sql } from 'drizzle-orm';
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';

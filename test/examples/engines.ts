@@ -1,11 +1,11 @@
 // What the pages of the engines and of claims show beside whole programs.
 import { Injectable } from '@nestjs/common';
-import { claimCheck, folder, s3 } from '@trunkline/claims';
-import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { MemoryStore, memory } from '@trunkline/engine-memory';
-import { redis, redisDedupeStore } from '@trunkline/engine-redis';
-import { Bus, type Engine, TrunklineModule, Work, json, queue } from '@trunkline/nest';
-import { nodeClock as clock, nodeRandom as random } from '@trunkline/platform';
+import { claimCheck, folder, s3 } from 'trunkline/claims';
+import { EmbeddedBroker } from 'trunkline/embedded';
+import { MemoryStore, memory } from 'trunkline/memory';
+import { redis, redisDedupeStore } from 'trunkline/redis';
+import { Bus, type Engine, TrunklineModule, Work, json, queue } from 'trunkline';
+import { nodeClock as clock, nodeRandom as random } from 'trunkline/bus';
 
 export async function onOneBroker() {
   const broker = await EmbeddedBroker.start({ memory: true });

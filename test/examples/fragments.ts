@@ -2,12 +2,12 @@
 import { Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
-import { claimCheck, folder } from '@trunkline/claims'; // or s3({ endpoint, bucket, credentials })
-import { kafka } from '@trunkline/engine-kafka';
-import { Bus, type Engine, type Message, Subscribe, TrunklineHealthIndicator, TrunklineModule } from '@trunkline/nest';
-import { json, topic } from '@trunkline/nest';
-import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
-import { PostgresOutbox } from '@trunkline/postgres';
+import { claimCheck, folder } from 'trunkline/claims'; // or s3({ endpoint, bucket, credentials })
+import { kafka } from 'trunkline/kafka';
+import { Bus, type Engine, type Message, Subscribe, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
+import { json, topic } from 'trunkline';
+import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
+import { PostgresOutbox } from 'trunkline/postgres';
 import { register } from 'prom-client';
 import { DataSource } from 'typeorm';
 

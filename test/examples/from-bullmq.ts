@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { Bus, type Message, Reject, Work, exponential, json, queue } from '@trunkline/nest';
+import { Bus, type Message, Reject, Work, exponential, json, queue } from 'trunkline';
 
 export const SendMail = queue('mail.send', json<{ to: string }>(), {
   retry: { attempts: 5, backoff: exponential(1_000, 60_000) },

@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { Bus, Reject, Respond, Subscribe, call, json, topic } from '@trunkline/nest';
+import { Bus, Reject, Respond, Subscribe, call, json, topic } from 'trunkline';
 
 export const OrderPlaced = topic('orders.placed', json<{ id: number }>());
 export const TotalOf = call('total.of', { request: json<{ id: number }>(), reply: json<number>() });

@@ -1,7 +1,7 @@
 import { Controller, Module } from '@nestjs/common';
 import { ClientsModule, MessagePattern, Payload } from '@nestjs/microservices';
-import { kafka } from '@trunkline/engine-kafka';
-import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
+import { kafka } from 'trunkline/kafka';
+import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
 
 const engine = kafka({ brokers: ['localhost:9092'] });
 

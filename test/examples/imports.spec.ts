@@ -2,8 +2,8 @@ import 'reflect-metadata';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { describe, expect, it } from '@jest/globals';
-import { memory } from '@trunkline/engine-memory';
-import { TrunklineModule } from '@trunkline/nest';
+import { memory } from 'trunkline/memory';
+import { TrunklineModule } from 'trunkline';
 import { Crm, People } from './imports.js';
 
 @Module({

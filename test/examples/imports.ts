@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { Bus, Respond, type UploadMessage, call, json } from '@trunkline/nest';
+import { Bus, Respond, type UploadMessage, call, json } from 'trunkline';
 
 interface Person {
   readonly email: string;

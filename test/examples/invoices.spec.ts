@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Test, type TestingModule } from '@nestjs/testing';
-import { Bus } from '@trunkline/nest';
-import { type TestBus, createTestBus } from '@trunkline/nest/testing';
+import { Bus } from 'trunkline';
+import { type TestBus, createTestBus } from 'trunkline/testing';
 import { AppModule, OrderPlaced, SendInvoice } from './billing.js';
 
 const ada = 'ada@example.com';

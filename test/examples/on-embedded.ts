@@ -1,6 +1,5 @@
-import { Bus, json, topic } from '@trunkline/bus';
-import { embedded } from '@trunkline/engine-embedded';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { Bus, json, nodeClock, nodeRandom, topic } from 'trunkline/bus';
+import { embedded } from 'trunkline/embedded';
 
 export async function main(): Promise<void> {
   const OrderPlaced = topic('orders.placed', json<{ id: number }>());

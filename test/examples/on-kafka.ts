@@ -1,6 +1,5 @@
-import { Bus, json, queue } from '@trunkline/bus';
-import { kafka } from '@trunkline/engine-kafka';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { Bus, json, nodeClock, nodeRandom, queue } from 'trunkline/bus';
+import { kafka } from 'trunkline/kafka';
 
 export async function main(): Promise<void> {
   const SendEmail = queue('email.send', json<{ to: string }>());

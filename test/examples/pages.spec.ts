@@ -3,8 +3,8 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Test } from '@nestjs/testing';
 import { expect, it } from '@jest/globals';
-import { memory } from '@trunkline/engine-memory';
-import { TrunklineModule } from '@trunkline/nest';
+import { memory } from 'trunkline/memory';
+import { TrunklineModule } from 'trunkline';
 import { Books } from './fragments.js';
 
 /** Without indentation: what stands in a class or a function here stands alone on a page. */

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NestFactory } from '@nestjs/core';
 import { describe, expect, it } from '@jest/globals';
-import { Bus } from '@trunkline/nest';
+import { Bus } from 'trunkline';
 import { until } from '@trunkline/testing';
 import { OrderPlaced, PriceOf, Shop, ShopModule } from './shop.js';
 

@@ -1,5 +1,5 @@
-import { embedded } from '@trunkline/engine-embedded';
-import { Bus, Respond, Subscribe, TrunklineModule, Work, call, exponential, json, queue, topic } from '@trunkline/nest';
+import { embedded } from 'trunkline/embedded';
+import { Bus, Respond, Subscribe, TrunklineModule, Work, call, exponential, json, queue, topic } from 'trunkline';
 import { Injectable, Module } from '@nestjs/common';
 
 export const OrderPlaced = topic('orders.placed', json<{ id: string; email: string }>());

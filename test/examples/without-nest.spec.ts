@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { Bus, bytes, call, every, exponential, json, queue, schema, text, topic } from '@trunkline/bus';
-import { memory } from '@trunkline/engine-memory';
-import { nodeClock as clock, nodeRandom as random } from '@trunkline/platform';
+import { Bus, bytes, call, every, exponential, json, queue, schema, text, topic } from 'trunkline/bus';
+import { memory } from 'trunkline/memory';
+import { nodeClock as clock, nodeRandom as random } from 'trunkline/bus';
 import { until } from '@trunkline/testing';
 import { z } from 'zod';
 
