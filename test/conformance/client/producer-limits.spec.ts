@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { KafkaClient } from '@trunkline/client';
 import { Metadata, errorCode } from '@trunkline/protocol';
@@ -167,8 +168,16 @@ for (const tested of kafkaBrokers())
         expect(await sent).toMatchObject({ offset: 0 });
       });
 
-      it('flushes nothing at once', async () => {
-        await kit.producer().flush();
+      it('resolves a flush with no pending records before the next event-loop tick', async () => {
+        const producer = kit.producer({ lingerMs: 30_000 });
+        const flush = (): Promise<string> =>
+          Promise.race([setImmediate('pending'), producer.flush().then(() => 'flushed')]);
+        expect(await flush()).toBe('flushed');
+
+        const sent = producer.send({ topic: await kit.topic(), value: 'x' });
+        expect(await flush()).toBe('pending');
+        await sent;
+        expect(await flush()).toBe('flushed');
       });
 
       it('ends a flush also when records were refused', async () => {

@@ -1,10 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Producer, ProducerOptions } from '@trunkline/client';
+import { KafkaClient, type Producer, type ProducerOptions } from '@trunkline/client';
 import { OffsetFetch } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
-import { itSinceFour, kafkaBrokersWith } from './brokers.js';
+import { itSinceFour, kafkaBrokersWith, nodePorts } from './brokers.js';
 import { codeOf } from './client-kit.js';
 import { ProducerKit } from './producer-kit.js';
+import { RecordingNetwork } from './recording-network.js';
 
 for (const tested of kafkaBrokersWith('transactions'))
   describe(`transactions with ${tested.name}`, () => {
@@ -93,14 +94,31 @@ for (const tested of kafkaBrokersWith('transactions'))
       expect(batches.map(({ baseSequence }) => baseSequence)).toEqual([0, 0, 0]);
     });
 
-    it('ends an empty transaction without a word to the broker', async () => {
-      const producer = await transactional();
-      producer.beginTransaction();
-      await producer.commitTransaction();
-      producer.beginTransaction();
-      await producer.abortTransaction();
-      producer.beginTransaction();
-      await producer.commitTransaction();
+    it('ends an empty transaction without sending a request', async () => {
+      const topic = await kit.topic();
+      const network = new RecordingNetwork();
+      const client = new KafkaClient({ bootstrap: kit.bootstrap }, nodePorts({ network }));
+      try {
+        const producer = client.producer({ transactionalId: kit.name('txn') });
+        await producer.initTransactions();
+        expect(network.takeRequests()).toContain('InitProducerId');
+
+        producer.beginTransaction();
+        await producer.commitTransaction();
+        producer.beginTransaction();
+        await producer.abortTransaction();
+        producer.beginTransaction();
+        await producer.commitTransaction();
+        expect(network.takeRequests()).toEqual([]);
+
+        producer.beginTransaction();
+        await producer.send({ topic, value: 'a' });
+        await producer.commitTransaction();
+        expect(network.takeRequests()).toContain('EndTxn');
+        await sees(topic, ['a']);
+      } finally {
+        await client.close();
+      }
     });
 
     it('commits offsets of a group with the records', async () => {
