@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import * as protocol from '@trunkline/protocol';
+import { itUnless, whyFileMissing } from '@trunkline/testing';
 
 // Every table of ours against the published field tables. The two are laid out per version, each by code of its own, so
 // that a range, a default or a tag that differs shows wherever it matters.
@@ -213,8 +214,7 @@ function digests(layouts: readonly (readonly [string, Layout])[]): Readonly<Reco
   );
 }
 
-const published = existsSync(PUBLISHED);
-if (!published) console.log(`${PUBLISHED} is absent: tables are held against golden digests and bytes alone`);
+const skipReason = whyFileMissing(PUBLISHED);
 
 describe('tables of the protocol', () => {
   it('have golden bytes in their first and last version', () => {
@@ -226,9 +226,9 @@ describe('tables of the protocol', () => {
     expect(wanted.map(keyOf).filter((key) => !proven.has(key))).toEqual([]);
   });
 
-  it('equal the published ones in every version', () => {
+  itUnless(skipReason, 'equal the published ones in every version', () => {
     const known = ours();
-    const wrong = (published ? tables() : [])
+    const wrong = tables()
       .filter(({ validVersions }) => validVersions !== 'none')
       .flatMap((table) => {
         const message = known.get(table.name);
@@ -242,13 +242,16 @@ describe('tables of the protocol', () => {
     const golden: unknown = JSON.parse(readFileSync(here('./golden-tables.json'), 'utf8'));
     const mine = [...ours().values()].filter(({ name }) => !OWN.includes(name));
     expect(digests(mine.map((message) => [message.name, ourLayout(message)]))).toEqual(golden);
-    if (!published) return;
+  });
+
+  itUnless(skipReason, 'have golden digests that equal those of the published tables', () => {
+    const golden: unknown = JSON.parse(readFileSync(here('./golden-tables.json'), 'utf8'));
     const theirs = tables().filter(({ validVersions }) => validVersions !== 'none');
     expect(digests(theirs.map((table) => [table.name, publishedLayout(table)]))).toEqual(golden);
   });
 
-  it('are all published ones and no others, under their keys', () => {
-    const all = new Map(tablesIfPublished().map((table) => [table.name, table]));
+  itUnless(skipReason, 'are all published ones and no others, under their keys', () => {
+    const all = new Map(tables().map((table) => [table.name, table]));
     const keys = [...ours().values()].map((message) => ({
       name: message.name,
       key:
@@ -256,15 +259,14 @@ describe('tables of the protocol', () => {
           ? message.key
           : protocol.APIS.find((api) => message === api.request || message === api.response)?.key,
     }));
-    const strange = keys.filter(({ name, key }) => published && !OWN.includes(name) && all.get(name)?.apiKey !== key);
+    const strange = keys.filter(({ name, key }) => !OWN.includes(name) && all.get(name)?.apiKey !== key);
     expect(strange).toEqual([]);
+  });
+
+  it('omit the removed APIs 4 to 7', () => {
     expect(protocol.APIS.filter(({ key }) => key >= 4 && key <= 7)).toEqual([]);
   });
 });
-
-function tablesIfPublished(): readonly PublishedTable[] {
-  return published ? tables() : [];
-}
 
 function keyOf({ name, version }: { readonly name: string; readonly version: number }): string {
   return `${name} v${version}`;

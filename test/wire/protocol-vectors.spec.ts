@@ -7,6 +7,7 @@ import * as kernel from '@trunkline/kernel';
 import * as platform from '@trunkline/platform';
 import * as protocol from '@trunkline/protocol';
 import * as records from '@trunkline/records';
+import { itUnless, whyFileMissing } from '@trunkline/testing';
 import { checkFolder } from './vectors/folder.mjs';
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -35,11 +36,7 @@ describe('vectors of the protocol', () => {
     expect(count).toBeGreaterThan(900);
   });
 
-  it('reads and writes every published vector, when they are there', () => {
-    if (!existsSync(PUBLISHED)) {
-      console.log(`${PUBLISHED} is absent: proven by the golden bytes alone`);
-      return;
-    }
+  itUnless(whyFileMissing(PUBLISHED), 'reads and writes every published vector', () => {
     const { count, differing } = checkFolder(PUBLISHED, libs);
     expect(differing).toEqual([]);
     expect(count).toBeGreaterThan(7000);

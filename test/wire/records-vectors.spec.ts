@@ -11,6 +11,7 @@ import {
   type RecordBatch,
   validateProduced,
 } from '@trunkline/records';
+import { whyFileMissing } from '@trunkline/testing';
 
 // Written by Kafka's own codec. Where the folder with all of them is absent, the project's own selection stands in.
 const ALL = new URL('../../../shared/kafka-messages/vectors/records.jsonl', import.meta.url);
@@ -48,6 +49,8 @@ interface Vector {
 const lines = readFileSync(existsSync(ALL) ? ALL : GOLDEN, 'utf8')
   .split('\n')
   .filter((line) => line !== '');
+const skipReason = whyFileMissing(ALL);
+if (skipReason !== undefined) it.skip(`published record vectors beyond the golden ones (${skipReason})`, () => {});
 const vectors = lines.map((line): Vector => JSON.parse(line));
 const current = vectors.filter(({ batches }) => batches.every(({ magic }) => magic === 2));
 const old = vectors.filter(({ batches }) => batches.some(({ magic }) => magic < 2));

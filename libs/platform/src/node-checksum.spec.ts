@@ -1,5 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
+import { itUnless, whyFileMissing } from '@trunkline/testing';
 import fc from 'fast-check';
 import { crc32c, crc32cInJs } from './node-checksum.js';
 
@@ -27,14 +28,12 @@ describe('crc32c', () => {
     );
   });
 
-  if (existsSync(vectors)) {
-    it('equals every vector', () => {
-      const rows = readFileSync(vectors, 'utf8').trim().split('\n');
-      for (const row of rows) {
-        const { data, crc32c: sum } = JSON.parse(row) as { data: string; crc32c: number };
-        expect(crc32c(Buffer.from(data, 'hex'))).toBe(sum);
-        expect(crc32cInJs(Buffer.from(data, 'hex'))).toBe(sum);
-      }
-    });
-  }
+  itUnless(whyFileMissing(vectors), 'equals every vector', () => {
+    const rows = readFileSync(vectors, 'utf8').trim().split('\n');
+    for (const row of rows) {
+      const { data, crc32c: sum } = JSON.parse(row) as { data: string; crc32c: number };
+      expect(crc32c(Buffer.from(data, 'hex'))).toBe(sum);
+      expect(crc32cInJs(Buffer.from(data, 'hex'))).toBe(sum);
+    }
+  });
 });

@@ -1,6 +1,7 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import zlib from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
+import { whyFileMissing } from '@trunkline/testing';
 import { COMPRESSION_TYPES, type CompressionType } from '@trunkline/kernel';
 import fc from 'fast-check';
 import { lz4Compress, lz4Decompress, loadLz4Frames } from './lz4-frame.js';
@@ -138,7 +139,10 @@ interface VectorBatch {
   readonly uncompressedRecordsCrc32c?: number;
 }
 
-if (existsSync(vectors)) {
+const skipReason = whyFileMissing(vectors);
+if (skipReason !== undefined) {
+  it.skip(`every compressed batch of the vectors (${skipReason})`, () => {});
+} else {
   describe('every compressed batch of the vectors', () => {
     const rows = readFileSync(vectors, 'utf8').trim().split('\n');
     const found = rows.flatMap((row) => {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { itUnless, whyFileMissing } from '@trunkline/testing';
 import type { DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from './node-disk.js';
 
@@ -79,8 +80,7 @@ describe('a file on disk', () => {
     await file.close();
   });
 
-  it('says ENOSPC when the disk takes no more', async () => {
-    if (!existsSync('/dev/full')) return;
+  itUnless(whyFileMissing('/dev/full'), 'says ENOSPC when the disk takes no more', async () => {
     const file = await disk.open('/dev/full');
     await expect(file.write(0, [text('x')])).rejects.toMatchObject({ code: 'ENOSPC' });
     expect(() => file.writeNow(0, [text('x'), text('y')])).toThrow(expect.objectContaining({ code: 'ENOSPC' }));

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { describe, it } from '@jest/globals';
 
 /** What `npm run test:engines` looks for before it begins. */
@@ -16,6 +18,12 @@ export function whyLeftOut(needed: Needed, version?: string): string | undefined
   return needed === 'Apache Kafka' && missing.includes('java') ? 'java is missing' : undefined;
 }
 
+/** The reason to skip tests that read this file or directory, or undefined if it exists. */
+export function whyFileMissing(path: string | URL): string | undefined {
+  if (existsSync(path)) return undefined;
+  return `${typeof path === 'string' ? path : fileURLToPath(path)} is missing`;
+}
+
 /** `describe`; with a reason to leave it out, its tests are skipped and the reason stands in their names. */
 export function describeUnless(reason: string | undefined, name: string, behaviours: () => void): void {
   if (reason === undefined) describe(name, behaviours);
@@ -26,7 +34,7 @@ export function describeUnless(reason: string | undefined, name: string, behavio
 export function itUnless(
   reason: string | undefined,
   name: string,
-  behaves: () => Promise<void>,
+  behaves: (() => Promise<void>) | (() => void),
   limitMs?: number,
 ): void {
   if (reason === undefined) it(name, behaves, limitMs);

@@ -1,6 +1,6 @@
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/testing';
 import { type RunningBroker, apacheKafka, apacheKafkaLeftOut, nodePorts } from './brokers.js';
 
 const TOPIC = `cluster-throttle-${Date.now()}`;
@@ -8,9 +8,7 @@ const CLIENT_ID = `${TOPIC}-client`;
 const RATE = 'producer_byte_rate';
 
 /** Our broker has no quotas: it never asks anybody to wait. */
-const describeOrNot = apacheKafkaLeftOut === undefined ? describe : describe.skip;
-
-describeOrNot(`a client whose quota is used up, on Apache Kafka`, () => {
+describeUnless(apacheKafkaLeftOut, `a client whose quota is used up, on Apache Kafka`, () => {
   let running: RunningBroker;
   let admin: KafkaClient;
 

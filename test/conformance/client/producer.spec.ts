@@ -1,8 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RecordMetadata } from '@trunkline/client';
 import { compression, crc32c } from '@trunkline/platform';
 import { partitionOfKey } from '@trunkline/protocol';
+import { itUnless, whyFileMissing } from '@trunkline/testing';
 import { kafkaBrokers } from './brokers.js';
 import { ProducerKit } from './producer-kit.js';
 
@@ -285,8 +286,8 @@ for (const tested of kafkaBrokers())
   });
 
 describe('partitioning', () => {
-  const rows = existsSync(vectors) ? readFileSync(vectors, 'utf8').trim().split('\n') : [];
-  (rows.length > 0 ? it : it.skip)('equals the vectors that Java made', () => {
+  itUnless(whyFileMissing(vectors), 'equals the vectors that Java made', () => {
+    const rows = readFileSync(vectors, 'utf8').trim().split('\n');
     for (const row of rows) {
       const { key, partition } = JSON.parse(row) as { key: string; partition: Record<string, number> };
       for (const [count, expected] of Object.entries(partition)) {
