@@ -8,6 +8,8 @@ export const base = {
   reporters: ['default', '<rootDir>/test/figure-reporter.mjs'],
   testEnvironment: '<rootDir>/test/jest/environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['trunkline-source', 'node', 'node-addons'] },
+  // A stopped cluster's last timers take up to 2 s to expire. After Jest's default of 500 ms it would report a leak.
+  workerGracefulExitTimeout: 10_000,
   extensionsToTreatAsEsm: ['.ts'],
   moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
   modulePathIgnorePatterns: ['<rootDir>/.*/dist/'],
