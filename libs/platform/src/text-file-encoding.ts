@@ -12,9 +12,8 @@ export interface TextEncoding {
 
 /** How much of the start of a file is used to detect its encoding. */
 const SAMPLE_BYTES = 4096;
-/** Control characters that text does not contain: all but tab, line feed, form feed, carriage return and escape. */
-// oxlint-disable-next-line no-control-regex
-const CONTROL = /[\0-\x08\x0b\x0e-\x1a\x1c-\x1f]/;
+/** Tab, line feed, form feed, carriage return and escape. */
+const TEXT_CONTROLS = new Set([0x09, 0x0a, 0x0c, 0x0d, 0x1b]);
 
 const UTF_8: TextEncoding = {
   name: 'utf-8',
@@ -76,8 +75,12 @@ export function detectEncoding(start: Buffer, label: string | undefined, file: s
 export function wideEncoding(start: Buffer, file: string): TextEncoding | undefined {
   const sample = start.subarray(0, SAMPLE_BYTES);
   if (!sample.includes(0)) return undefined;
+  // A complete UTF-8 line before the first zero byte means that wide text was appended to a UTF-8 file.
+  const head = sample.subarray(0, sample.indexOf(0));
+  const firstLine = head.subarray(0, head.indexOf(0x0a) + 1);
+  if (firstLine.length < head.length && isUtf8Line(firstLine)) return undefined;
   // UTF-8 with a stray NUL also decodes as UTF-16, to mostly CJK characters.
-  const couldBeUtf8 = isUtf8(sample) && !CONTROL.test(sample.toString().replaceAll('\0', ''));
+  const couldBeUtf8 = isUtf8(sample) && !hasControls(sample.toString().replaceAll('\0', ''));
   let best: TextEncoding | undefined;
   let bestShare = 0;
   for (const label of ['utf-32le', 'utf-32be', 'utf-16le', 'utf-16be']) {
@@ -85,7 +88,7 @@ export function wideEncoding(start: Buffer, file: string): TextEncoding | undefi
     const units = sample.subarray(0, sample.length - (sample.length % encoding.unitBytes));
     // The sample may end inside a surrogate pair.
     const text = encoding.decode(units) ?? encoding.decode(units.subarray(0, -encoding.unitBytes));
-    if (text === undefined || text === '' || CONTROL.test(text)) continue;
+    if (text === undefined || text === '' || hasControls(text)) continue;
     const share = text.replace(/[^\t\n\r -~]/g, '').length / text.length;
     const plausible = share > 0.5 || (!couldBeUtf8 && (share >= 0.2 || /[\r\n]/.test(text)));
     if (plausible && share > bestShare) [best, bestShare] = [encoding, share];
@@ -101,7 +104,23 @@ export function likelyLegacyEncoding(line: Buffer): string | undefined {
 
 /** Whether a line that could not be decoded is binary data rather than text in another encoding. */
 export function looksBinary(line: Buffer): boolean {
-  return CONTROL.test(line.toString('latin1'));
+  return hasControls(line.toString('latin1'));
+}
+
+/** Whether the bytes are UTF-8 text that ends in a line feed, and too regular to be UTF-16 by coincidence. */
+export function isUtf8Line(bytes: Buffer): boolean {
+  if (bytes.at(-1) !== 0x0a || !isUtf8(bytes)) return false;
+  const text = bytes.toString();
+  return /[ -~]{3}/.test(text) && !hasControls(text);
+}
+
+/** Whether there is a control character that text files do not contain. */
+function hasControls(text: string): boolean {
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code < 0x20 && !TEXT_CONTROLS.has(code)) return true;
+  }
+  return false;
 }
 
 function whatwgEncoding(label: string): TextEncoding {

@@ -1,6 +1,7 @@
 import {
   type TextEncoding,
   detectEncoding,
+  isUtf8Line,
   likelyLegacyEncoding,
   looksBinary,
   wideEncoding,
@@ -62,6 +63,12 @@ export class LineDecoder {
   *end(): Generator<TextLine> {
     yield* this.scan();
     this.append(this.unscanned);
+    // UTF-8 that was appended to a UTF-16 file would decode without error, as one line of CJK characters.
+    const { name, unitBytes } = this.currentEncoding();
+    if (unitBytes > 1 && this.options.encoding === undefined && isUtf8Line(Buffer.concat(this.pieces))) {
+      const reason = `not valid ${name.toUpperCase()}; ${mixedEncodings('utf-8')}`;
+      throw new TextFileError('INVALID_ENCODING', this.file, reason, { line: this.number });
+    }
     yield this.takeLine();
   }
 
@@ -135,9 +142,7 @@ export class LineDecoder {
       if (wideFile !== undefined) return invalid(`the file looks like ${wideFile}. ${fix(wideFile)}`);
       // Windows PowerShell's `>>` appends UTF-16 to a file in any encoding.
       const wideLine = wideEncoding(bytes, this.file)?.name;
-      if (wideLine !== undefined) {
-        return invalid(`this line looks like ${wideLine}, so the file mixes encodings. Save all of it as UTF-8`);
-      }
+      if (wideLine !== undefined) return invalid(mixedEncodings(wideLine));
     }
     if (hasNul || (encoding.unitBytes === 1 && looksBinary(bytes))) {
       const reason = `not a text file; it contains ${hasNul ? 'a NUL character' : 'binary data'}`;
@@ -149,6 +154,10 @@ export class LineDecoder {
       ? invalid(`the file is in a legacy encoding such as windows-1251, shift_jis or gbk. ${fix('<name>')}`)
       : invalid(`the file is probably ${likely} (Latin-1, "ANSI"). ${fix(likely)}`);
   }
+}
+
+function mixedEncodings(lineEncoding: string): string {
+  return `this line looks like ${lineEncoding}, so the file mixes encodings. Save all of it as UTF-8`;
 }
 
 /** A short line typed at a terminal or written to a pipe must not wait for more input. */

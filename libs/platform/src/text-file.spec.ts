@@ -108,8 +108,19 @@ describe('input that cannot be read', () => {
       Buffer.concat([Buffer.from('a first line in plain ASCII\n'), Buffer.from('b=2\r\n', 'utf16le')]),
       'f, line 2: not valid UTF-8; this line looks like utf-16le',
     ],
+    [
+      'much UTF-16 appended to a short UTF-8 line',
+      Buffer.concat([Buffer.from('{"a":1}\n'), Buffer.from('{"b":"a much longer line"}\r\n', 'utf16le')]),
+      'f, line 2: not valid UTF-8; this line looks like utf-16le',
+    ],
+    [
+      'UTF-8 appended to UTF-16',
+      Buffer.concat([Buffer.from('\ufeffa=1\r\n', 'utf16le'), Buffer.from('b=2\nc=3\n')]),
+      'f, line 2: not valid UTF-16LE; this line looks like utf-8',
+    ],
   ])('is named: %s', (_name, bytes, message) => {
     expect(() => decodeText(bytes, 'f')).toThrow(message);
+    expect(() => decodeText(bytes, 'f', { fallbackEncoding: 'latin1' })).toThrow(message);
   });
 
   it.each([

@@ -94,8 +94,9 @@ export function decodeText(bytes: Uint8Array, file: string, options: TextFileOpt
     return [...decoder.push(bytes), ...decoder.end()].map((line) => line.text).join('\n');
   } catch (error) {
     const { encoding, fallbackEncoding } = options;
-    const invalid = error instanceof TextFileError && error.code === 'INVALID_ENCODING';
-    if (!invalid || encoding !== undefined || fallbackEncoding === undefined) throw error;
+    // Only a failure to read UTF-8 suggests a legacy encoding.
+    const notUtf8 = error instanceof TextFileError && error.reason.startsWith('not valid UTF-8;');
+    if (!notUtf8 || encoding !== undefined || fallbackEncoding === undefined) throw error;
     try {
       return decodeText(bytes, file, { ...options, encoding: fallbackEncoding });
     } catch {
