@@ -12,12 +12,36 @@ export interface Newsletter {
   readonly attachments?: Attachment[];
 }
 
+/** The variables of the `order-confirmation` templates. */
+interface ConfirmationData {
+  readonly id: string;
+  readonly name: string;
+  readonly lines: readonly { readonly product: string; readonly quantity: number; readonly total: string }[];
+  readonly total: string;
+}
+
+/** The variables of the `newsletter` templates. */
+interface NewsletterData {
+  readonly subject: string;
+  readonly text: string;
+  readonly unsubscribeUrl: string;
+}
+
 /** Writes the e-mails of this shop, as jobs of the queue `email.send`. */
 export class Letters {
   constructor(
     private readonly templates: Templates,
     private readonly links: UnsubscribeLinks,
-  ) {}
+  ) {
+    // A misspelled variable stops the service from starting, instead of failing every e-mail later.
+    const lines = [{ product: 'clock', quantity: 1, total: '9.50' }];
+    templates.check('order-confirmation', { id: 'o-1', name: 'Ada', lines, total: '9.50' } satisfies ConfirmationData);
+    templates.check('newsletter', {
+      subject: 'News',
+      text: 'Text',
+      unsubscribeUrl: links.to('ada@example.com'),
+    } satisfies NewsletterData);
+  }
 
   confirmation(order: OrderPlacedEvent): SendEmail {
     const lines = order.items.map(({ product, quantity, price }) => ({
@@ -26,13 +50,18 @@ export class Letters {
       total: (quantity * price).toFixed(2),
     }));
     const total = order.items.reduce((sum, { quantity, price }) => sum + quantity * price, 0).toFixed(2);
-    const made = this.templates.render('order-confirmation', { id: order.id, name: order.name, lines, total });
+    const made = this.templates.render('order-confirmation', {
+      id: order.id,
+      name: order.name,
+      lines,
+      total,
+    } satisfies ConfirmationData);
     return create(SendEmailSchema, { id: `order-confirmation-${order.id}`, to: order.email, ...made });
   }
 
   newsletter({ id, subject, text, attachments = [] }: Newsletter, to: string): SendEmail {
     const unsubscribeUrl = this.links.to(to);
-    const made = this.templates.render('newsletter', { subject, text, unsubscribeUrl });
+    const made = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
     const own = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };
     return create(SendEmailSchema, { ...own, ...made });
   }
