@@ -155,6 +155,7 @@ type Make = (parts: Parts, server: Server, addresses: readonly BoundListener[], 
 
 async function start(options: BrokerOptions, opened: Opened, make: Make): Promise<Broker> {
   const { config, network, clock, logger } = options;
+  for (const warning of config.warnings ?? []) logger.warn(warning);
   const handlers = options.handlers ?? HANDLERS;
   const { parts, dataPath, links } = await openParts(options, handlers, opened).catch((error: unknown) => {
     throw error instanceof StartFault ? error : directoryFault(config.dataDir, error);

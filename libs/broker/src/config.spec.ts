@@ -82,7 +82,7 @@ describe('a setting that cannot be', () => {
   it.each([
     [{ 'num.partition': '1' }, 'test: there is no setting num.partition; did you mean num.partitions?'],
     [{ 'log.retention.hour': '1' }, 'did you mean log.retention.hours?'],
-    [{ 'zookeeper.connect.string.of.old': 'x' }, 'see the README'],
+    [{ 'zookeeper.connect.string.of.old': 'x' }, '"trunkline-broker settings" lists the names'],
     [{ 'num.partitions': 'many' }, 'Invalid value many for configuration num.partitions: must be a whole number'],
     [{ 'num.partitions': '0' }, 'Invalid value 0 for configuration num.partitions: must be at least 1'],
     [{ flush: 'sometimes' }, 'Invalid value sometimes for configuration flush'],
@@ -122,7 +122,7 @@ describe('listeners', () => {
     [{ listeners: 'PLAINTEXT://host:70000' }, 'must have the form'],
     [{ listeners: 'PLAINTEXT://unix:relative' }, 'absolute path'],
     [{ listeners: 'PLAINTEXT://a:1,PLAINTEXT://b:2' }, 'names the listener PLAINTEXT twice'],
-    [{ listeners: 'SSL://a:1' }, 'must be a PLAINTEXT listener: SSL is not spoken yet'],
+    [{ listeners: 'SSL://a:1' }, 'must be a PLAINTEXT listener: SSL is not supported'],
     [{ listeners: 'MINE://a:1' }, 'MINE is not in listener.security.protocol.map'],
     [{ 'advertised.listeners': 'PLAINTEXT://0.0.0.0:1' }, 'must name a host that clients can reach'],
     [{ 'advertised.listeners': 'OTHER://a:1' }, 'is not the name of a listener'],

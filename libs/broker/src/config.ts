@@ -5,13 +5,19 @@ import {
   type ConfigValue,
   type StaticBrokerConfig,
   brokerFault,
-  configFault,
   parseConfig,
 } from '@trunkline/metadata';
 import { type ClusterConfig, ClusterFault, parseCluster } from './config/cluster.js';
+import { ConfigFault, type ConfigProblem } from './config/config-fault.js';
+import { KAFKA_ONLY_SETTINGS } from './config/kafka-only-settings.js';
 import { type ListenerConfig, ListenerFault, parseListeners } from './config/listeners.js';
-import { nearestName } from './config/nearest.js';
+import { type SettingsSource, mergeSettings } from './config/merge-settings.js';
+import { ALIASES } from './config/setting-effects.js';
+import { settingWarnings } from './config/setting-warnings.js';
 import { SERVER_LIMITS, type ServerLimits } from './server/server-limits.js';
+
+export { ConfigFault, type ConfigProblem } from './config/config-fault.js';
+export { type SettingsSource, originOf } from './config/merge-settings.js';
 
 /**
  * What a broker is started with, read and checked.
@@ -36,6 +42,8 @@ export interface BrokerConfig {
   readonly limits: ServerLimits;
   /** Everything that somebody set, by Kafka's names, as text. */
   readonly statics: StaticBrokerConfig;
+  /** Logged at start-up: one line lists the settings that were set and have no effect. */
+  readonly warnings?: readonly string[];
   /** A whole number by its Kafka name: what was set, or the default. Unset without default: -1. */
   integer(name: string): number;
   /** A boolean by its Kafka name. */
@@ -44,70 +52,73 @@ export interface BrokerConfig {
   text(name: string): string | null;
 }
 
-/** Settings from one place: a file, flags, the environment. */
-export interface SettingsSource {
-  /** Where they stand, for sentences: `server.properties`, `--set`. */
-  readonly origin: string;
-  readonly values: ReadonlyMap<string, string>;
-}
-
-/** A setting that cannot be. The text names where it stands, the key, the value and what is allowed. */
-export class ConfigFault extends Error {
-  constructor(
-    readonly key: string,
-    text: string,
-  ) {
-    super(text);
-    this.name = 'ConfigFault';
-  }
-}
-
-/** Names that are read as another one. */
-const ALIASES: ReadonlyMap<string, string> = new Map([
-  ['log.dir', 'log.dirs'],
-  ['data.dir', 'log.dirs'],
-  ['broker.id', 'node.id'],
-]);
-
-/** The names of all settings. */
+/** The names of all accepted settings, including aliases and Kafka settings that are ignored. */
 export function settingNames(): readonly string[] {
-  return [...BROKER_CONFIG_DEFINITIONS.keys(), ...ALIASES.keys()];
+  return [...BROKER_CONFIG_DEFINITIONS.keys(), ...ALIASES.keys(), ...KAFKA_ONLY_SETTINGS];
 }
+
+const LISTENER_SETTINGS = [
+  'listeners',
+  'advertised.listeners',
+  'listener.security.protocol.map',
+  'controller.listener.names',
+];
+const CLUSTER_SETTINGS = ['node.id', 'process.roles', 'controller.quorum.voters', 'inter.broker.listener.name'];
 
 const UNLIMITED = 2 ** 31 - 1;
 
 /**
- * Merges settings, the later source before the earlier, and checks them all.
+ * Merges and validates settings. A later source overrides an earlier one.
  *
- * Throws {@link ConfigFault} for a name nobody knows, a value that is not allowed, and for values that do not go
- * together. `hostname` is told to clients of listeners on every interface.
+ * `hostname` is advertised for listeners that bind to every interface.
+ *
+ * @throws {ConfigFault} listing every unknown name, invalid value, unsupported security setting and conflict.
  */
 export function brokerConfig(sources: readonly SettingsSource[], hostname = 'localhost'): BrokerConfig {
-  const merged = new Map<string, { readonly value: string; readonly origin: string }>();
-  for (const { origin, values } of sources) {
-    for (const [written, value] of values) {
-      if (written === 'broker.id' && value.trim() === '-1') continue; // Kafka's word for "see node.id".
-      const name = ALIASES.get(written) ?? written;
-      checkOne(origin, written, name, value);
-      merged.set(name, { value, origin });
-    }
-  }
+  const { merged, ignored, problems: invalid } = mergeSettings(sources);
   const read = (name: string): ConfigValue | null => valueOf(name, merged.get(name)?.value);
   const integer = (name: string): number => Number(read(name) ?? -1);
   const where = (name: string): string => merged.get(name)?.origin ?? 'the default';
   const logDirs = listOf(read('log.dirs'));
-  const together = brokerFault((name) => BigInt(integer(name)));
-  if (together !== undefined) throw new ConfigFault(together.split(' ', 1)[0] ?? '', together);
   const id = nodeId(integer('node.id'));
-  const listeners = readListeners(read, where, hostname);
+
+  const problems: ConfigProblem[] = [...invalid];
+  const isInvalid = (name: string): boolean => invalid.some(({ key }) => (ALIASES.get(key) ?? key) === name);
+  // An invalid value is replaced by its default, so a check that depends on it would report a conflict that is not there.
+  const check = <T>(inputs: readonly string[], parse: () => T): T | undefined => {
+    if (inputs.some(isInvalid)) return undefined;
+    try {
+      return parse();
+    } catch (error) {
+      if (error instanceof ConfigFault) problems.push(...error.problems);
+      else if (error instanceof ListenerFault || error instanceof ClusterFault) {
+        const { key, value, message } = error;
+        problems.push({ key, message: `${where(key)}: ${key}=${value} ${message}` });
+      } else throw error;
+      return undefined;
+    }
+  };
+  const conflict = brokerFault((name) => BigInt(integer(name)));
+  if (conflict !== undefined && !invalid.some(({ key }) => conflict.includes(`${key} (`))) {
+    problems.push({ key: conflict.split(' ', 1)[0] ?? '', message: conflict });
+  }
+  const hasProtocolMap = merged.has('listener.security.protocol.map');
+  const listeners = check(LISTENER_SETTINGS, () => readListeners(read, hasProtocolMap, hostname));
+  const cluster = listeners && check(CLUSTER_SETTINGS, () => readCluster(id, read, listeners));
+  const limits = check([], () => readLimits(integer, String(read('max.connections.per.ip.overrides') ?? ''), where));
+  if (problems.length > 0 || listeners === undefined || cluster === undefined || limits === undefined) {
+    throw ConfigFault.of(problems);
+  }
+
   return Object.freeze({
     nodeId: id,
     dataDir: textOf(read('metadata.log.dir')) ?? String(logDirs[0]),
     logDirs,
     listeners,
-    cluster: readCluster(id, read, where, listeners),
+    cluster,
     rack: textOf(read('broker.rack')),
-    limits: readLimits(integer, String(read('max.connections.per.ip.overrides') ?? ''), where),
+    limits,
+    warnings: settingWarnings(ignored, cluster, listOf(read('controller.quorum.bootstrap.servers'))),
     statics: {
       nodeId: id,
       values: new Map([
@@ -149,36 +160,19 @@ function valueOf(name: string, text: string | undefined): ConfigValue | null {
   return parsed.value;
 }
 
-function checkOne(origin: string, written: string, name: string, value: string): void {
-  const definition = BROKER_CONFIG_DEFINITIONS.get(name);
-  if (definition === undefined) {
-    const nearest = nearestName(written, BROKER_CONFIG_DEFINITIONS.keys());
-    const hint = nearest === undefined ? 'see the README for the names there are' : `did you mean ${nearest}?`;
-    throw new ConfigFault(written, `${origin}: there is no setting ${written}; ${hint}`);
-  }
-  const fault = configFault(definition, value);
-  if (fault !== undefined) throw new ConfigFault(written, `${origin}: ${fault}`);
-}
-
 function readCluster(
   id: NodeId,
   read: (name: string) => ConfigValue | null,
-  where: (name: string) => string,
   listeners: readonly ListenerConfig[],
 ): ClusterConfig {
-  try {
-    return parseCluster({
-      nodeId: id,
-      roles: listOf(read('process.roles')),
-      voters: listOf(read('controller.quorum.voters')),
-      interBrokerListener: textOf(read('inter.broker.listener.name')),
-      controllerListeners: listOf(read('controller.listener.names')),
-      listeners,
-    });
-  } catch (error) {
-    if (!(error instanceof ClusterFault)) throw error;
-    throw new ConfigFault(error.key, `${where(error.key)}: ${error.key}=${error.value} ${error.message}`);
-  }
+  return parseCluster({
+    nodeId: id,
+    roles: listOf(read('process.roles')),
+    voters: listOf(read('controller.quorum.voters')),
+    interBrokerListener: textOf(read('inter.broker.listener.name')),
+    controllerListeners: listOf(read('controller.listener.names')),
+    listeners,
+  });
 }
 
 function listOf(value: ConfigValue | null): readonly string[] {
@@ -187,20 +181,19 @@ function listOf(value: ConfigValue | null): readonly string[] {
 
 function readListeners(
   read: (name: string) => ConfigValue | null,
-  where: (name: string) => string,
+  hasProtocolMap: boolean,
   hostname: string,
 ): readonly ListenerConfig[] {
-  try {
-    return parseListeners({
-      listeners: listOf(read('listeners')),
-      advertised: listOf(read('advertised.listeners')),
-      protocols: String(read('listener.security.protocol.map') ?? ''),
-      hostname,
-    });
-  } catch (error) {
-    if (!(error instanceof ListenerFault)) throw error;
-    throw new ConfigFault(error.key, `${where(error.key)}: ${error.key}=${error.value} ${error.message}`);
-  }
+  const controllers = listOf(read('controller.listener.names'));
+  // As in Kafka, controller listeners are PLAINTEXT if no map is set. The default map follows, so `SSL` stays SSL.
+  const implied = hasProtocolMap ? [] : controllers.map((name) => `${name}:PLAINTEXT`);
+  return parseListeners({
+    listeners: listOf(read('listeners')),
+    advertised: listOf(read('advertised.listeners')),
+    protocols: [...implied, String(read('listener.security.protocol.map') ?? '')].join(','),
+    controllers,
+    hostname,
+  });
 }
 
 function readLimits(

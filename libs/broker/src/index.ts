@@ -2,6 +2,7 @@ export * from './broker.js';
 export * from './config.js';
 export type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';
 export { nearestName } from './config/nearest.js';
+export { type SettingDescription, describeSettings } from './config/setting-effects.js';
 export type { Figures, QuorumFigures } from './figures/figures.js';
 export type { PartitionFigures } from './figures/partition-figures.js';
 export { HANDLERS } from './handlers/index.js';

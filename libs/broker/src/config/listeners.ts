@@ -34,6 +34,8 @@ export interface ListenerTexts {
   readonly listeners: readonly string[];
   readonly advertised: readonly string[];
   readonly protocols: string;
+  /** controller.listener.names */
+  readonly controllers: readonly string[];
   /** This machine's name, told to clients of a listener on every interface. */
   readonly hostname: string;
 }
@@ -43,6 +45,7 @@ export function parseListeners({
   listeners,
   advertised,
   protocols,
+  controllers,
   hostname,
 }: ListenerTexts): readonly ListenerConfig[] {
   const protocolOf = parseProtocols(protocols);
@@ -63,8 +66,16 @@ export function parseListeners({
     const protocol = protocolOf.get(name);
     if (protocol !== 'PLAINTEXT') {
       const why =
-        protocol === undefined ? `${name} is not in listener.security.protocol.map` : `${protocol} is not spoken yet`;
+        protocol === undefined ? `${name} is not in listener.security.protocol.map` : `${protocol} is not supported`;
       throw new ListenerFault('listeners', text, `must be a PLAINTEXT listener: ${why}`);
+    }
+  }
+  // A broker without the controller role does not listen on these, but connects to the controllers through them.
+  for (const name of controllers) {
+    const protocol = protocolOf.get(name.toUpperCase()) ?? 'PLAINTEXT';
+    if (protocol !== 'PLAINTEXT') {
+      const why = `must be a PLAINTEXT listener: ${protocol} is not supported`;
+      throw new ListenerFault('controller.listener.names', name, why);
     }
   }
   for (const name of told.keys()) {

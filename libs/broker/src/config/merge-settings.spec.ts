@@ -1,0 +1,100 @@
+import { describe, expect, it } from '@jest/globals';
+import { ConfigFault, brokerConfig } from '../config.js';
+
+const configOf = (settings: Record<string, string>) =>
+  brokerConfig([{ origin: 'test', values: new Map(Object.entries(settings)) }]);
+
+function faultOf(settings: Record<string, string>): ConfigFault {
+  try {
+    configOf(settings);
+  } catch (error) {
+    if (error instanceof ConfigFault) return error;
+  }
+  throw new Error('the settings were not rejected');
+}
+
+describe('settings written for Apache Kafka', () => {
+  it('are accepted, and those without effect are listed in one line', () => {
+    const config = configOf({
+      'num.partitions': '3',
+      'num.io.threads': '8',
+      'socket.send.buffer.bytes': '102400',
+      'listener.name.internal.max.connections': '5',
+      'authorizer.class.name': '',
+    });
+    expect(config.warnings).toEqual([
+      'these settings have no effect on this broker: num.io.threads, socket.send.buffer.bytes, ' +
+        'listener.name.internal.max.connections, authorizer.class.name',
+    ]);
+    expect([...config.statics.values.keys()]).toEqual(['num.partitions', 'num.io.threads']);
+    expect(configOf({ 'num.partitions': '3' }).warnings).toEqual([]);
+  });
+
+  it.each([{ 'zookeeper.connect': 'zk:2181' }, { 'controller.quorum.bootstrap.servers': 'a:9093,b:9093' }])(
+    'warn that %j does not form a cluster',
+    (settings) => {
+      expect(configOf(settings).warnings?.[1]).toContain('cluster of one');
+      expect(configOf({ ...settings, 'controller.quorum.voters': '1@a:9093' }).warnings).toHaveLength(1);
+    },
+  );
+
+  it.each([
+    ['socket.send.bufer.bytes', 'did you mean socket.send.buffer.bytes?'],
+    ['num.partitions\u200b', 'there is no setting num.partitions<U+200B>'],
+  ])('are rejected when %j is misspelled', (name, message) => {
+    expect(faultOf({ [name]: '1' }).message).toContain(message);
+  });
+});
+
+describe('a security setting', () => {
+  it.each([
+    'authorizer.class.name',
+    'super.users',
+    'ssl.keystore.password',
+    'sasl.enabled.mechanisms',
+    'listener.name.internal.plain.sasl.jaas.config',
+    'listener.name.external.ssl.client.auth',
+    'delegation.token.secret.key',
+    'create.topic.policy.class.name',
+  ])('%s is rejected without showing its value', (name) => {
+    const { message } = faultOf({ [name]: 's3cret' });
+    expect(message).toContain(`${name} cannot be honored`);
+    expect(message).not.toContain('s3cret');
+  });
+
+  it('that asks for TLS between nodes is rejected', () => {
+    expect(faultOf({ 'security.inter.broker.protocol': 'SSL' }).message).toContain('must be PLAINTEXT');
+    const brokerOnly = {
+      'process.roles': 'broker',
+      'controller.quorum.voters': '2@a:9093',
+      'controller.listener.names': 'CONTROLLER',
+      'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:SSL',
+    };
+    expect(faultOf(brokerOnly).message).toContain('controller.listener.names=CONTROLLER must be a PLAINTEXT listener');
+    expect(faultOf({ listeners: 'SSL://a:1', 'controller.listener.names': 'SSL' }).key).toBe('listeners');
+  });
+});
+
+describe('invalid settings', () => {
+  it('are all reported in one error', () => {
+    const { message, problems } = faultOf({
+      'num.partition': '1',
+      flush: 'never',
+      'broker.session.timeout.ms': '100',
+      listeners: 'localhost:9092',
+      'max.connections.per.ip.overrides': 'host',
+    });
+    expect(problems.map(({ key }) => key)).toEqual([
+      'num.partition',
+      'flush',
+      'broker.heartbeat.interval.ms',
+      'listeners',
+      'max.connections.per.ip.overrides',
+    ]);
+    expect(message.split('\n')).toEqual(['5 settings are invalid:', ...problems.map((each) => `  ${each.message}`)]);
+  });
+
+  it('cause no follow-up errors through their defaults', () => {
+    expect(faultOf({ 'broker.id': 'two', 'controller.quorum.voters': '2@a:9093' }).problems).toHaveLength(1);
+  });
+});

@@ -1,0 +1,71 @@
+import { BROKER_CONFIG_DEFINITIONS, configFault } from '@trunkline/metadata';
+import type { ConfigProblem } from './config-fault.js';
+import { KAFKA_ONLY_SETTINGS } from './kafka-only-settings.js';
+import { nearestName } from './nearest.js';
+import { isSecuritySetting, securityProblem } from './security-settings.js';
+import { ALIASES, noEffectReason } from './setting-effects.js';
+
+/** Settings from one place: a file, flags, the environment. */
+export interface SettingsSource {
+  /** What messages call the source: `server.properties`, `the command line`. */
+  readonly origin: string;
+  readonly values: ReadonlyMap<string, string>;
+  /** For a file: the line on which each key is set. */
+  readonly lines?: ReadonlyMap<string, number>;
+}
+
+export interface MergedSettings {
+  /** The valid values of defined settings, by canonical name. */
+  readonly merged: ReadonlyMap<string, { readonly value: string; readonly origin: string }>;
+  /** The names that were set and have no effect. */
+  readonly ignored: ReadonlySet<string>;
+  readonly problems: readonly ConfigProblem[];
+}
+
+/** Where a key was set, with the line if the source has lines. */
+export function originOf({ origin, lines }: SettingsSource, key: string): string {
+  const line = lines?.get(key);
+  return line === undefined ? origin : `${origin}, line ${line}`;
+}
+
+/** Validates each setting by itself and merges the valid ones. A later source overrides an earlier one. */
+export function mergeSettings(sources: readonly SettingsSource[]): MergedSettings {
+  const merged = new Map<string, { value: string; origin: string }>();
+  const ignored = new Set<string>();
+  const problems: ConfigProblem[] = [];
+  for (const source of sources) {
+    for (const [key, value] of source.values) {
+      if (key === 'broker.id' && value.trim() === '-1') continue; // In Kafka, -1 means "use node.id".
+      const name = ALIASES.get(key) ?? key;
+      const origin = originOf(source, key);
+      const problem = securityProblem(name, value) ?? valueProblem(name, value);
+      const isDefined = BROKER_CONFIG_DEFINITIONS.has(name);
+      if (problem !== undefined) problems.push({ key, message: `${origin}: ${problem}` });
+      else if (isDefined) merged.set(name, { value, origin });
+      if (!isDefined || noEffectReason(name) !== undefined) ignored.add(name);
+    }
+  }
+  return { merged, ignored, problems };
+}
+
+function valueProblem(name: string, value: string): string | undefined {
+  const definition = BROKER_CONFIG_DEFINITIONS.get(name);
+  if (definition !== undefined) return configFault(definition, value);
+  if (KAFKA_ONLY_SETTINGS.has(name) || isSecuritySetting(name) || isListenerOverride(name)) return undefined;
+  const nearest = nearestName(name, [...BROKER_CONFIG_DEFINITIONS.keys(), ...KAFKA_ONLY_SETTINGS]);
+  const hint = nearest === undefined ? '"trunkline-broker settings" lists the names' : `did you mean ${nearest}?`;
+  return `there is no setting ${printable(name)}; ${hint}`;
+}
+
+/** Kafka lets a listener override these, as `listener.name.<name>.<setting>`. */
+function isListenerOverride(name: string): boolean {
+  return /^listener\.name\.[^.]+\.(max\.connections|max\.connection\.creation\.rate|num\.network\.threads)$/.test(name);
+}
+
+/** Makes invisible characters visible: a name pasted from a web page may contain a zero-width space. */
+function printable(name: string): string {
+  if (name === '') return 'with an empty name';
+  return name.slice(0, 100).replace(/\p{C}/gu, (character) => {
+    return `<U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}>`;
+  });
+}

@@ -1,0 +1,36 @@
+import { describe, expect, it } from '@jest/globals';
+import { describeSettings } from '@trunkline/broker';
+import { BROKER_CONFIG_DEFINITIONS, TOPIC_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import { readSourceTree } from './source-tree.js';
+
+/** Files that define, validate or list settings without acting on them. */
+const TABLES = /\/config\/([a-z-]+-configs|together|[a-z-]+-settings|setting-[a-z]+)\.ts$/;
+const READ_WITHOUT_EFFECT = new Set([
+  'transaction.max.timeout.ms', // Chooses the error for a transactional producer, which is rejected either way.
+  'controller.quorum.bootstrap.servers', // Read only to warn that it does not form a cluster.
+]);
+
+const code = [...readSourceTree()]
+  .filter(([path]) => /^libs\/(broker|metadata)\/src\//.test(path) && !path.endsWith('.spec.ts') && !TABLES.test(path))
+  .map(([, text]) => text)
+  .join('\n');
+
+/** Whether the code names the setting, or a topic setting for which it is the default. */
+function isRead(name: string): boolean {
+  const topicSettings = [...TOPIC_CONFIG_DEFINITIONS.values()]
+    .filter(({ synonyms }) => synonyms.some((synonym) => synonym.name === name))
+    .map((definition) => definition.name);
+  const template = `\`${name.replace(/^(leader|follower)\./, '${side}.')}\``;
+  return code.includes(template) || [name, ...topicSettings].some((each) => code.includes(`'${each}'`));
+}
+
+describe('the list of broker settings', () => {
+  it('says that a setting has an effect exactly if the code reads it (see setting-effects.ts)', () => {
+    const defined = describeSettings().filter(({ name }) => BROKER_CONFIG_DEFINITIONS.has(name));
+    expect(defined).toHaveLength(BROKER_CONFIG_DEFINITIONS.size);
+    const wrong = defined.filter(
+      ({ name, hasEffect }) => hasEffect !== (isRead(name) && !READ_WITHOUT_EFFECT.has(name)),
+    );
+    expect(wrong).toEqual([]);
+  });
+});
