@@ -84,11 +84,11 @@ describe('a cluster on one machine, by the command', () => {
     );
     expect(await firstRecord()).toBe('kept');
 
-    expect(advice).toMatch(`npm run cluster -- start-node ${killed} --data-dir ${dir}`);
+    expect(advice).toMatch(`trunkline-broker cluster start-node ${killed} --data-dir ${dir}`);
     const back = await trunklineBroker(`cluster start-node ${killed} --data-dir ${dir}`);
     await until('it is in sync again', async () => (await partition()).isr.includes(killed));
 
-    const fourth = await trunklineBroker(`cluster start-node 4 --data-dir ${dir}`);
+    const fourth = await trunklineBroker(`cluster --data-dir ${dir} start-node 4`);
     expect(fourth.lines).toContain(`ready 127.0.0.1:${PORT + 3}`);
     await until('the others know it', async () => {
       const { brokers } = await client.admin().cluster.describe();

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -162,6 +162,79 @@ describe('a start that cannot be ends with code 1 and a sentence', () => {
     programs.push(node);
     expect(await refused(node)).toContain('has the ports from 20000 on');
     expect(readFileSync(join(dir, 'cluster.json'), 'utf8')).toBe(plan);
+  });
+});
+
+describe('the command line', () => {
+  function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Program {
+    const program = new Program(args, environment);
+    programs.push(program);
+    return program;
+  }
+
+  it.each([[[]], [['start']]])('takes a Kafka properties file saved by PowerShell after %j', async (command) => {
+    const file = join(dir, 'server.properties');
+    const lines = [
+      `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:0`,
+      'controller.listener.names=CONTROLLER',
+      'num.io.threads=8',
+      'socket.send.buffer.bytes=102400',
+      'node.id=42',
+    ];
+    writeFileSync(file, `\ufeff${lines.join('\r\n')}\r\n`, 'utf16le');
+    const program = await run([...command, file, '--http', 'off'], { TRUNKLINE_DATA_DIR: join(dir, 'data') }).ready();
+    await program.stop();
+    expect(readFileSync(join(dir, 'data', 'meta.properties'), 'utf8')).toContain('node.id=42');
+    expect(program.stderr.match(/no effect.*/g)).toEqual([
+      'no effect on this broker: num.io.threads, socket.send.buffer.bytes',
+    ]);
+  });
+
+  it.each([
+    [['strat'], "unknown command 'strat'"],
+    [['absent.properties'], 'absent.properties: no such file'],
+    [['a.properties', 'b.properties'], 'too many arguments'],
+    [['a.properties', '--config', 'b.properties'], 'only one properties file'],
+    [['format', '--cluster-id', 'c', '--node-id', '1'], "required option '--data-dir"],
+  ])('rejects %j', async (args, message) => {
+    const program = run(args, { TRUNKLINE_DATA_DIR: '' });
+    expect([await program.ended, program.stderr]).toEqual([1, expect.stringContaining(message)]);
+  });
+
+  it('uses TRUNKLINE_DATA_DIR for format and cluster', async () => {
+    const environment = { TRUNKLINE_DATA_DIR: dir };
+    expect(await run(['format', '--cluster-id', 'c', '--node-id', '1'], environment).ended).toBe(0);
+    expect(readFileSync(join(dir, 'meta.properties'), 'utf8')).toContain('cluster.id=c');
+    const node = run(['cluster', 'start-node', '1'], environment);
+    await node.ended;
+    expect(node.stderr).toContain(`there is no cluster in ${dir};`);
+  });
+
+  it('does not save an invalid setting in the plan of a cluster', async () => {
+    const cluster = run(['cluster', '--data-dir', dir, '--base-port', String(port), '--set', 'num.partition=1']);
+    expect([await cluster.ended, cluster.stderr]).toEqual([1, expect.stringContaining('did you mean num.partitions?')]);
+    expect(existsSync(join(dir, 'cluster.json'))).toBe(false);
+  });
+
+  it('prints the version of the package', async () => {
+    const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
+    const program = run(['--version']);
+    expect([await program.ended, program.stdout]).toEqual([0, `${version}\n`]);
+  });
+
+  it('prints every setting as a table and as JSON', async () => {
+    const [table, json] = [run(['settings']), run(['settings', '--json'])];
+    expect(await Promise.all([table.ended, json.ended])).toEqual([0, 0]);
+    expect(table.stdout).toMatch(/^num\.partitions +yes +1 /m);
+    expect(table.stdout).toMatch(/^num\.io\.threads +no +8 /m);
+    const rows = JSON.parse(json.stdout);
+    expect(rows).toContainEqual({
+      name: 'log.level',
+      default: 'info',
+      hasEffect: true,
+      description: expect.any(String),
+    });
+    expect(rows).toHaveLength(table.stdout.trimEnd().split('\n').length - 1);
   });
 });
 

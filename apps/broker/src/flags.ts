@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+
 /** One flag of `trunkline-broker start`. The table is read twice: quickly when all is well, by commander for help and errors. */
 export interface Flag {
   readonly name: string;
@@ -12,17 +14,17 @@ export const FLAGS: readonly Flag[] = [
   {
     name: 'listeners',
     value: 'NAME://HOST:PORT,...',
-    help: 'where to listen for Kafka clients; port 0: any that is free (default PLAINTEXT://127.0.0.1:9092)',
+    help: 'where to listen for Kafka clients; port 0 takes a free port (default PLAINTEXT://127.0.0.1:9092)',
     setting: 'listeners',
   },
   {
     name: 'data-dir',
     value: 'DIR,...',
-    help: 'where everything is kept, a directory a disk (default ./.trunkline)',
+    help: 'data directories, one per disk (default $TRUNKLINE_DATA_DIR, else ./.trunkline)',
     setting: 'log.dirs',
   },
-  { name: 'config', value: 'FILE', help: "settings in Kafka's properties format" },
-  { name: 'set', value: 'KEY=VALUE', help: "one setting, by Kafka's name; may stand more than once", many: true },
+  { name: 'config', value: 'FILE', help: 'the same as the [file] argument' },
+  { name: 'set', value: 'KEY=VALUE', help: "one setting, by Kafka's name; repeatable", many: true },
   {
     name: 'http',
     value: 'HOST:PORT',
@@ -45,7 +47,16 @@ export class FlagFault extends Error {}
 
 type Read = Readonly<Record<string, string | boolean | (string | boolean)[] | undefined>>;
 
-export function flagValues(read: Read): FlagValues {
+const COMMANDS = new Set(['start', 'settings', 'cluster', 'format', 'help']);
+
+/** Whether an argument in the place of the command is a properties file. Any other word is a misspelled command. */
+export function isFileArgument(argument: string | undefined): boolean {
+  if (argument === undefined || argument.startsWith('-') || COMMANDS.has(argument)) return false;
+  return /[./\\]/.test(argument) || existsSync(argument);
+}
+
+/** Combines the parsed flags with the positional `file`. Throws {@link FlagFault}. */
+export function flagValues(read: Read, file?: string): FlagValues {
   const settings = new Map<string, string>();
   for (const { name, setting } of FLAGS) {
     const value = read[name];
@@ -53,8 +64,11 @@ export function flagValues(read: Read): FlagValues {
   }
   const set = Array.isArray(read['set']) ? read['set'].map(String) : [];
   for (const [name, value] of settingPairs(set)) settings.set(name, value);
-  const file = read['config'];
-  return { configFile: typeof file === 'string' ? file : undefined, settings };
+  const config = typeof read['config'] === 'string' ? read['config'] : undefined;
+  if (file !== undefined && config !== undefined) {
+    throw new FlagFault(`only one properties file can be given, got ${file} and --config ${config}`);
+  }
+  return { configFile: file ?? config, settings };
 }
 
 /** What `--set KEY=VALUE` says, the last of each key. Throws {@link FlagFault}. */

@@ -12,13 +12,13 @@ import {
   nodeRandom,
   stderrLogger,
 } from '@trunkline/platform';
-import { FLAGS, type FlagValues, flagValues } from './flags.js';
+import { FLAGS, type FlagValues, flagValues, isFileArgument } from './flags.js';
 import { type HttpSettings, type Settings, readSettings } from './settings.js';
 
-// Nothing heavy is imported above: the Kafka listener is up before commander, pino or Nest would be loaded.
+// Nothing heavy is imported above: the Kafka listener is up before commander, pino or prom-client would be loaded.
 
 /** Sentences for whoever started the broker; told by name, because lazily loaded parts have classes of their own. */
-const FAULTS = new Set(['StartFault', 'ConfigFault']);
+const FAULTS = new Set(['StartFault', 'ConfigFault', 'TextFileError']);
 
 /** How long closing may take once the demo that started us is gone, ms. */
 const ORPHAN_MS_MAX = 10_000;
@@ -51,7 +51,13 @@ function giveReceivedBytesRoom(): void {
 
 function commandOf([name]: readonly string[]): (args: readonly string[]) => Promise<void> {
   if (name === 'cluster') return runCluster;
+  if (name === 'settings') return runSettings;
   return name === 'format' ? runFormat : run;
+}
+
+async function runSettings(args: readonly string[]): Promise<void> {
+  const { runSettingsCommand } = await import('./settings-command.js');
+  runSettingsCommand(args);
 }
 
 async function runFormat(args: readonly string[]): Promise<void> {
@@ -114,7 +120,9 @@ async function readFlags(args: readonly string[]): Promise<FlagValues> {
       FLAGS.map(({ name, many }) => [name, { type: 'string' as const, multiple: many === true }]),
     );
     const { values, positionals } = parseArgs({ args: [...args], options, allowPositionals: true, strict: true });
-    if (positionals.length === 1 && positionals[0] === 'start') return flagValues(values);
+    const [first, second] = positionals;
+    if (first === 'start' && positionals.length <= 2) return flagValues(values, second);
+    if (isFileArgument(first) && positionals.length === 1) return flagValues(values, first);
   } catch {
     // Whatever is wrong, commander finds it too, and says it better.
   }

@@ -1,32 +1,87 @@
-/** Reads Kafka's (Java's) properties format: `key=value` or `key: value`, comments with # or !, a backslash at the end goes on. */
-export function parseProperties(text: string): ReadonlyMap<string, string> {
-  const values = new Map<string, string>();
-  for (const line of logicalLines(text)) {
-    const parts = /^((?:\\.|[^\s=:\\])*)(?:\s*[=:]\s*|\s+|$)(.*)$/s.exec(line);
-    if (parts !== null) values.set(unescaped(parts[1] ?? ''), unescaped(parts[2] ?? '').trimEnd());
-  }
-  return values;
+import { ConfigFault, type ConfigProblem } from '@trunkline/broker';
+import { TextFileError, readTextFileSync } from '@trunkline/platform';
+
+/** The entries of a properties file. If a key occurs twice, the last one counts. */
+export interface Properties {
+  readonly values: ReadonlyMap<string, string>;
+  /** The line on which each key's entry starts. */
+  readonly lines: ReadonlyMap<string, number>;
+  /** Entries that are not valid syntax. They are not in `values`. */
+  readonly problems: readonly ConfigProblem[];
+  /** Entries that are valid but unlikely to mean what their author intended. */
+  readonly warnings: readonly string[];
 }
 
-function* logicalLines(text: string): Generator<string> {
-  let open = '';
-  for (const raw of text.split(/\r\n|\r|\n/)) {
-    const line = raw.trimStart();
-    if (open === '' && (line === '' || line.startsWith('#') || line.startsWith('!'))) continue;
-    const slashes = /\\*$/.exec(line)?.[0].length ?? 0;
-    if (slashes % 2 === 1) open += line.slice(0, -1);
-    else {
-      yield open + line;
-      open = '';
-    }
-  }
-  if (open !== '') yield open;
-}
-
+/** Free-text settings: a mistake in any other value fails its validation. */
+const FREE_TEXT = /^(log\.dirs?|data\.dir|metadata\.log\.dir|broker\.rack)$/;
 const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
 
-function unescaped(text: string): string {
-  return text.replace(/\\(?:u([0-9A-Fa-f]{4})|(.))/gs, (_, code: string | undefined, one: string | undefined) =>
-    code === undefined ? (ESCAPES[one ?? ''] ?? one ?? '') : String.fromCharCode(Number.parseInt(code, 16)),
+/**
+ * Reads a properties file. A file that is not Unicode is read as Latin-1, which is what Kafka assumes.
+ *
+ * @throws {ConfigFault} if the file cannot be read as text.
+ */
+export function readProperties(path: string): Properties {
+  try {
+    return parseProperties(readTextFileSync(path, { fallbackEncoding: 'latin1' }), path);
+  } catch (error) {
+    throw error instanceof TextFileError ? new ConfigFault('config', error.message) : error;
+  }
+}
+
+/** Parses the syntax of `java.util.Properties`, with LF line endings. Values are trimmed, as Kafka trims them. */
+export function parseProperties(text: string, file: string): Properties {
+  const values = new Map<string, string>();
+  const lines = new Map<string, number>();
+  const problems: ConfigProblem[] = [];
+  const warnings: string[] = [];
+  for (const { entry, line } of logicalLines(text)) {
+    const [, rawKey = '', rawValue = ''] = /^((?:\\.|[^\s=:\\])*)\s*(?:[=:]\s*)?(.*)$/s.exec(entry) ?? [];
+    const key = unescape(rawKey);
+    if (/\\u(?![\dA-Fa-f]{4})/.test(entry.replaceAll('\\\\', '/'))) {
+      const message = `${file}, line ${line}: ${key} has a malformed \\uXXXX escape; write a backslash as \\\\`;
+      problems.push({ key, message });
+      continue;
+    }
+    const value = unescape(rawValue).trimEnd();
+    values.set(key, value);
+    lines.set(key, line);
+    const pitfall = FREE_TEXT.test(key) ? pitfallOf(rawValue.trimEnd()) : undefined;
+    if (pitfall !== undefined) {
+      warnings.push(`${file}, line ${line}: ${key} is read as ${JSON.stringify(value)}: ${pitfall}`);
+    }
+  }
+  return { values, lines, problems, warnings };
+}
+
+/** Joins lines that end in a backslash, and skips comments and blank lines. */
+function* logicalLines(text: string): Generator<{ entry: string; line: number }> {
+  let entry = '';
+  let line = 0;
+  for (const [index, raw] of text.split('\n').entries()) {
+    const content = raw.trimStart();
+    if (entry === '') {
+      if (content === '' || content.startsWith('#') || content.startsWith('!')) continue;
+      line = index + 1;
+    }
+    const continues = content.replaceAll('\\\\', '').endsWith('\\');
+    entry += continues ? content.slice(0, -1) : content;
+    if (continues) continue;
+    yield { entry, line };
+    entry = '';
+  }
+  if (entry !== '') yield { entry, line };
+}
+
+function unescape(text: string): string {
+  return text.replace(/\\(?:u([\dA-Fa-f]{4})|(.))/gs, (_, code: string | undefined, character: string) =>
+    code === undefined ? (ESCAPES[character] ?? character) : String.fromCharCode(Number.parseInt(code, 16)),
   );
+}
+
+function pitfallOf(rawValue: string): string | undefined {
+  if (/\\(?!u)\w/.test(rawValue.replaceAll('\\\\', '/'))) return 'a backslash starts an escape; write / or \\\\';
+  if (/^["'“].*["'”]$/.test(rawValue)) return 'quotes are part of the value';
+  if (/\s#/.test(rawValue)) return 'a comment must be on a line of its own';
+  return undefined;
 }

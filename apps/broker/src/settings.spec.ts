@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { FlagFault, flagValues } from './flags.js';
-import { parseProperties } from './properties.js';
 import { type Settings, readSettings } from './settings.js';
 
 const dirs: string[] = [];
@@ -20,34 +19,6 @@ function file(text: string): string {
 
 const read = (flags: Record<string, string | string[]>, environment: Record<string, string> = {}): Settings =>
   readSettings(flagValues(flags), environment);
-
-describe('properties', () => {
-  it('are read as Java reads them', () => {
-    const text = `# a comment
-! another
-a=1
- b : two words\t
-c three
-d\\ e=x\\=y
-long=one,\\
-     two
-empty=
-unicode=\\u0041\\n
-windows=C:\\\\dir\r
-last=1`;
-    expect(Object.fromEntries(parseProperties(text))).toEqual({
-      a: '1',
-      b: 'two words',
-      c: 'three',
-      'd e': 'x=y',
-      long: 'one,two',
-      empty: '',
-      unicode: 'A',
-      windows: 'C:\\dir',
-      last: '1',
-    });
-  });
-});
 
 describe('settings', () => {
   it('come from flags before the environment before the file', () => {
@@ -79,14 +50,40 @@ describe('settings', () => {
 
   it('that cannot be are told with where they stand', () => {
     const config = file('num.partitions=x');
-    expect(() => read({ config })).toThrow(`${config}: Invalid value x for configuration num.partitions`);
+    expect(() => read({ config })).toThrow(`${config}, line 1: Invalid value x for configuration num.partitions`);
     expect(() => read({}, { TRUNKLINE_NODE_ID: '-3' })).toThrow('the environment: Invalid value -3');
     expect(() => read({ set: ['no.such=1'] })).toThrow('the command line: there is no setting no.such');
     expect(() => read({ http: 'nowhere' })).toThrow('the command line: http.listener=nowhere must be host:port or off');
     expect(() => read({ http: 'a:99999' })).toThrow('at most 65535');
     expect(() => read({ 'log-level': 'loud' })).toThrow('must be debug, info, warn or error');
-    expect(() => read({ config: '/no/such/file' })).toThrow('--config /no/such/file: there is no such file');
+    expect(() => read({ config: '/no/such/file' })).toThrow('/no/such/file: no such file');
     expect(() => read({ set: ['novalue'] })).toThrow(FlagFault);
+  });
+
+  it('that are invalid are reported together, whichever source they come from', () => {
+    const config = file('log.level=loud\nlog.dirs=C:\\users\n\nnum.partition=2');
+    expect(() => read({ config, set: ['flush=never'] })).toThrow(
+      /^4 settings are invalid:\n.*line 2: log.dirs .*\n.*line 1: log.level.*\n.*line 4: .*num.partition;.*\n.*flush.*$/,
+    );
+  });
+
+  it('take the data directory from the flag, TRUNKLINE_LOG_DIRS, TRUNKLINE_DATA_DIR or the file, in that order', () => {
+    const config = file('log.dirs=/file');
+    const both = { TRUNKLINE_LOG_DIRS: '/dirs', TRUNKLINE_DATA_DIR: '/data' };
+    const results = [
+      read({ config, 'data-dir': '/flag' }, both),
+      read({ config }, both),
+      read({ config }, { TRUNKLINE_DATA_DIR: '/data' }),
+      read({}, { TRUNKLINE_DATA_DIR: '/data' }),
+      read({ config }, { TRUNKLINE_DATA_DIR: '' }),
+    ];
+    expect(results.map(({ broker, warnings }) => [broker.dataDir, ...warnings])).toEqual([
+      ['/flag'],
+      ['/dirs'],
+      ['/data', `TRUNKLINE_DATA_DIR=/data overrides log.dirs=/file in ${config}`],
+      ['/data'],
+      ['/file'],
+    ]);
   });
 
   it('warn of names in the environment that only resemble a setting', () => {

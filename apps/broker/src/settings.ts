@@ -1,96 +1,118 @@
-import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import {
   type BrokerConfig,
   ConfigFault,
+  type ConfigProblem,
   type SettingsSource,
   brokerConfig,
   nearestName,
+  originOf,
   settingNames,
 } from '@trunkline/broker';
-import { systemCode } from '@trunkline/kernel';
 import type { LogLevel } from '@trunkline/platform';
+import { APP_SETTINGS } from './app-settings.js';
+import { DATA_DIR_VARIABLE, dataDirFromEnvironment } from './data-dir.js';
 import type { FlagValues } from './flags.js';
-import { parseProperties } from './properties.js';
+import { readProperties } from './properties.js';
 
-/** All settings of the app: the broker's, and what is the app's own. */
+/** The settings of the broker and of the program around it. */
 export interface Settings {
   readonly broker: BrokerConfig;
   readonly http: HttpSettings | 'off';
   readonly logLevel: LogLevel;
   readonly logFormat: 'plain' | 'json';
-  /** Sentences for the log: names in the environment that nobody knows. */
+  /** About the file and the environment, for the log. The broker logs the warnings of its own config. */
   readonly warnings: readonly string[];
 }
 
 export interface HttpSettings {
   readonly host: string;
   readonly port: number;
-  /** Somebody asked for it: then a port in use ends the start. */
+  /** The address was configured, so failing to bind it fails the start. */
   readonly explicit: boolean;
 }
 
-/** Settings of the app itself, and what they may be. */
-const OWN: Readonly<Record<string, { readonly form: RegExp; readonly allowed: string; readonly fallback: string }>> = {
-  'http.listener': { form: /^(off|.*:\d{1,5})$/, allowed: 'host:port or off', fallback: '127.0.0.1:9644' },
-  'log.level': { form: /^(debug|info|warn|error)$/, allowed: 'debug, info, warn or error', fallback: 'info' },
-  'log.format': { form: /^(plain|json)$/, allowed: 'plain or json', fallback: 'plain' },
-};
-
 const PREFIX = 'TRUNKLINE_';
-/** Names with our prefix that other programs of the house read. */
-const OTHERS = new Set(['TRUNKLINE_PORT', 'TRUNKLINE_BROKERS', 'TRUNKLINE_DATA_DIR', 'TRUNKLINE_ENDS_WITH_PARENT']);
+/** Variables with the prefix that are not broker settings. */
+const OTHER_VARIABLES = new Set(['TRUNKLINE_PORT', 'TRUNKLINE_BROKERS', 'TRUNKLINE_ENDS_WITH_PARENT']);
+const DATA_DIR_SETTINGS = ['log.dirs', 'log.dir', 'data.dir'];
 
-/** Merges file, environment and flags, the later before the earlier. Throws ConfigFault. */
+/**
+ * Merges the properties file, the environment and the flags. Each overrides the ones before it.
+ *
+ * @throws {ConfigFault} listing every invalid setting.
+ */
 export function readSettings(flags: FlagValues, environment: NodeJS.ProcessEnv): Settings {
   const warnings: string[] = [];
   const fromEnvironment = readEnvironment(environment, warnings);
-  const file = flags.configFile ?? fromEnvironment.get('config');
+  const path = flags.configFile ?? fromEnvironment.get('config');
   fromEnvironment.delete('config');
+  const file = path === undefined ? undefined : { origin: path, ...readProperties(path) };
+  const dataDir = dataDirFromEnvironment(environment);
   const sources: SettingsSource[] = [
-    ...(file === undefined ? [] : [{ origin: file, values: readFile(file) }]),
+    ...(file === undefined ? [] : [file]),
+    ...(dataDir === undefined ? [] : [{ origin: DATA_DIR_VARIABLE, values: new Map([['log.dirs', dataDir]]) }]),
     { origin: 'the environment', values: fromEnvironment },
     { origin: 'the command line', values: flags.settings },
   ];
-  const own = new Map(Object.entries(OWN).map(([name, { fallback }]) => [name, fallback]));
-  let httpExplicit = false;
-  const forBroker = sources.map(({ origin, values }) => {
-    const rest = new Map(values);
-    for (const [name, { form, allowed }] of Object.entries(OWN)) {
-      const value = rest.get(name)?.trim();
-      if (value === undefined) continue;
-      if (!form.test(value)) throw new ConfigFault(name, `${origin}: ${name}=${value} must be ${allowed}`);
-      own.set(name, value);
-      if (name === 'http.listener') httpExplicit = true;
-      rest.delete(name);
-    }
-    return { origin, values: rest };
-  });
+
+  const problems: ConfigProblem[] = [...(file?.problems ?? [])];
+  const own = new Map<string, string>();
+  const brokerSources = sources.map((source) => takeAppSettings(source, own, problems));
+  let broker: BrokerConfig;
+  try {
+    broker = brokerConfig(brokerSources, hostname());
+  } catch (error) {
+    throw error instanceof ConfigFault ? ConfigFault.of([...problems, ...error.problems]) : error;
+  }
+  if (problems.length > 0) throw ConfigFault.of(problems);
+
+  const value = (name: string): string =>
+    own.get(name) ?? APP_SETTINGS.find((setting) => setting.name === name)?.default ?? '';
   return {
-    broker: brokerConfig(forBroker, hostname()),
-    http: readHttp(own.get('http.listener') ?? 'off', httpExplicit),
-    logLevel: own.get('log.level') as LogLevel,
-    logFormat: own.get('log.format') as 'plain' | 'json',
-    warnings,
+    broker,
+    http: parseHttp(value('http.listener'), own.has('http.listener')),
+    logLevel: value('log.level') as LogLevel,
+    logFormat: value('log.format') as 'plain' | 'json',
+    warnings: [...(file?.warnings ?? []), ...warnings, ...dataDirWarnings(sources)],
   };
 }
 
-function readFile(path: string): ReadonlyMap<string, string> {
-  try {
-    return parseProperties(readFileSync(path, 'utf8'));
-  } catch (error) {
-    const code = systemCode(error);
-    const why = code === 'ENOENT' ? 'there is no such file' : `it cannot be read (${code ?? String(error)})`;
-    throw new ConfigFault('config', `--config ${path}: ${why}`);
+/** Moves the program's own settings from `source` to `own`, and returns the rest. */
+function takeAppSettings(source: SettingsSource, own: Map<string, string>, problems: ConfigProblem[]): SettingsSource {
+  const values = new Map(source.values);
+  for (const setting of APP_SETTINGS) {
+    const { name, allowed } = setting;
+    const value = values.get(name)?.trim();
+    if (value === undefined) continue;
+    values.delete(name);
+    if (setting.isValid(value)) own.set(name, value);
+    else problems.push({ key: name, message: `${originOf(source, name)}: ${name}=${value} must be ${allowed}` });
   }
+  return { ...source, values };
 }
 
-/** `TRUNKLINE_LOG_SEGMENT_BYTES` is `log.segment.bytes`. Names that only resemble a setting are warned of. */
+/** A variable that was exported for another program must not move a configured broker away from its data unnoticed. */
+function dataDirWarnings(sources: readonly SettingsSource[]): string[] {
+  const [overridden, winner] = sources
+    .flatMap(({ origin, values }) =>
+      DATA_DIR_SETTINGS.filter((name) => values.has(name)).map((name) => ({ origin, name, value: values.get(name) })),
+    )
+    .slice(-2);
+  if (overridden === undefined || winner?.origin !== DATA_DIR_VARIABLE || winner.value === overridden.value) return [];
+  return [
+    `${DATA_DIR_VARIABLE}=${winner.value} overrides ${overridden.name}=${overridden.value} in ${overridden.origin}`,
+  ];
+}
+
+/** `TRUNKLINE_LOG_SEGMENT_BYTES` is `log.segment.bytes`. An unknown name is a warning: other programs share the prefix. */
 function readEnvironment(environment: NodeJS.ProcessEnv, warnings: string[]): Map<string, string> {
-  const known = new Map([...settingNames(), ...Object.keys(OWN), 'config'].map((name) => [variableOf(name), name]));
+  const names = [...settingNames(), ...APP_SETTINGS.map(({ name }) => name), 'config'];
+  const known = new Map(names.map((name) => [variableOf(name), name]));
   const values = new Map<string, string>();
   for (const [variable, value] of Object.entries(environment)) {
-    if (value === undefined || !variable.startsWith(PREFIX) || OTHERS.has(variable)) continue;
+    if (value === undefined || !variable.startsWith(PREFIX)) continue;
+    if (variable === DATA_DIR_VARIABLE || OTHER_VARIABLES.has(variable)) continue;
     const name = known.get(variable);
     if (name !== undefined) values.set(name, value);
     else {
@@ -109,10 +131,8 @@ function variableOf(name: string): string {
   return PREFIX + name.toUpperCase().replaceAll('.', '_');
 }
 
-function readHttp(text: string, explicit: boolean): HttpSettings | 'off' {
+function parseHttp(text: string, explicit: boolean): HttpSettings | 'off' {
   if (text === 'off') return 'off';
   const colon = text.lastIndexOf(':');
-  const port = Number(text.slice(colon + 1));
-  if (port > 65_535) throw new ConfigFault('http.listener', `http.listener=${text}: a port is at most 65535`);
-  return { host: text.slice(0, colon).replace(/^\[|\]$/g, ''), port, explicit };
+  return { host: text.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(text.slice(colon + 1)), explicit };
 }

@@ -1,7 +1,8 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { nodeRandom } from '@trunkline/platform';
+import { nodeRandom, readTextFileSync } from '@trunkline/platform';
 import { formatNode, isFormatted } from '../format/format.js';
+import { readSettings } from '../settings.js';
 import { type NodeProcess, startNode } from './node-process.js';
 import {
   type ClusterPlan,
@@ -58,7 +59,7 @@ export async function startClusterNode(id: number, options: ClusterOptions): Pro
   const path = join(options.dataDir, PLAN);
   if (!existsSync(path)) {
     throw new PlanFault(
-      `there is no cluster in ${options.dataDir}; start one with "cluster --data-dir ${options.dataDir}"`,
+      `there is no cluster in ${options.dataDir}; start one with "trunkline-broker cluster --data-dir ${options.dataDir}"`,
     );
   }
   const plan = planOf({ ...options, settings: new Map() });
@@ -75,7 +76,7 @@ export async function startClusterNode(id: number, options: ClusterOptions): Pro
 /** The plan of the directory, or a new one. What is asked for and differs from what is there is refused. */
 function planOf({ nodes, basePort, dataDir, settings }: ClusterOptions): ClusterPlan {
   const path = join(dataDir, PLAN);
-  const there = existsSync(path) ? parsePlan(readFileSync(path, 'utf8'), path) : undefined;
+  const there = existsSync(path) ? parsePlan(readTextFileSync(path), path) : undefined;
   if (there !== undefined && nodes !== undefined && nodes !== there.voters) {
     throw new PlanFault(
       `the cluster in ${dataDir} has ${there.voters} nodes; take another --data-dir for one of ${nodes}`,
@@ -93,6 +94,8 @@ function planOf({ nodes, basePort, dataDir, settings }: ClusterOptions): Cluster
     merged,
     there ?? { clusterId: nodeRandom.uuid(), formatted: [] },
   );
+  // Validated before the plan is saved: a saved setting applies to every later start.
+  readSettings({ configFile: undefined, settings: merged }, {});
   mkdirSync(resolve(dataDir), { recursive: true });
   keep(plan, dataDir);
   return plan;
@@ -127,7 +130,8 @@ function endWithSignals(nodes: readonly NodeProcess[]): (signal: NodeJS.Signals)
 }
 
 function tellEnd(id: number, how: number | NodeJS.Signals, dataDir: string): void {
-  const back = how === 0 ? '' : `; bring it back with: npm run cluster -- start-node ${id} --data-dir ${dataDir}`;
+  const quoted = /^[\w@%+=:,./-]+$/.test(dataDir) ? dataDir : `'${dataDir.replaceAll("'", `'\\''`)}'`;
+  const back = how === 0 ? '' : `; restart it with: trunkline-broker cluster start-node ${id} --data-dir ${quoted}`;
   say(`node ${id} ended (${how})${back}`);
 }
 

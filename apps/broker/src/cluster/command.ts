@@ -1,6 +1,9 @@
 import { Command, Option } from 'commander';
+import { dataDirFromEnvironment } from '../data-dir.js';
 import { FlagFault, settingPairs } from '../flags.js';
 import { type ClusterOptions, startCluster, startClusterNode } from './cluster.js';
+
+const DATA_DIR = '.trunkline-cluster';
 
 /** Reads `cluster …` with commander, and does it. Ends the process after help and after what is wrong. */
 export async function runClusterCommand(args: readonly string[]): Promise<void> {
@@ -14,14 +17,16 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
   const startNode = withOptions(cluster.command('start-node'))
     .description('start a node that was killed, or one more (it takes partitions, and has no vote)')
     .argument('<id>', 'the number of the node, from 1')
-    .action((id: string, options: Given) => startClusterNode(Number(id), optionsOf(options, startNode)));
+    .action((id: string, options: Given) =>
+      startClusterNode(Number(id), optionsOf({ ...cluster.opts<Given>(), ...options }, startNode)),
+    );
   await program.parseAsync([...args], { from: 'user' });
 }
 
 interface Given {
   readonly nodes?: string;
   readonly basePort?: string;
-  readonly dataDir: string;
+  readonly dataDir?: string;
   readonly set?: string[];
 }
 
@@ -30,14 +35,15 @@ function withOptions(command: Command): Command {
   return command
     .addOption(new Option('--nodes <N>', 'how many brokers, each with a vote on the metadata (default 3)'))
     .addOption(new Option('--base-port <PORT>', 'node 1 listens here, node 2 one above, ... (default 19092)'))
-    .addOption(new Option('--data-dir <DIR>', 'where all of it is kept').default('.trunkline-cluster'))
-    .addOption(new Option('--set <KEY=VALUE>', "a setting of every node, by Kafka's name; may stand more than once").argParser(many)); // prettier-ignore
+    .addOption(new Option('--data-dir <DIR>', `holds the data of all nodes (default $TRUNKLINE_DATA_DIR, else ${DATA_DIR})`))
+    .addOption(new Option('--set <KEY=VALUE>', "a setting of every node, by Kafka's name; repeatable").argParser(many)); // prettier-ignore
 }
 
 function optionsOf({ nodes, basePort, dataDir, set }: Given, command: Command): ClusterOptions {
   try {
     const settings = settingPairs(set ?? []);
-    return { nodes: numberOf(nodes), basePort: numberOf(basePort), dataDir, settings };
+    const directory = dataDir ?? dataDirFromEnvironment(process.env) ?? DATA_DIR;
+    return { nodes: numberOf(nodes), basePort: numberOf(basePort), dataDir: directory, settings };
   } catch (error) {
     if (error instanceof FlagFault) command.error(error.message);
     throw error;

@@ -49,7 +49,7 @@ describe('the plan of a cluster on one machine', () => {
   it('comes back from its text', () => {
     const plan = clusterPlan(3, 20_000, new Map([['a', 'b']]));
     expect(parsePlan(JSON.stringify(plan), 'cluster.json')).toEqual(plan);
-    expect(() => parsePlan('{', 'cluster.json')).toThrow(/cluster\.json cannot be read/);
+    expect(() => parsePlan('{', 'cluster.json')).toThrow('cluster.json, line 1, column 2: not valid JSON');
     expect(() => parsePlan('{"voters":3}', 'cluster.json')).toThrow(/it names no cluster id/);
   });
 

@@ -1,3 +1,5 @@
+import { parseJsonText } from '@trunkline/platform';
+
 /** A cluster on one machine, as `cluster.json` in its directory keeps it. */
 export interface ClusterPlan {
   /** The nodes 1 to this many vote; others may join later and do not. */
@@ -56,10 +58,11 @@ export function withSettings(plan: ClusterPlan, settings: ReadonlyMap<string, st
   return clusterPlan(plan.voters, plan.basePort, new Map([...Object.entries(plan.settings), ...settings]), plan);
 }
 
-/** The cluster that was started in a directory. Throws {@link PlanFault} when the text is not of ours. */
+/** The cluster that was started in a directory. Throws TextFileError for invalid JSON, {@link PlanFault} for an invalid plan. */
 export function parsePlan(text: string, path: string): ClusterPlan {
+  const parsed = parseJsonText(text, path);
   try {
-    const { voters, basePort, settings, clusterId, formatted } = JSON.parse(text) as ClusterPlan;
+    const { voters, basePort, settings, clusterId, formatted } = parsed as ClusterPlan;
     if (typeof clusterId !== 'string' || !Array.isArray(formatted)) throw new Error('it names no cluster id');
     return clusterPlan(voters, basePort, new Map(Object.entries(settings)), { clusterId, formatted });
   } catch (error) {

@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander';
+import { dataDirFromEnvironment } from '../data-dir.js';
 import { formatNode } from './format.js';
 
 const HELP = `
@@ -15,10 +16,9 @@ export async function runFormatCommand(args: readonly string[]): Promise<void> {
     .description('give a data directory to a node of a cluster, before its first start')
     .allowExcessArguments(false)
     .addOption(
-      new Option(
-        '--data-dir <DIR>',
-        'the directory of the node; with several, the first of log.dirs',
-      ).makeOptionMandatory(),
+      new Option('--data-dir <DIR>', 'the directory of the node; with several, the first of log.dirs')
+        .default(dataDirFromEnvironment(process.env), '$TRUNKLINE_DATA_DIR')
+        .makeOptionMandatory(),
     )
     .addOption(new Option('--cluster-id <ID>', 'letters, digits, - and _; the same for all').makeOptionMandatory())
     .addOption(new Option('--node-id <N>', 'its node.id').makeOptionMandatory())

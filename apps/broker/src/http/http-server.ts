@@ -1,34 +1,21 @@
-import { type IncomingMessage, type ServerResponse, createServer } from 'node:http';
+import { createServer } from 'node:http';
 import type { Broker } from '@trunkline/broker';
 import type { Logger } from '@trunkline/kernel';
 import type { HttpSettings } from '../settings.js';
-
-// Nothing of the libs but types is imported here and in what is loaded from here: it would be a second copy of them.
-
-export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => void;
+import { httpRoutes } from './routes.js';
 
 /**
- * Listens for health checks and scrapes; Nest is loaded with the first request.
+ * Listens for health checks and scrapes.
  *
- * A broker that nobody asks so keeps 45 MB. A port in use ends the start only when somebody chose that port: with the
- * default, a second broker on the machine says so and goes on without.
+ * A port that is in use fails the start only if it was configured. With the default port, a second broker on the same
+ * machine logs a warning and runs without HTTP.
  */
 export async function serveHttp(
   broker: Broker,
   { host, port, explicit }: HttpSettings,
   logger: Logger,
 ): Promise<{ close(): Promise<void> } | undefined> {
-  let app: Promise<{ handle: HttpHandler; close(): Promise<void> }> | undefined;
-  const server = createServer({ requestTimeout: 10_000, headersTimeout: 5_000 }, (request, response) => {
-    app ??= import('./app.js').then(({ startApp }) => startApp(broker));
-    app.then(
-      ({ handle }) => handle(request, response),
-      (error: unknown) => {
-        logger.error(`the HTTP application could not be started: ${String(error)}`);
-        response.writeHead(500).end();
-      },
-    );
-  });
+  const server = createServer({ requestTimeout: 10_000, headersTimeout: 5_000 }, httpRoutes(broker, logger));
   server.maxConnections = 256;
   try {
     await new Promise<void>((resolve, reject) => {
@@ -47,10 +34,10 @@ export async function serveHttp(
   const bound = server.address();
   if (bound !== null && typeof bound !== 'string') logger.info(`health and metrics on http://${host}:${bound.port}`);
   return {
-    close: async () => {
-      server.close();
-      server.closeAllConnections();
-      await (await app)?.close();
-    },
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
   };
 }
