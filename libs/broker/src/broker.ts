@@ -41,7 +41,7 @@ import { recogniseOwnDisk, takePart, takePlace } from './quorum/quorum-life.js';
 import { ForgottenDisk } from './quorum/first-disk.js';
 import { answerHere } from './server/answer-here.js';
 import type { AnyHandler } from './server/handler.js';
-import { type Defer, inProcessLinks } from './server/in-process-link.js';
+import { type Defer, IN_PROCESS_HOST, inProcessLinks } from './server/in-process-link.js';
 import { BrokerMetrics } from './server/metrics.js';
 import { Router } from './server/router.js';
 import { Server } from './server/server.js';
@@ -65,6 +65,11 @@ export interface BrokerOptions {
   readonly onEnded?: (reason: StartFault) => void;
   /** The cluster a new directory shall belong to, and an older one must. Default: a new cluster, or that of the voters. */
   readonly clusterId?: string;
+  /**
+   * For embedded brokers: a unique id for this run of the hosting application, shared by all its brokers. Group members
+   * that joined over in-process links in another run are removed on load. Default: they stay until their session expires.
+   */
+  readonly runId?: string;
   /** What is answered. Default: every API of this broker. */
   readonly handlers?: readonly AnyHandler[];
 }
@@ -137,7 +142,7 @@ export class Broker {
   link(listenerName?: string): Link {
     const name = listenerName ?? this.addresses[0]?.name;
     invariant(name !== undefined, 'a broker has a listener');
-    const [client, server] = inProcessLinks('in-process', `broker-${this.parts.config.nodeId}`, this.#defer);
+    const [client, server] = inProcessLinks(IN_PROCESS_HOST, `broker-${this.parts.config.nodeId}`, this.#defer);
     this.#server.accept(server, name);
     return client;
   }
@@ -269,7 +274,7 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
   opened.add(() => dataPath.close());
   const { replicas, directories, delayed, fetches, flows, producerIds } = dataPath;
   const world = { config, clock, random, logger, crc32c, compression };
-  const groups = await GroupCoordinator.open({ ...world, metadata, autoTopics, replicas });
+  const groups = await GroupCoordinator.open({ ...world, metadata, autoTopics, replicas, runId: options.runId });
   opened.add(async () => groups.close());
   const node = { peers, controllerChannel, activeController, forwarding, quorum };
   const data = { directoryId, directories, replicas, delayed, fetches, flows, producerIds, groups };

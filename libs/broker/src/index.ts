@@ -17,7 +17,7 @@ export {
   servedVersions,
   shownVersions,
 } from './server/handler.js';
-export { type Defer, inProcessLinks } from './server/in-process-link.js';
+export { type Defer, IN_PROCESS_HOST, inProcessLinks } from './server/in-process-link.js';
 export * from './server/metrics.js';
 export type { RequestContext } from './server/request-context.js';
 export { SERVER_LIMITS, type ServerLimits } from './server/server-limits.js';

@@ -42,7 +42,7 @@ export function subscription(topics: readonly string[]): Uint8Array {
  *     commit m1 t/0=5   commit - t/0=5       - is nobody's: generation -1
  *     fetch t/0   delete-offsets t/0   delete-group   forget t   describe   list
  *     tick 6000                              so many ms go by, and what falls due on the way happens
- *     restart                                a new shard replays the log
+ *     restart [m1]                           a new shard replays the log; m1 is known to have died
  *     at m1 generation=1                     the client believes that it is in that generation
  *     forgets m1                             the client process dies and comes back without its member id
  */
@@ -109,8 +109,9 @@ export class GroupScript {
     this.#nowMs = until;
   }
 
-  restart(): void {
-    this.shard = new GroupShard(this.#config);
+  restart(dead?: string): void {
+    const deadId = dead === undefined ? undefined : this.clients.get(dead)?.memberId;
+    this.shard = new GroupShard(this.#config, ({ memberId }) => memberId === deadId);
     for (const record of this.log) this.shard.replay(groupRecordCodec.decode(record)!);
     this.shard.loaded(this.now);
   }
@@ -206,7 +207,7 @@ export class GroupScript {
       case 'tick':
         return this.pass(Number(name));
       case 'restart':
-        return this.restart();
+        return this.restart(name);
       case 'at':
         return void Object.assign(this.client(name), { generation: Number(options['generation']) });
       case 'forgets':

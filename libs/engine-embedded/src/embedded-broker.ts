@@ -2,7 +2,7 @@ import { TrunklineError } from '@trunkline/bus';
 import type { Broker } from '@trunkline/broker';
 import { type KafkaEngine, kafkaOverLinks } from '@trunkline/engine-kafka';
 import { type Link, silentLogger } from '@trunkline/kernel';
-import { NodeDisk, NodeNetwork, nodeClock } from '@trunkline/platform';
+import { NodeDisk, NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
 import { EmbeddedEngine, type EngineHost, clientOptions } from './embedded-engine.js';
 import { MemoryDisk } from './memory-disk.js';
 import { type EmbeddedOptions, embeddedSettings } from './options.js';
@@ -32,6 +32,7 @@ export class EmbeddedBroker implements EngineHost {
       disk: memoryBytesMax === undefined ? new NodeDisk() : new MemoryDisk(memoryBytesMax),
       network: new NodeNetwork(),
       clock: nodeClock,
+      runId: nodeRandom.uuid(),
       logger: options.logger ?? silentLogger,
     });
     const bootstrap = bootstrapOf(broker);

@@ -21,6 +21,7 @@ import type { BrokerConfig } from '../config.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import { groupConfigOf, shardRuntimeConfigOf } from './group-settings.js';
+import { InProcessMembers } from './in-process-members.js';
 import { PartitionShardLog } from './partition-shard-log.js';
 
 export interface GroupCoordinatorOptions {
@@ -33,6 +34,8 @@ export interface GroupCoordinatorOptions {
   readonly logger: Logger;
   readonly crc32c: Crc32c;
   readonly compression: Compression;
+  /** See `BrokerOptions.runId`. */
+  readonly runId?: string | undefined;
 }
 
 export type GroupShardRuntime = ShardRuntime<GroupInput, GroupRecord, GroupShard>;
@@ -59,12 +62,14 @@ interface RunningShard {
  * Follows the metadata behind the replica manager, so that a partition's log is open before its shard is loaded.
  */
 export class GroupCoordinator {
+  readonly inProcessMembers: InProcessMembers;
   readonly #options: GroupCoordinatorOptions;
   readonly #shards = new Map<number, RunningShard>();
   #closed = false;
 
   private constructor(options: GroupCoordinatorOptions) {
     this.#options = options;
+    this.inProcessMembers = new InProcessMembers(options.runId);
   }
 
   /** Starts to load what this node leads, and follows the metadata from then on. Loading goes on afterwards. */
@@ -172,7 +177,7 @@ export class GroupCoordinator {
       logger,
       log,
       codec: groupRecordCodec,
-      create: () => new GroupShard(groupConfig),
+      create: () => new GroupShard(groupConfig, (member) => this.inProcessMembers.isDead(member)),
     });
     this.#shards.set(index, { leaderEpoch, partition, runtime });
     const loading = runtime.load();

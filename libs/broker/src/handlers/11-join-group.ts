@@ -42,7 +42,7 @@ export const joinGroup = handler({
 
 function toJoin(
   request: JoinGroupRequest,
-  { random }: Parts,
+  { groups, random }: Parts,
   { apiVersion, clientId, clientHost }: RequestContext,
 ): JoinRequest {
   const { groupId, memberId, groupInstanceId, sessionTimeoutMs, rebalanceTimeoutMs, protocolType, protocols } = request;
@@ -59,7 +59,7 @@ function toJoin(
     protocols: protocols.map(({ name, metadata }) => ({ name, metadata: metadata.slice() })),
     idRequired: apiVersion >= ID_REQUIRED_SINCE,
     mayBeToldToSkip: apiVersion >= SKIP_ASSIGNMENT_SINCE,
-    freshId: random.uuid(),
+    freshId: groups.inProcessMembers.idFor(clientHost, random.uuid()),
   };
 }
 

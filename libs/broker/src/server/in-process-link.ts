@@ -4,6 +4,9 @@ import { BatchSlab } from '@trunkline/records';
 /** Runs something soon, but not now. `setImmediate` lets timers and sockets have their turn; a microtask does not. */
 export type Defer = (run: () => void) => void;
 
+/** The host that a client on an in-process link appears to come from. */
+export const IN_PROCESS_HOST = 'in-process';
+
 const NOBODY: LinkEvents = { data() {}, drained() {}, closed() {} };
 
 /**

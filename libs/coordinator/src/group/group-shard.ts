@@ -4,7 +4,7 @@ import { decideCommit } from './commit.js';
 import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from './describe.js';
 import { decideDeleteGroup, decideDeleteOffsets, decideExpire, decideForgetTopics } from './expiry.js';
 import type { GroupConfig } from './group-config.js';
-import type { GroupRecord, StoredOffset } from './group-records.js';
+import type { GroupRecord, StoredMember, StoredOffset } from './group-records.js';
 import { decideJoin, joinRefused } from './join.js';
 import { LiveGroup } from './live-group.js';
 import { decideHeartbeat, decideLeave, decideTick } from './membership.js';
@@ -13,6 +13,9 @@ import type { GroupInput, JoinRequest } from './requests.js';
 import { StoredGroups } from './stored-groups.js';
 import { decideSync } from './sync.js';
 import { Turn } from './turn.js';
+
+/** Identifies a stored member and the host it joined from. */
+export type MemberOrigin = Pick<StoredMember, 'memberId' | 'clientHost'>;
 
 type InputOf<Kind extends GroupInput['kind']> = Extract<GroupInput, { readonly kind: Kind }>;
 
@@ -29,7 +32,11 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   readonly #deadlines = new Deadlines();
   #expiryCheckMs: number | undefined;
 
-  constructor(readonly config: GroupConfig) {}
+  /** @param isDead Whether a stored member is known to have exited. Default: only its session timeout can tell. */
+  constructor(
+    readonly config: GroupConfig,
+    private readonly isDead: (member: MemberOrigin) => boolean = () => false,
+  ) {}
 
   keyOf(input: GroupInput): string {
     return input.request.groupId;
@@ -44,13 +51,21 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     this.#stored.replay(record);
   }
 
-  /** Members that were there before have a fresh session; a group over its size is called together, so that it shrinks. */
+  /**
+   * Restored members get a new session, except those known to be dead, which expire with the first tick. A group over
+   * its size limit rebalances, so that it shrinks.
+   */
   loaded(now: Now): void {
     this.#expiryCheckMs = now.monotonicMs + this.config.offsetsRetentionCheckIntervalMs;
     for (const groupId of this.#stored.ids()) {
       if ((this.#stored.get(groupId)?.group?.members.length ?? 0) === 0) continue;
       const group = this.#find(groupId, now);
       if (group === undefined) continue;
+      for (const member of group.members.values()) {
+        if (!this.isDead(member)) continue;
+        member.sessionTimeoutMs = 0; // Otherwise `waited` could grant it a new session before the tick.
+        member.sessionDeadlineMs = now.monotonicMs;
+      }
       if (group.members.size > this.config.groupSizeMax) prepareRebalance(this.#turn(now), group);
       this.#deadlines.set(groupId, group.nextDeadlineMs);
     }

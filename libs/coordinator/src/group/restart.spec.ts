@@ -2,6 +2,48 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../../test/group-script.js';
 
 describe('a restart', () => {
+  it('expires a member that is known to be dead immediately, and keeps the others and the offsets', () => {
+    expect(
+      play(`
+        config delay=1
+        join m1
+        join m2
+        tick 2
+        sync m1 m1=0 m2=1
+        sync m2
+        commit m1 t/0=5
+        restart m1
+        tick 0
+        heartbeat m2
+        join m2
+        fetch t/0`),
+    ).toMatchInlineSnapshot(`
+     "> config delay=1
+     > join m1
+     > join m2
+     > tick 2
+       at 2 ms
+       m1 <- joined as m1-1 generation 1 range leader m1-1 members m1-1 m2-2
+       m2 <- joined as m2-2 generation 1 range leader m1-1
+     > sync m1 m1=0 m2=1
+       writes group generation 1 range leader m1-1 m1-1=[0] m2-2=[1]
+       m1 <- assignment [0]
+     > sync m2
+       m2 <- assignment [1]
+     > commit m1 t/0=5
+       writes offset t/0 = 5
+       m1 <- commit NONE
+     > restart m1
+     > tick 0
+     > heartbeat m2
+       m2 <- heartbeat REBALANCE_IN_PROGRESS
+     > join m2
+       m2 <- joined as m2-2 generation 2 range leader m2-2 members m2-2
+     > fetch t/0
+       t/0 = 5"
+    `);
+  });
+
   it('keeps members, generation, assignments and offsets, and gives everybody a fresh session', () => {
     expect(
       play(`

@@ -1,4 +1,4 @@
-import { inProcessLinks } from '@trunkline/broker';
+import { IN_PROCESS_HOST, inProcessLinks } from '@trunkline/broker';
 import type { Address, Link, Listener, Network } from '@trunkline/kernel';
 import { ClusterLink, NodeNetwork, nodeClock } from '@trunkline/platform';
 
@@ -116,7 +116,7 @@ export class ClusterNetwork {
       await new Promise<void>((resolve) => void nodeClock.after(timeoutMs, resolve));
       throw systemError('ETIMEDOUT', key);
     }
-    const [ours, theirs] = inProcessLinks('in-process', key, setImmediate);
+    const [ours, theirs] = inProcessLinks(IN_PROCESS_HOST, key, setImmediate);
     const opened = from === OUTSIDE ? ours : this.#end(ours, from, listening.node);
     listening.accept(this.#end(theirs, listening.node, from));
     return opened;

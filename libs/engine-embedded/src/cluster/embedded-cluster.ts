@@ -39,7 +39,8 @@ export class EmbeddedCluster implements EngineHost {
     this.#options = options;
     this.nodes = nodeIds(options);
     this.isDurable = (options.memory ?? false) === false;
-    this.#nodes = new Map(this.nodes.map((id) => [id, new EmbeddedNode(id, options, this.#network)]));
+    const runId = nodeRandom.uuid();
+    this.#nodes = new Map(this.nodes.map((id) => [id, new EmbeddedNode(id, options, this.#network, runId)]));
     this.#acts = new Map(this.nodes.map((id) => [id, new Lane(nameOf(id), ACTS_MAX)]));
   }
 

@@ -26,13 +26,16 @@ export class EmbeddedNode {
   readonly #settings: EmbeddedSettings;
   readonly #network: ClusterNetwork;
   readonly #logger: Logger;
+  /** The same for all nodes and across their restarts: in-process clients outlive a single node. */
+  readonly #runId: string;
   #disk: Disk;
   #running: Running | undefined;
   /** Of a node that is about to run. */
   #starting: NodeLife | undefined;
 
-  constructor(id: number, options: EmbeddedClusterOptions, network: ClusterNetwork) {
+  constructor(id: number, options: EmbeddedClusterOptions, network: ClusterNetwork, runId: string) {
     this.id = id;
+    this.#runId = runId;
     this.#options = options;
     this.#settings = nodeSettings(options, id);
     this.#network = network;
@@ -64,6 +67,7 @@ export class EmbeddedNode {
         clock: life.clock(nodeClock),
         logger: this.#logger,
         clusterId: belonging.clusterId,
+        runId: this.#runId,
         onDefect: (defect) => {
           if (!life.ended) queueMicrotask(() => raise(defect));
         },
