@@ -27,6 +27,7 @@ import { GroupCoordinator } from './groups/group-coordinator.js';
 import { HANDLERS } from './handlers/index.js';
 import { DataPath } from './data-path.js';
 import { holdDirectory, openDirectories } from './directories/open-directories.js';
+import { loggingMissingCodecs } from './missing-codecs.js';
 import { ActiveController } from './node/active-controller.js';
 import { ClusterLinks } from './node/cluster-links.js';
 import { createTopicsAnywhere } from './node/create-topics-anywhere.js';
@@ -114,7 +115,8 @@ export class Broker {
   static async start(options: BrokerOptions): Promise<Broker> {
     const opened = new Opened();
     try {
-      return await start(options, opened, (...parts) => new Broker(...parts));
+      const compression = loggingMissingCodecs(options.compression, options.logger);
+      return await start({ ...options, compression }, opened, (...parts) => new Broker(...parts));
     } catch (error) {
       await opened.close();
       if (!(error instanceof ForgottenDisk)) throw error;

@@ -193,6 +193,9 @@ export class PartitionReader {
   /** It cannot be read: never passed over, tried again until it can. */
   #again(reading: Reading, why: string): void {
     const { topic, partition, nextOffset } = reading;
+    if (reading.trouble === undefined) {
+      this.cluster.ports.logger.warn(`cannot read ${nameOfPartition(reading)}; retrying`, { reason: why });
+    }
     reading.trouble = why;
     reading.retry?.cancel();
     this.#fetcher.seek(topic, partition, nextOffset);

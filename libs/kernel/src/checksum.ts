@@ -9,7 +9,8 @@ export type CompressionType = keyof typeof COMPRESSION_TYPES;
  * Compression as a port.
  *
  * snappy is xerial's framing, lz4 the frame format, as Kafka clients write them. Both directions throw an Error when
- * the input is not valid; `decompress` throws one with `code: 'TOO_LARGE'` before more than `bytesMax` are held.
+ * the input is not valid; `decompress` throws one with `code: 'TOO_LARGE'` before more than `bytesMax` are held. A
+ * codec that the runtime lacks throws one with `code: 'CODEC_MISSING'`, whose message says how to get it.
  */
 export interface Compression {
   compress(type: Exclude<CompressionType, 'none'>, bytes: Uint8Array): Uint8Array;

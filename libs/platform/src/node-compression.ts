@@ -21,8 +21,11 @@ function loadGzip(): Codec {
 
 function loadZstd(): Codec {
   const zlib = process.getBuiltinModule('node:zlib');
-  // Node has it since 22.15.
-  if (typeof zlib.zstdCompressSync !== 'function') throw new CodecMissing('zstd', 'it needs Node 22.15 or newer');
+  if (typeof zlib.zstdCompressSync !== 'function') {
+    const { node } = process.versions;
+    const needed = node.startsWith('23.') ? '23.8' : '22.15';
+    throw new CodecMissing('zstd', `it needs Node ${needed} or newer, and this is Node ${node}`);
+  }
   const params = { [zlib.constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
   return {
     compress: (bytes) => zlib.zstdCompressSync(bytes, { params }),

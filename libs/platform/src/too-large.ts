@@ -15,11 +15,11 @@ export class NotValid extends Error {
   }
 }
 
-/** A codec's package is not installed, and there is no JavaScript to do its work. */
+/** This runtime lacks a codec. The port promises `code`. */
 export class CodecMissing extends Error {
   readonly code = 'CODEC_MISSING';
   constructor(codec: string, remedy: string, options?: ErrorOptions) {
-    super(`${codec} is not available here; ${remedy}`, options);
+    super(`${codec} is not available: ${remedy}`, options);
     this.name = 'CodecMissing';
   }
 }

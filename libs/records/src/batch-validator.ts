@@ -1,4 +1,12 @@
-import { ApiError, type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c } from '@trunkline/kernel';
+import {
+  ApiError,
+  type Compression,
+  COMPRESSION_TYPES,
+  type CompressionType,
+  type Crc32c,
+  asError,
+  systemCode,
+} from '@trunkline/kernel';
 import { readInt32, writeInt32 } from './big-endian.js';
 import { ATTRIBUTES, BATCH, BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES, MAGIC, RecordBatch } from './record-batch.js';
 import { type Walk, walkRecords } from './record-walk.js';
@@ -136,6 +144,9 @@ function recordsOf(batch: RecordBatch, rules: ProduceRules, codecs: Compression)
   try {
     return batch.recordBytes(codecs, rules.decompressedBytesMax);
   } catch (reason) {
+    if (reason instanceof ApiError && reason.code === 'UNSUPPORTED_COMPRESSION_TYPE') {
+      throw refused(reason.code, `the broker cannot validate the batch: ${reason.detail}`);
+    }
     // The checksum holds: a retry would bring the same bytes again, so say something that is not retried.
     if (!(reason instanceof ApiError) || reason.code !== 'CORRUPT_MESSAGE') throw reason;
     throw new BatchRefused('INVALID_RECORD', reason.detail, [], { cause: reason });
@@ -184,7 +195,7 @@ function recompressed(
   { messageBytesMax }: ProduceRules,
   codecs: Compression,
 ): RecordBatch {
-  const packed = type === 'none' ? records : codecs.compress(type, records);
+  const packed = type === 'none' ? records : compressed(records, type, codecs);
   const bytes = new Uint8Array(BATCH_HEADER_BYTES + packed.byteLength);
   bytes.set(batch.bytes.subarray(0, BATCH_HEADER_BYTES));
   bytes.set(packed, BATCH_HEADER_BYTES);
@@ -195,6 +206,16 @@ function recompressed(
     throw refused('MESSAGE_TOO_LARGE', `${bytes.byteLength} bytes in ${type}; max.message.bytes is ${messageBytesMax}`);
   }
   return RecordBatch.parse(bytes);
+}
+
+function compressed(records: Uint8Array, type: Exclude<CompressionType, 'none'>, codecs: Compression): Uint8Array {
+  try {
+    return codecs.compress(type, records);
+  } catch (reason) {
+    if (systemCode(reason) !== 'CODEC_MISSING') throw reason;
+    const detail = `the broker cannot apply the topic's compression.type: ${asError(reason).message}`;
+    throw refused('UNSUPPORTED_COMPRESSION_TYPE', detail);
+  }
 }
 
 function refused(code: string, detail: string): BatchRefused {

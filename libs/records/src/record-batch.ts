@@ -5,6 +5,8 @@ import {
   type Crc32c,
   type Epoch,
   type Offset,
+  asError,
+  systemCode,
 } from '@trunkline/kernel';
 import { readBigInt64, readInt16, readInt32, readInt64, readUint32, writeInt32, writeInt64 } from './big-endian.js';
 import { type LogRecord, readRecords } from './record.js';
@@ -179,8 +181,8 @@ export class RecordBatch {
   }
 
   /**
-   * The records' bytes, decompressed when they must be. Throws ApiError CORRUPT_MESSAGE when they cannot be, and
-   * MESSAGE_TOO_LARGE when they would be more than `bytesMax`.
+   * The records' bytes, decompressed when they must be. Throws ApiError CORRUPT_MESSAGE when they cannot be,
+   * MESSAGE_TOO_LARGE when they would be more than `bytesMax`, and UNSUPPORTED_COMPRESSION_TYPE without their codec.
    */
   recordBytes(codecs: Compression | undefined, bytesMax: number = DECOMPRESSED_BYTES_MAX): Uint8Array {
     const stored = this.bytes.subarray(BATCH.records);
@@ -211,8 +213,11 @@ export class RecordBatch {
 
 function decompressionFailed(type: CompressionType, bytesMax: number, reason: unknown): ApiError {
   if (reason instanceof ApiError) return reason;
-  const tooLarge = reason instanceof Error && Reflect.get(reason, 'code') === 'TOO_LARGE';
-  return tooLarge
+  const code = systemCode(reason);
+  if (code === 'CODEC_MISSING') {
+    return new ApiError('UNSUPPORTED_COMPRESSION_TYPE', asError(reason).message, { cause: reason });
+  }
+  return code === 'TOO_LARGE'
     ? new ApiError('MESSAGE_TOO_LARGE', `a ${type} batch grows beyond ${bytesMax} bytes`, { cause: reason })
     : corrupt(`a batch that is not valid ${type}`, reason);
 }

@@ -71,11 +71,13 @@ export class FetchedBatch {
   broken(reason: unknown, position: number): unknown {
     if (!(reason instanceof ApiError)) return reason;
     const { topic, partition, nextOffset } = this;
+    // A batch whose codec is missing is intact, so skipping it would lose its records.
+    const isIntact = reason.code === 'UNSUPPORTED_COMPRESSION_TYPE';
     return new FetchError(
       reason.code as KafkaErrorName,
       { topic, partition, position, nextOffset },
       `cannot be read at offset ${position}: ${reason.detail}`,
-      { advice: `seek to ${nextOffset} to go on behind this batch`, cause: reason },
+      { ...(!isIntact && { advice: `seek to ${nextOffset} to go on behind this batch` }), cause: reason },
     );
   }
 }

@@ -3,6 +3,7 @@ import { InitProducerId, Produce } from '@trunkline/protocol';
 import { BatchSlab } from '@trunkline/records';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
+import { requireCodec } from './require-codec.js';
 import type { ClientObserver } from '../observer.js';
 import { answersOf } from './answers.js';
 import type { ProducerEffect, SettleEffect, Shipment } from './effects.js';
@@ -42,7 +43,7 @@ export class Producer {
   #closed: Promise<void> | undefined;
   readonly #life = new AbortController();
 
-  /** Throws KafkaError MISUSE for options that cannot be meant. */
+  /** Throws KafkaError MISUSE for invalid options, and UNSUPPORTED_COMPRESSION_TYPE for a codec that the runtime lacks. */
   constructor(
     private readonly cluster: Cluster,
     options: ProducerOptions = {},
@@ -50,10 +51,7 @@ export class Producer {
   ) {
     const settings = producerSettings(options);
     const { ports } = cluster;
-    if (settings.compression !== 'none' && ports.compression === undefined) {
-      const about = 'producer options';
-      throw new KafkaError('MISUSE', `compression ${settings.compression} needs the compression port`, { about });
-    }
+    requireCodec(settings.compression, ports.compression);
     this.settings = settings;
     this.#turn = new Turn(ports.clock, () => {
       this.#machine.pump(this.#turn.nowMs);
