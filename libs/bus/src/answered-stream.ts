@@ -1,13 +1,14 @@
 import { type Timer, utf8 } from '@trunkline/kernel';
+import { isPromise } from './codec.js';
 import type { StreamCall } from './contract.js';
 import { decodePayload } from './decoding.js';
 import type { Delivery, OutgoingMessage } from './engine.js';
 import { TrunklineError } from './error.js';
-import type { Outcomes } from './figures.js';
 import { FRAME, errorFrame } from './frames.js';
 import { HEADER, headerNumber } from './headers.js';
 import type { Inbox } from './inbox.js';
 import { iteratorOf, leave } from './iterators.js';
+import type { Lane } from './lane.js';
 import { headerText } from './message.js';
 import type { Handle } from './pipeline.js';
 import { type Asked, answerHeaders } from './responder.js';
@@ -33,7 +34,7 @@ export class AnsweredStream<Req, Item, ReqIn, ItemIn> {
     readonly handle: Handle,
     readonly asked: Asked,
     readonly opened: () => void,
-    readonly outcomes: Outcomes,
+    readonly lane: Lane,
   ) {
     const { headers } = asked.message;
     this.#id = sender.parts.uniqueId();
@@ -55,9 +56,10 @@ export class AnsweredStream<Req, Item, ReqIn, ItemIn> {
     try {
       await this.#items();
       this.#send(FRAME.end, NOTHING, this.#headers());
-      this.outcomes.add(beganMs);
+      this.lane.outcomes.add(beganMs);
     } catch (reason) {
-      this.outcomes.add(beganMs, reason);
+      this.lane.outcomes.add(beganMs, reason);
+      this.lane.failureLog.requestFailed(message, reason);
       if (!this.#isForgotten()) this.#fail(this.#sendFailed ?? reason);
     } finally {
       this.#saying?.cancel();
@@ -84,8 +86,10 @@ export class AnsweredStream<Req, Item, ReqIn, ItemIn> {
         const next = await this.#orAbort(Promise.resolve(items.next()));
         isDone = next.done === true;
         if (next.done === true) return;
+        const checking = sender.validator?.check(call.item, call.name, next.value);
+        const checked = isPromise(checking) ? await this.#orAbort(checking) : checking;
         const headers = this.#headers();
-        this.#send(FRAME.item, sender.encode(call.item, call.name, next.value, headers), headers);
+        this.#send(FRAME.item, sender.encode(call.item, call.name, checked ?? next.value, headers), headers);
       }
     } finally {
       if (!isDone) leave(items);

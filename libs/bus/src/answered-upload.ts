@@ -73,11 +73,13 @@ export class AnsweredUpload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       const payload = await decodePayload(call.request, message.delivery, sender.parts);
       const answer = await this.handle(payload, message);
       if (message.aborted !== undefined) throw message.aborted; // It answers for half of the parts.
-      const value = await sender.pack(call.reply, call.name, answer as RepIn, headers);
+      const checked = sender.validator && (await sender.validator.check(call.reply, call.name, answer));
+      const value = await sender.pack(call.reply, call.name, checked ?? (answer as RepIn), headers);
       lane.outcomes.add(beganMs);
       return { channel: to.channel, partition: to.partition, value, headers };
     } catch (reason) {
       lane.outcomes.add(beganMs, reason);
+      lane.failureLog.requestFailed(message, reason);
       return errorFrame(to, headers, reason);
     }
   }

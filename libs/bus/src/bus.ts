@@ -1,10 +1,13 @@
+import type { Logger } from '@trunkline/kernel';
+import { BackgroundStart } from './background-start.js';
 import type { BatchHandler } from './batches.js';
 import { channelsOf } from './channels.js';
 import { closeAll } from './closing.js';
 import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './contract.js';
-import { channelName } from './contract.js';
+import { channelName, isCall } from './contract.js';
 import { Control } from './control.js';
 import { DeadLetterBox } from './dead-letter-box.js';
+import { engineLogger } from './engine-logger.js';
 import { TrunklineError } from './error.js';
 import type { BusFigures } from './figures.js';
 import { gather } from './gather.js';
@@ -13,7 +16,7 @@ import { healthOf } from './health.js';
 import { Inbox } from './inbox.js';
 import type { Items } from './iterators.js';
 import type { Lane } from './lane.js';
-import { makeParts } from './make-parts.js';
+import { booleanOption, makeParts } from './make-parts.js';
 import { type ClassOf, nativeOf } from './native.js';
 import type {
   Batched,
@@ -63,6 +66,8 @@ import { WorkQueue } from './work-queue.js';
  */
 export class Bus implements BusVerbs {
   readonly service: string;
+  /** The `logger` of its options, or one that logs nothing. */
+  readonly logger: Logger;
   /** Messages that are made now and sent later: for outboxes. */
   readonly prepared: PreparedMessages;
   readonly #parts: BusParts;
@@ -75,6 +80,7 @@ export class Bus implements BusVerbs {
   readonly #control: Control;
   readonly #pauses: Pauses;
   readonly #answering: StreamParts;
+  readonly #background: BackgroundStart | undefined;
   readonly #lanes = new Map<string, Lane>();
   readonly #declared: Contract[] = [];
   #state: BusHealth['state'] = 'new';
@@ -87,6 +93,9 @@ export class Bus implements BusVerbs {
     const prefix = `${options.random.uuid()}.`;
     this.#parts = makeParts(options, prefix);
     this.service = this.#parts.service;
+    this.logger = this.#parts.logger;
+    const inBackground = booleanOption('connectInBackground', options.connectInBackground);
+    if (inBackground && options.engine.canRetryStart === true) this.#background = new BackgroundStart(this.#parts);
     this.#sender = new Sender(this.#parts);
     this.#inbox = new Inbox(this.#parts, prefix);
     this.#control = new Control(this.#parts);
@@ -120,7 +129,7 @@ export class Bus implements BusVerbs {
     value: NoInfer<ReqIn>,
     options: RequestOptions = {},
   ): Promise<Rep> {
-    const connecting = this.#use(call);
+    const connecting = this.#use(call, options);
     if (connecting !== undefined) await connecting;
     return await this.#requests.request(call, value, options);
   }
@@ -131,7 +140,7 @@ export class Bus implements BusVerbs {
     value: NoInfer<ReqIn>,
     options: GatherOptions = {},
   ): Promise<Gathered<Rep>> {
-    await this.#use(call);
+    await this.#use(call, options);
     return await gather(this.#requests, call, value, options);
   }
 
@@ -144,7 +153,8 @@ export class Bus implements BusVerbs {
     value: NoInfer<ReqIn>,
     options: StreamOptions = {},
   ): AsyncIterableIterator<Item> {
-    const connecting = this.#use(call);
+    const connecting = this.#use(call, options);
+    connecting?.catch(() => {}); // The first `next` reports it, and may come late or never.
     return this.#streams.read(call, value, options, connecting);
   }
 
@@ -158,7 +168,7 @@ export class Bus implements BusVerbs {
     parts: Items<NoInfer<PartIn>>,
     options: RequestOptions = {},
   ): Promise<Rep> {
-    await this.#use(call);
+    await this.#use(call, options);
     return await this.#streams.upload(call, value, parts, options);
   }
 
@@ -288,7 +298,10 @@ export class Bus implements BusVerbs {
     return this.#lanes.get(name);
   }
 
-  /** Connects, makes the missing channels, and resolves when every lane reads. Rejects with the first thing that is wrong. */
+  /**
+   * Connects, creates the missing channels, and resolves when every handler is consuming. Rejects with the first error.
+   * With `connectInBackground` it resolves immediately; `health()` reports the progress.
+   */
   start(): Promise<void> {
     this.#started ??= this.#start();
     return this.#started;
@@ -309,7 +322,9 @@ export class Bus implements BusVerbs {
     const { late: lateReplies } = this.#inbox;
     const openStreams = this.#streams.open + this.#answering.slots.taken;
     const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies };
-    return healthOf(this.#state, [...this.#lanes.values()], [this.#control, this.#pauses], this.#inbox, counts);
+    const health = healthOf(this.#state, [...this.#lanes.values()], [this.#control, this.#pauses], this.#inbox, counts);
+    const reason = this.#state === 'starting' || this.#state === 'failed' ? this.#background?.reason : undefined;
+    return reason === undefined ? health : { ...health, reason };
   }
 
   /** What this process handles, has declared, or has sent to so far; the ticks of its schedules too. */
@@ -324,11 +339,13 @@ export class Bus implements BusVerbs {
     return { service, engine: this.#parts.engine.name, health: this.health(), sends: this.#sender.figures, handlers };
   }
 
-  #use(contract: Contract): Promise<void> | undefined {
+  #use(contract: Contract, options?: RequestOptions): Promise<void> | undefined {
     this.#parts.channels.claim(contract);
     if (this.#state === 'running' || this.#state === 'draining') return undefined;
-    if (this.#state === 'starting') return this.#connected;
-    throw this.#notRunning(contract.name);
+    if (this.#state !== 'starting') throw this.#notRunning(contract.name);
+    if (this.#background === undefined) return this.#connected;
+    const timeoutMs = options?.timeoutMs ?? (isCall(contract) ? contract.timeoutMs : Infinity);
+    return this.#background.sends.wait(contract.name, timeoutMs, options?.signal);
   }
 
   #notRunning(what: string): TrunklineError {
@@ -356,31 +373,66 @@ export class Bus implements BusVerbs {
   async #start(): Promise<void> {
     if (this.#state !== 'new') throw new TrunklineError('CLOSED', `the bus of ${this.service} is ${this.#state}`);
     this.#state = 'starting';
+    if (this.#background === undefined) return await this.#connectAndBind();
     try {
-      this.#connected = this.#parts.engine.start();
+      if (this.#parts.engine.negotiatesTransactions !== true) this.#lanes.forEach((lane) => lane.checkTransactions());
+    } catch (reason) {
+      this.#state = 'failed';
+      this.#background.watch(Promise.reject(reason));
+      throw reason;
+    }
+    this.#background.watch(this.#connectAndBind());
+  }
+
+  async #connectAndBind(): Promise<void> {
+    const { engine, logger } = this.#parts;
+    const options = { logger: engineLogger(logger), willRetry: this.#background !== undefined };
+    try {
+      this.#connected = this.#step(() => engine.start(options));
       await this.#connected;
+      if (this.#background !== undefined) this.#lanes.forEach((lane) => lane.checkTransactions());
+      this.#background?.sends.open();
       await this.#startLanes([...this.#lanes.values()], this.#declared);
       if (this.#state === 'starting') this.#state = 'running';
     } catch (reason) {
-      this.#state = 'failed';
-      throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      if (this.#state === 'starting') this.#state = 'failed';
+      if (this.#background !== undefined) this.#abandonHandlers(error);
+      throw error;
     }
+  }
+
+  /**
+   * The process outlives a background start that ended early. `ready()` of the handlers reports the error. After a failure
+   * the bus cannot send, so the handlers that did start leave their messages to other processes.
+   */
+  #abandonHandlers(error: TrunklineError): void {
+    for (const lane of this.#lanes.values()) {
+      if (lane.health().state === 'waiting') lane.failed(error);
+      if (this.#state === 'failed') lane.close(0).catch(() => {});
+    }
+  }
+
+  /** Runs a step of start-up: once, or in the background until it succeeds. */
+  #step(step: () => Promise<void>): Promise<void> {
+    return this.#background === undefined ? step() : this.#background.retrier.run(step);
   }
 
   async #startLanes(lanes: readonly Lane[], declared: readonly Contract[]): Promise<void> {
     await this.#connected;
     const own = this.#pauses.channelsFor(lanes);
     const channels = [...declared.flatMap(channelsOf), ...lanes.flatMap(({ spec }) => spec.channels), ...own];
-    await this.#parts.channels.make(channels);
+    await this.#step(() => this.#parts.channels.make(channels));
     const controlled = lanes.flatMap(({ spec }) => spec.control ?? []);
-    await Promise.all([this.#control.listen(controlled), this.#pauses.hear(lanes)]);
-    await Promise.all(lanes.map((lane) => lane.start()));
+    await Promise.all([this.#step(() => this.#control.listen(controlled)), this.#step(() => this.#pauses.hear(lanes))]);
+    await Promise.all(lanes.map((lane) => lane.start(this.#background?.retrier)));
   }
 
   /** A handler that was registered after `start` began. */
   #startLate(lane: Lane): void {
     this.#startLanes([lane], []).catch((reason: unknown) => {
       lane.failed(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+      if (this.#closed !== undefined) return;
       this.#parts.logger.error(`${lane.name}: does not read`, { error: String(reason) });
     });
   }
@@ -391,7 +443,9 @@ export class Bus implements BusVerbs {
       return;
     }
     if (this.#state !== 'failed') this.#state = 'draining';
+    this.#background?.stop();
     await this.#started.catch(() => {});
+    await this.#background?.settled;
     const lanes = [...this.#lanes.values()];
     const own = [this.#control, this.#pauses, this.#inbox];
     await closeAll(this.#parts, { lanes, asking: [this.#requests, this.#streams], own }, deadlineMs);

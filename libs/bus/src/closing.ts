@@ -16,11 +16,12 @@ export interface Open {
 
 /** Lets handlers and callers finish, at most `deadlineMs`, and then what was sent. The engine is closed last, always. */
 export async function closeAll(parts: BusParts, { lanes, asking, own }: Open, deadlineMs: number): Promise<void> {
-  const { clock, delays, outbox, engine } = parts;
+  const { clock, delays, outbox, engine, validator } = parts;
   const untilMs = clock.monotonicMs() + deadlineMs;
   const leftMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
   try {
     await Promise.allSettled([...lanes.map((lane) => lane.close(deadlineMs)), delays.close(deadlineMs)]);
+    if (validator !== undefined) await within(clock, Math.max(leftMs(), SENDS_SETTLE_MS), validator.idle());
     await within(clock, leftMs(), Promise.all(asking.map((each) => each.idle())));
     for (const each of asking) each.close();
     await Promise.allSettled(own.map((each) => each.close()));

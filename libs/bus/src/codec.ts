@@ -16,6 +16,8 @@ export interface Codec<T, In = T> {
   readonly encode: (value: In) => Uint8Array;
   /** May return a promise; then the message waits for it before its handler runs. The bytes must not be changed. */
   decode(bytes: Uint8Array): T | Promise<T>;
+  /** True if `decode` validates. With `validateOnSend`, the bus then decodes each payload before it sends it. */
+  readonly validates?: boolean;
   /** Which content types it reads. Missing: its own, whatever the parameters behind `;` say. */
   accepts?(contentType: string): boolean;
   /** What its payloads look like, for documents: a whole JSON Schema (draft 7), without references. Missing: nobody knows. */
@@ -48,7 +50,7 @@ export function bytes(): Codec<Uint8Array> {
  * JSON that is validated on the way in by a Standard Schema (zod, valibot, arktype, …). Senders give the schema's input
  * type, handlers get its output type.
  *
- * Not promised: validation on the way out; there the compiler checks.
+ * Outgoing payloads are validated only if the bus has `validateOnSend`.
  */
 export function schema<Schema extends StandardSchemaV1>(
   standard: Schema,
@@ -61,6 +63,7 @@ export function schema<Schema extends StandardSchemaV1>(
   return {
     contentType: 'application/json',
     encode: toJson,
+    validates: true,
     decode: (read): Out | Promise<Out> => {
       const result = standard['~standard'].validate(fromJson(read));
       return isPromise(result) ? result.then(settle) : settle(result);

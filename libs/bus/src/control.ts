@@ -19,7 +19,7 @@ const CAUGHT_UP_MS = 600_000;
 export class Control {
   readonly #watched = new InFlightMap<string, () => void>();
   readonly #cancelled = new Set<string>();
-  readonly #subscriptions: Subscription[] = [];
+  readonly #subscriptions = new Set<Subscription>();
 
   constructor(readonly parts: BusParts) {}
 
@@ -32,9 +32,15 @@ export class Control {
       { channels, mode, order: 'none', concurrency: 16, from: 'latest' },
       (delivery) => this.#receive(delivery),
     );
-    this.#subscriptions.push(subscription);
-    // Who gave up before this process was there must not be served by it.
-    if (this.parts.engine.features.replay) await Promise.all(channels.map((channel) => this.#catchUp(channel)));
+    this.#subscriptions.add(subscription);
+    try {
+      // Who gave up before this process was there must not be served by it.
+      if (this.parts.engine.features.replay) await Promise.all(channels.map((channel) => this.#catchUp(channel)));
+    } catch (reason) {
+      this.#subscriptions.delete(subscription); // A retry subscribes again.
+      await subscription.close(0);
+      throw reason;
+    }
   }
 
   async #catchUp(channel: string): Promise<void> {
@@ -58,12 +64,12 @@ export class Control {
 
   /** The worst of what its subscriptions say. */
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
-    const states = this.#subscriptions.map((subscription) => subscription.status());
+    const states = [...this.#subscriptions].map((subscription) => subscription.status());
     return states.find(({ state }) => state !== 'running') ?? { state: 'running' };
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#subscriptions.map((subscription) => subscription.close(0)));
+    await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(0)));
   }
 
   #receive({ headers }: Delivery): Promise<void> {

@@ -135,6 +135,7 @@ export class DeadLetterBox {
 function letterOf({ offset, key, value, headers, timestampMs }: Delivery, isRedriven: boolean): DeadLetter {
   const text = (name: string): string => headerText(headers, name) ?? '';
   const number = (name: string): number => headerNumber(headers, name) ?? 0;
+  const stack = headerText(headers, HEADER.errorStack);
   return {
     offset,
     key,
@@ -144,7 +145,12 @@ function letterOf({ offset, key, value, headers, timestampMs }: Delivery, isRedr
     isRedriven,
     redrives: number(HEADER.redrives),
     attempts: number(HEADER.errorAttempts),
-    error: { code: text(HEADER.errorCode), name: text(HEADER.errorClass), text: text(HEADER.errorText) },
+    error: {
+      code: text(HEADER.errorCode),
+      name: text(HEADER.errorClass),
+      text: text(HEADER.errorText),
+      ...(stack !== undefined && { stack }),
+    },
     origin: {
       channel: text(HEADER.originChannel),
       partition: number(HEADER.originPartition),

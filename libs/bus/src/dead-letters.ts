@@ -1,5 +1,6 @@
 import { utf8 } from '@trunkline/kernel';
 import type { Delivery, DeliveryTransaction, OutgoingMessage } from './engine.js';
+import { errorMessage, errorStack } from './error-text.js';
 import { Reject, TrunklineError } from './error.js';
 import { HEADER, boundedText } from './headers.js';
 import type { BusParts } from './parts.js';
@@ -41,10 +42,10 @@ export class DeadLetters {
     const { reason } = death;
     headers.set(HEADER.errorCode, utf8(codeOf(reason)));
     headers.set(HEADER.errorClass, boundedText(reason instanceof Error ? reason.name : typeof reason, 100));
-    headers.set(
-      HEADER.errorText,
-      boundedText(reason instanceof Error ? reason.message : String(reason), TEXT_LENGTH_MAX),
-    );
+    headers.set(HEADER.errorText, boundedText(errorMessage(reason), TEXT_LENGTH_MAX));
+    const stack = errorStack(reason);
+    if (stack === undefined) headers.delete(HEADER.errorStack);
+    else headers.set(HEADER.errorStack, utf8(stack));
     const { key, value, transaction } = delivery;
     const letter = { channel: this.channel, ...(key !== null && { key }), value, headers };
     return transaction === undefined ? this.parts.outbox.send(letter) : buried(transaction, letter);

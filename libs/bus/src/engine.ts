@@ -4,6 +4,7 @@
  *
  * Bytes in are bytes out: an engine never looks into payloads, and knows nothing of contracts, retries or dead letters.
  */
+import type { Logger } from '@trunkline/kernel';
 
 /**
  * Header values are bytes. The bus writes lower case ASCII names; other names pass as they are, case kept (a name that
@@ -228,6 +229,14 @@ export interface EngineFeatures {
   readonly globalRates: boolean;
 }
 
+/** What the bus passes to `Engine.start`. An engine that is already running ignores it. */
+export interface EngineStartOptions {
+  /** The application's logger. A `logger` in the engine's own options takes precedence. */
+  readonly logger?: Logger;
+  /** If this start fails, the caller will retry: the engine keeps the process alive until it is closed. */
+  readonly willRetry?: boolean;
+}
+
 /** Thrown by engines as `TrunklineError` with `ENGINE_UNAVAILABLE` (retriable) or `ENGINE_REFUSED` (not). */
 export interface Engine {
   readonly name: string;
@@ -239,8 +248,12 @@ export interface Engine {
    * itself again. 0: the first answer is right.
    */
   readonly emptyGroupMs?: number;
+  /** True if `start` may be called again after it rejected, and `close` aborts it. `connectInBackground` needs that. */
+  readonly canRetryStart?: boolean;
+  /** True if `features.transactions` is known only after `start`, because it depends on the brokers. */
+  readonly negotiatesTransactions?: boolean;
   /** Connects. Rejects when the engine cannot be reached within its connect timeout. */
-  start(): Promise<void>;
+  start(options?: EngineStartOptions): Promise<void>;
   /** Makes the channels that are missing. They are usable when this resolves. */
   ensure(channels: readonly ChannelSpec[]): Promise<void>;
   /**

@@ -49,6 +49,8 @@ export const HEADER = {
   errorCode: 'tl-error-code',
   errorText: 'tl-error-text',
   errorClass: 'tl-error-class',
+  /** The stack trace of a dead letter's error, with its causes. */
+  errorStack: 'tl-error-stack',
   errorAttempts: 'tl-error-attempts',
   errorFirst: 'tl-error-first',
   errorLast: 'tl-error-last',

@@ -44,6 +44,7 @@ export { Emptiness, within } from './deadline.js';
 export { DeadLetterBox } from './dead-letter-box.js';
 export * from './dispatcher.js';
 export * from './engine.js';
+export { engineLogger } from './engine-logger.js';
 export * from './error.js';
 export { GrowingPause } from './growing-pause.js';
 export {

@@ -2,10 +2,12 @@ import { InFlight } from '@trunkline/kernel';
 import { within } from './deadline.js';
 import type { ChannelSpec, Delivery, DeliveryOrder, Subscription, SubscriptionMode } from './engine.js';
 import { TrunklineError } from './error.js';
+import { FailureLog } from './failure-log.js';
 import { type HandlerFigures, Outcomes } from './figures.js';
 import type { DeliveredMessage } from './message.js';
 import type { HandlerLane, LaneHealth } from './options.js';
 import type { BusParts } from './parts.js';
+import type { StartRetrier } from './start-retrier.js';
 
 /** What a lane subscribes to. */
 export interface LaneSpec {
@@ -49,11 +51,13 @@ export class Lane implements HandlerLane {
   readonly counters: LaneCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
   /** How long its handler ran, and how that ended. */
   readonly outcomes: Outcomes;
+  readonly failureLog: FailureLog;
   readonly #running = new InFlight<DeliveredMessage>();
   #subscription: Subscription | undefined;
   readonly #begin: () => void;
   readonly #begun: Promise<void>;
   #starting: Promise<void> | undefined;
+  #retries: AbortController | undefined;
   #failure: Error | undefined;
   #paused = false;
   #isGroupPaused = false;
@@ -70,7 +74,8 @@ export class Lane implements HandlerLane {
     this.#begun = new Promise((resolve) => (begin = resolve));
     this.#begin = begin;
     this.outcomes = new Outcomes(parts.clock);
-    const { concurrency, name } = spec;
+    const { concurrency, name, mode } = spec;
+    this.failureLog = new FailureLog(parts.logger, name, mode.kind === 'group' ? mode.group : undefined);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
       throw new TrunklineError('MISUSE', `${name}: concurrency is ${concurrency}; give a whole number from 1 to 10000`);
     }
@@ -80,11 +85,17 @@ export class Lane implements HandlerLane {
     return this.spec.name;
   }
 
-  /** Reads when it resolves. */
-  start(): Promise<void> {
-    this.#starting ??= this.#start();
+  /** Reads when it resolves. With a `retrier`, failed attempts are repeated until the lane is closed. */
+  start(retrier?: StartRetrier): Promise<void> {
+    this.#starting ??= retrier === undefined ? this.#start() : this.#startWithRetries(retrier);
     this.#begin();
     return this.#starting;
+  }
+
+  /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
+  checkTransactions(): void {
+    const { features, name } = this.parts.engine;
+    if (this.spec.transactional === true && !features.transactions) throw withoutTransactions(this.name, name);
   }
 
   async ready(): Promise<void> {
@@ -136,6 +147,7 @@ export class Lane implements HandlerLane {
     if (this.#closed) return;
     this.#closed = true;
     this.closed?.();
+    this.#retries?.abort();
     await this.#starting?.catch(() => {});
     const abort = this.parts.clock.after(deadlineMs, () => {
       for (const message of this.#running)
@@ -196,7 +208,17 @@ export class Lane implements HandlerLane {
     return this.#starting === undefined ? 'waiting' : 'starting';
   }
 
+  async #startWithRetries(retrier: StartRetrier): Promise<void> {
+    this.#retries = new AbortController();
+    try {
+      await retrier.run(() => this.#start(), this.#retries.signal);
+    } catch (reason) {
+      if (!this.#closed) throw reason;
+    }
+  }
+
   async #start(): Promise<void> {
+    if (this.#closed) return;
     const { channel, preferred = [], mode, order, concurrency, from, channels, transactional = false } = this.spec;
     const { isRepeated = false, isWork = false } = this.spec;
     const repeated = isRepeated && { lost: this.#lost, countsDeaths: mode.kind === 'group', isWork };
@@ -205,7 +227,7 @@ export class Lane implements HandlerLane {
       await this.parts.channels.make(channels);
       const paused = this.#paused || this.#isGroupPaused;
       const { engine } = this.parts;
-      if (transactional && !engine.features.transactions) throw withoutTransactions(this.name, engine.name);
+      this.checkTransactions();
       const reading = {
         channels: [channel, ...preferred],
         preferred,
@@ -218,6 +240,8 @@ export class Lane implements HandlerLane {
       };
       const options = transactional ? { ...reading, transactional } : reading;
       this.#subscription = await engine.subscribe(options, this.deliver);
+      if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
+      this.#failure = undefined;
       if (this.#paused || this.#isGroupPaused) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
     } catch (reason) {

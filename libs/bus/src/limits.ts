@@ -13,6 +13,10 @@ export interface Limits {
   readonly sendsPendingMax: number;
   /** Bytes of the values of those. */
   readonly sendBytesPendingMax: number;
+  /** With `connectInBackground`: how long a send waits for the first connection before it fails with `ENGINE_UNAVAILABLE`. */
+  readonly connectWaitMs: number;
+  /** How long an asynchronous validator may take with `validateOnSend` before the send fails with `TIMED_OUT`. */
+  readonly validationTimeoutMs: number;
   /** Handlers of a lane that run at once, when the handler does not say. */
   readonly concurrency: number;
   /** Requests of this process without an answer. */
@@ -42,6 +46,8 @@ export const DEFAULT_LIMITS: Limits = Object.freeze({
   headerBytesMax: 65_536,
   sendsPendingMax: 100_000,
   sendBytesPendingMax: 268_435_456,
+  connectWaitMs: 5_000,
+  validationTimeoutMs: 10_000,
   concurrency: 16,
   requestsPendingMax: 10_000,
   responderAbsenceMs: 10_000,
@@ -58,6 +64,8 @@ const UPPER: Limits = {
   headerBytesMax: 16_777_216,
   sendsPendingMax: 10_000_000,
   sendBytesPendingMax: 17_179_869_184,
+  connectWaitMs: 86_400_000,
+  validationTimeoutMs: 86_400_000,
   concurrency: 10_000,
   requestsPendingMax: 1_000_000,
   responderAbsenceMs: 86_400_000,

@@ -18,7 +18,7 @@ export interface BusOptions {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly random: Random;
-  /** Missing: says nothing. */
+  /** Also used by an engine that has no `logger` of its own. Default: no logging. */
   readonly logger?: Logger;
   /** Around every handler, the first one outermost. */
   readonly interceptors?: readonly Interceptor[];
@@ -30,6 +30,16 @@ export interface BusOptions {
   readonly limits?: LimitOptions;
   /** Where large payloads go instead of into the log. Who reads them needs the same. Missing: they are refused. */
   readonly claims?: ClaimCheck;
+  /**
+   * Validates `schema` and `dto` payloads before they are sent, including replies and stream items. An invalid payload fails
+   * with `INVALID_PAYLOAD`. Default: false; payloads are validated only when they are received.
+   */
+  readonly validateOnSend?: boolean;
+  /**
+   * `start` resolves immediately, and the bus keeps trying to connect. Until it has, health is `down` and each send waits for
+   * at most `limits.connectWaitMs`. Applies to Kafka and Redis; engines in the process start as usual. Default: false.
+   */
+  readonly connectInBackground?: boolean;
 }
 
 /** What every send may say. */
@@ -188,7 +198,7 @@ export interface BusHealth {
   readonly lanes: readonly LaneHealth[];
   /** The inbox of this process; missing when nothing was asked for yet. */
   readonly inbox?: { readonly state: LaneHealth['state']; readonly reason?: string; readonly partition: number };
-  /** What is wrong with the bus's own channels, by which it hears of pauses and of calls given up; missing while they run. */
+  /** Why a background start has not finished, or what is wrong with the bus's internal channels (pauses, cancellations). */
   readonly reason?: string;
   readonly pendingRequests: number;
   readonly openStreams: number;
@@ -223,7 +233,13 @@ export interface DeadLetter {
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;
   readonly origin: { readonly channel: string; readonly partition: number; readonly offset: number };
-  readonly error: { readonly code: string; readonly name: string; readonly text: string };
+  readonly error: {
+    readonly code: string;
+    readonly name: string;
+    readonly text: string;
+    /** The stack trace with its causes, up to 4,000 characters. Absent if the dead letter was stored without one. */
+    readonly stack?: string;
+  };
   /** How often its handler ran; 0 when it could not be decoded. */
   readonly attempts: number;
   readonly firstFailedMs: number;

@@ -8,6 +8,7 @@ import type { Limits } from './limits.js';
 import type { BusObserver } from './observer.js';
 import type { Outbox } from './outbox.js';
 import type { RetryPolicy } from './retry.js';
+import type { SendValidator } from './send-validator.js';
 
 /** What the parts of one bus share. */
 export interface BusParts {
@@ -23,6 +24,8 @@ export interface BusParts {
   readonly observer: BusObserver | undefined;
   readonly retry: RetryPolicy;
   readonly outbox: Outbox;
+  /** Undefined unless `validateOnSend` is set. */
+  readonly validator: SendValidator | undefined;
   readonly channels: Channels;
   readonly delays: Delays;
   /** A name that no other process and no other call of it gets. Those of one process begin alike. */

@@ -67,7 +67,10 @@ export class Pauses {
       if (!engine.features.replay) return;
       for await (const delivery of readHistory(this.parts, PAUSES.channel)) await this.#receive(delivery);
     } catch (reason) {
+      const subscription = this.#subscription;
+      this.#subscription = undefined;
       this.#listening = undefined; // The next handler tries again.
+      await subscription?.close(0);
       throw reason;
     }
   }

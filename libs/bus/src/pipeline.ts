@@ -2,6 +2,7 @@ import { type Codec, isPromise } from './codec.js';
 import type { DeadLetters, Death } from './dead-letters.js';
 import { decodePayload } from './decoding.js';
 import type { Delivery, Failures } from './engine.js';
+import { errorSummary } from './error-text.js';
 import { type ErrorCode, RedeliverAfter, Reject, RetryLater, TrunklineError } from './error.js';
 import { HEADER, headerNumber } from './headers.js';
 import { type Exchange, type Interceptor, type Next, compose } from './interceptor.js';
@@ -139,7 +140,10 @@ export class Pipeline {
   }
 
   async #failed(delivery: Delivery, reason: unknown, message: DeliveredMessage, lane: Lane): Promise<void> {
-    if (message.aborted !== undefined) throw message.aborted; // The lane closes: somebody else gets it, with the attempts that are left.
+    if (message.aborted !== undefined) {
+      lane.failureLog.interrupted(message, reason);
+      throw message.aborted; // The lane closes: somebody else gets it, with the attempts that are left.
+    }
     const { retry } = this.#options;
     const later = reason instanceof RetryLater ? reason.delayMs : undefined;
     const attempts = (delivery.failures?.count ?? 0) + (later === undefined ? 1 : 0); // Those that count.
@@ -152,7 +156,7 @@ export class Pipeline {
     lane.counters.retried += 1;
     const failures: Failures = { count: attempts, firstMs: this.#firstFailedMs(delivery) };
     const delayMs = later ?? pauseMs(retry.backoff, attempts, this.#parts.random);
-    this.#parts.logger.debug(`${lane.name}: attempt ${delivery.attempt} failed`, { place: placeOf(delivery), delayMs });
+    lane.failureLog.retrying(message, reason, delayMs);
     this.#parts.observer?.retried(this.#options.by, delivery, reason, delayMs);
     throw new RedeliverAfter(delayMs, { cause: reason, failures });
   }
@@ -164,14 +168,15 @@ export class Pipeline {
       const memory: Memory = { death };
       const failures: Failures = { count: death.attempts, firstMs: death.firstFailedMs };
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.#parts.logger.error(`${lane.name}: a dead letter cannot be written`, { place: placeOf(delivery), error });
+      const fields = { place: placeOf(delivery), error, reason: errorSummary(death.reason) };
+      this.#parts.logger.error(`${lane.name}: a dead letter cannot be written`, fields);
       const delayMs = pauseMs(OUTAGE_BACKOFF, delivery.attempt, this.#parts.random);
       throw new RedeliverAfter(delayMs, { cause: reason, memory, failures });
     }
     lane.counters.deadLettered += 1;
     this.#parts.observer?.deadLettered(this.#options.by, delivery, death.reason);
-    const said = death.reason instanceof Error ? death.reason.name : typeof death.reason;
-    this.#parts.logger.warn(`${lane.name}: dead letter`, { place: placeOf(delivery), error: said });
+    const { channel } = this.#options.deadLetters;
+    lane.failureLog.deadLettered(new DeliveredMessage(delivery), death.reason, death.attempts, channel);
   }
 
   #death(delivery: Delivery, reason: unknown, attempts: number): Death {

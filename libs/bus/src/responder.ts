@@ -107,12 +107,15 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       const payload = isPromise(decoded) ? await watched(decoded) : decoded;
       const running = this.#handle(payload, message);
       const answer = isPromise(running) ? await watched(running) : running;
-      const packed = sender.pack(call.reply, call.name, answer as RepIn, headers);
+      const checking = sender.validator?.check(call.reply, call.name, answer);
+      const checked = isPromise(checking) ? await watched(checking) : checking;
+      const packed = sender.pack(call.reply, call.name, checked ?? (answer as RepIn), headers);
       const value = isPromise(packed) ? await watched(packed) : packed;
       outcomes.add(beganMs);
       return { channel: to.channel, partition: to.partition, value, headers };
     } catch (reason) {
       outcomes.add(beganMs, reason);
+      this.lane.failureLog.requestFailed(message, reason);
       return errorFrame(to, headers, reason);
     } finally {
       watching?.end();

@@ -2,8 +2,8 @@ import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { addTicket } from './claims.js';
 import type { Codec } from './codec.js';
 import type { Contract } from './contract.js';
+import { EncodedPayload, encodePayload } from './encoding.js';
 import type { DeliveryTransaction, OutgoingMessage } from './engine.js';
-import { TrunklineError } from './error.js';
 import { Outcomes, type SendFigures } from './figures.js';
 import { HEADER, addUserHeaders, passTrace } from './headers.js';
 import { type SendExchange, type SendKind, type SendNext, compose } from './interceptor.js';
@@ -11,9 +11,12 @@ import { DeliveredMessage } from './message.js';
 import type { SendOptions } from './options.js';
 import type { BusParts } from './parts.js';
 import { tooLarge } from './outbox.js';
+import type { SendValidator } from './send-validator.js';
 
 /** Turns payloads into messages: interceptors, codec, headers. The four verbs share it. */
 export class Sender {
+  /** Undefined unless `validateOnSend` is set. */
+  readonly validator: SendValidator | undefined;
   readonly #contentTypes = new Map<string, Uint8Array>();
   readonly #types = new Map<string, Uint8Array>();
   readonly #figures = new Map<string, SendFigures>();
@@ -22,6 +25,7 @@ export class Sender {
   #timeBytes: Uint8Array = EMPTY_BYTES;
 
   constructor(readonly parts: BusParts) {
+    this.validator = parts.validator;
     this.#source = utf8(`/${parts.service}`);
   }
 
@@ -43,7 +47,8 @@ export class Sender {
     if (options.headers !== undefined) addUserHeaders(headers, options.headers);
     const exchange: SendExchange = { kind, channel: contract.name, payload, headers, options };
     const { sendInterceptors, clock } = this.parts;
-    const send = sendInterceptors.length === 0 ? innermost : compose(sendInterceptors, innermost);
+    const inner = this.validator?.before(contract, innermost) ?? innermost;
+    const send = sendInterceptors.length === 0 ? inner : compose(sendInterceptors, inner);
     const { outcomes } = this.#figures.get(contract.name) ?? this.#firstOf(kind, contract.name);
     const beganMs = clock.monotonicMs();
     let sending: Promise<unknown>;
@@ -78,7 +83,7 @@ export class Sender {
   pack<In>(
     codec: Codec<unknown, In>,
     channel: string,
-    payload: In,
+    payload: In | EncodedPayload,
     headers: Map<string, Uint8Array>,
   ): Uint8Array | Promise<Uint8Array> {
     const { claims, limits } = this.parts;
@@ -92,22 +97,25 @@ export class Sender {
   }
 
   /** The same for what never leaves the log: items of a stream. */
-  encode<In>(codec: Codec<unknown, In>, channel: string, payload: In, headers: Map<string, Uint8Array>): Uint8Array {
+  encode<In>(
+    codec: Codec<unknown, In>,
+    channel: string,
+    payload: In | EncodedPayload,
+    headers: Map<string, Uint8Array>,
+  ): Uint8Array {
     const value = this.#encoded(codec, channel, payload, headers);
     const { messageBytesMax } = this.parts.limits;
     if (value.byteLength > messageBytesMax) throw tooLarge(channel, value.byteLength, messageBytesMax);
     return value;
   }
 
-  #encoded<In>(codec: Codec<unknown, In>, channel: string, payload: In, headers: Map<string, Uint8Array>): Uint8Array {
-    let value: Uint8Array;
-    try {
-      value = codec.encode(payload);
-    } catch (reason) {
-      if (reason instanceof TrunklineError) throw reason;
-      const said = reason instanceof Error ? reason.message : String(reason);
-      throw new TrunklineError('ENCODE_FAILED', `${channel}: ${said}`, { cause: reason });
-    }
+  #encoded<In>(
+    codec: Codec<unknown, In>,
+    channel: string,
+    payload: In | EncodedPayload,
+    headers: Map<string, Uint8Array>,
+  ): Uint8Array {
+    const value = payload instanceof EncodedPayload ? payload.bytes : encodePayload(codec, channel, payload);
     headers.set(HEADER.contentType, this.#known(this.#contentTypes, codec.contentType));
     return value;
   }

@@ -33,8 +33,8 @@ export function streamLane<Req, Item, ReqIn, ItemIn>(
   options: RespondOptions,
 ): Lane {
   const { sender, inbox } = parts;
-  const answer: Answer = ({ outcomes }, handle, asked, opened) =>
-    new AnsweredStream(sender, inbox, call, handle, asked, opened, outcomes).run();
+  const answer: Answer = (lane, handle, asked, opened) =>
+    new AnsweredStream(sender, inbox, call, handle, asked, opened, lane).run();
   return new StreamResponder(parts, call, 'respondStream', handler, options, answer).lane;
 }
 

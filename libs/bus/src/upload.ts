@@ -1,5 +1,6 @@
 import { EMPTY_BYTES, type Timer, utf8 } from '@trunkline/kernel';
 import { controlChannel } from './channels.js';
+import { isPromise } from './codec.js';
 import type { UploadCall } from './contract.js';
 import { decodePayload } from './decoding.js';
 import type { Delivery, OutgoingMessage } from './engine.js';
@@ -132,8 +133,11 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
         this.#send(FRAME.end, EMPTY_BYTES, this.#headers());
         return false;
       }
+      const checking = sender.validator?.check(call.part, call.name, next.value);
+      const checked = isPromise(checking) ? await this.#orOver(checking) : checking;
+      if (checking !== undefined && checked === undefined) return false;
       const headers = this.#headers();
-      this.#send(FRAME.item, sender.encode(call.part, call.name, next.value, headers), headers);
+      this.#send(FRAME.item, sender.encode(call.part, call.name, checked ?? next.value, headers), headers);
       return true;
     } catch (reason) {
       if (this.#taker !== undefined) this.#tell(errorFrame(this.#taker, this.#headers(), reason));

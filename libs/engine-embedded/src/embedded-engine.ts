@@ -3,13 +3,16 @@ import {
   type Deliver,
   type Engine,
   type EngineFeatures,
+  type EngineStartOptions,
   type OutgoingMessage,
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
 } from '@trunkline/bus';
 import { type KafkaEngine, type KafkaOptions, kafka } from '@trunkline/engine-kafka';
+import { type Logger, silentLogger } from '@trunkline/kernel';
 import type { EmbeddedOptions } from './options.js';
+import { logListening } from './start-log.js';
 
 /** What engines work on: a broker in this process, or several. */
 export interface EngineHost {
@@ -39,12 +42,14 @@ export class EmbeddedEngine implements Engine {
   readonly features: EngineFeatures;
   readonly messageBytesMax: number;
   readonly emptyGroupMs: number;
-  readonly #lease: () => Promise<Lease>;
+  readonly #options: EmbeddedOptions;
+  readonly #lease: (logger: Logger) => Promise<Lease>;
   #opened: { readonly lease: Lease; readonly engine: KafkaEngine } | undefined;
   #starting: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(options: EmbeddedOptions, lease: () => Promise<Lease>) {
+  constructor(options: EmbeddedOptions, lease: (logger: Logger) => Promise<Lease>) {
+    this.#options = options;
     this.#lease = lease;
     // Settings are checked now, not when the engine starts; where the broker will be is not known yet.
     const { features, messageBytesMax } = kafka({ ...options.client, brokers: ['127.0.0.1:1'] });
@@ -58,9 +63,9 @@ export class EmbeddedEngine implements Engine {
     return this.#opened?.lease.host.bootstrap;
   }
 
-  async start(): Promise<void> {
+  async start({ logger = silentLogger }: EngineStartOptions = {}): Promise<void> {
     if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
-    this.#starting ??= this.#start();
+    this.#starting ??= this.#start(this.#options.logger ?? logger);
     await this.#starting;
   }
 
@@ -103,16 +108,17 @@ export class EmbeddedEngine implements Engine {
     }
   }
 
-  async #start(): Promise<void> {
-    const lease = await this.#lease();
+  async #start(logger: Logger): Promise<void> {
+    const lease = await this.#lease(logger);
     const engine = lease.host.kafka();
     try {
-      await engine.start();
+      await engine.start({ logger });
     } catch (reason) {
       await lease.end();
       throw reason;
     }
     this.#opened = { lease, engine };
+    logListening(logger, lease.host.bootstrap, this.#options);
   }
 
   #engine(): KafkaEngine {

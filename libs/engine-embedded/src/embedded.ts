@@ -19,8 +19,8 @@ export function embedded(options: EmbeddedOptions | EmbeddedClusterOptions = {})
     return new EmbeddedClusterEngine(options);
   }
   embeddedSettings(options);
-  return new EmbeddedEngine(options, async () => {
-    const broker = await EmbeddedBroker.start(options);
+  return new EmbeddedEngine(options, async (logger) => {
+    const broker = await EmbeddedBroker.start({ ...options, logger });
     return { host: broker, end: () => broker.close() };
   });
 }

@@ -12,7 +12,7 @@ export interface EmbeddedOptions {
   readonly listeners?: string;
   /** Further settings of the broker, by Kafka's names: `{ 'num.partitions': '8' }`. */
   readonly set?: Readonly<Record<string, string>>;
-  /** Missing: says nothing. */
+  /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
   /** How the bus reads and writes; what is not said is as for `kafka()`. */
   readonly client?: Omit<KafkaOptions, 'brokers' | 'tls' | 'sasl' | 'logger'>;

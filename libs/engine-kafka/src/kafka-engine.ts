@@ -3,6 +3,7 @@ import {
   type Deliver,
   type Engine,
   type EngineFeatures,
+  type EngineStartOptions,
   type OutgoingMessage,
   type Subscription,
   type SubscriptionOptions,
@@ -64,11 +65,16 @@ interface Running {
 export class KafkaEngine implements Engine {
   readonly name = 'kafka';
   readonly messageBytesMax: number;
+  readonly canRetryStart = true;
+  readonly negotiatesTransactions = true;
   readonly #settings: KafkaSettings;
-  readonly #logger: Logger;
+  readonly #ownLogger: Logger | undefined;
   readonly #shared: Shared;
   #starting: Promise<void> | undefined;
+  /** The client of a start in flight. Closing it aborts that start. */
+  #connecting: KafkaClient | undefined;
   #running: Running | undefined;
+  #willRetry = false;
   #isClosed = false;
   #awake: NodeJS.Timeout | undefined;
 
@@ -78,7 +84,7 @@ export class KafkaEngine implements Engine {
     private readonly ports: EnginePorts = {},
   ) {
     this.#settings = kafkaSettings(options);
-    this.#logger = options.logger ?? silentLogger;
+    this.#ownLogger = options.logger;
     this.messageBytesMax = this.#settings.messageBytesMax;
     const { clock = nodeClock, random = nodeRandom } = ports;
     this.#shared = { open: new Set(), solitude: new Solitude(clock), self: random.uuid() };
@@ -88,15 +94,15 @@ export class KafkaEngine implements Engine {
     return this.#running?.features ?? FEATURES;
   }
 
-  async start(): Promise<void> {
+  async start({ logger = silentLogger, willRetry = false }: EngineStartOptions = {}): Promise<void> {
     if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
-    this.#starting ??= this.#start();
-    try {
-      await this.#starting;
-    } catch (reason) {
-      clearInterval(this.#awake);
+    this.#willRetry ||= willRetry;
+    this.#starting ??= this.#start(this.#ownLogger ?? logger).catch((reason: unknown) => {
+      this.#starting = undefined;
+      if (!this.#willRetry) this.#releaseProcess();
       throw reason;
-    }
+    });
+    await this.#starting;
   }
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
@@ -134,21 +140,28 @@ export class KafkaEngine implements Engine {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    await this.#connecting?.close();
     await this.#starting?.catch(() => {});
     const running = this.#running;
     this.#running = undefined;
-    if (running === undefined) return;
+    if (running === undefined) return this.#releaseProcess();
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.publisher.close();
     await running.channels.close();
     await running.client.close();
-    clearInterval(this.#awake);
+    this.#releaseProcess();
   }
 
-  async #start(): Promise<void> {
+  #releaseProcess(): void {
+    clearInterval(this.#awake);
+    this.#awake = undefined;
+  }
+
+  async #start(logger: Logger): Promise<void> {
     // Its connections hold the process, and no other timer does: a worker whose broker is away would end without a word.
-    if (this.ports.network === undefined) this.#awake = setInterval(() => {}, AWAKE_MS);
-    const client = this.#client();
+    if (this.ports.network === undefined) this.#awake ??= setInterval(() => {}, AWAKE_MS);
+    const client = this.#client(logger);
+    this.#connecting = client;
     let transactions: boolean;
     try {
       await this.#reach(client);
@@ -159,9 +172,11 @@ export class KafkaEngine implements Engine {
       const error = asTrunklineError(reason);
       if (error.code !== 'ENGINE_UNAVAILABLE') throw error;
       throw new TrunklineError(error.code, `no broker of ${where} answers: ${error.detail}`, { cause: reason });
+    } finally {
+      this.#connecting = undefined;
     }
     const publisher = new Publisher(client.cluster, this.#settings);
-    const channels = new Channels(client.cluster, this.#settings, this.#logger);
+    const channels = new Channels(client.cluster, this.#settings, logger);
     this.#running = { client, publisher, channels, features: Object.freeze({ ...FEATURES, transactions }) };
   }
 
@@ -178,7 +193,7 @@ export class KafkaEngine implements Engine {
     }
   }
 
-  #client(): KafkaClient {
+  #client(logger: Logger): KafkaClient {
     const { bootstrap, clientId, sasl, tls, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs } = this.#settings;
     const options = { bootstrap, clientId, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs };
     return new KafkaClient(
@@ -190,7 +205,7 @@ export class KafkaEngine implements Engine {
         crc32c,
         compression,
         hashes: nodeScramHashes,
-        logger: this.#logger,
+        logger,
       },
     );
   }
@@ -201,6 +216,8 @@ export class KafkaEngine implements Engine {
   }
 
   #notRunning(): TrunklineError {
+    if (this.#willRetry && !this.#isClosed)
+      return new TrunklineError('ENGINE_UNAVAILABLE', 'the engine is not connected yet');
     return new TrunklineError('CLOSED', this.#isClosed ? 'the engine is closed' : 'the engine is not started');
   }
 }

@@ -16,7 +16,7 @@ export interface KafkaOptions {
   readonly tls?: TlsOptions | true;
   /** Who we say we are [sasl.mechanism]. Default: nobody. */
   readonly sasl?: SaslOptions;
-  /** Missing: says nothing. */
+  /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
   /** Largest value of a message, bytes [max.message.bytes of the topics made here]. Default 1 MiB. */
   readonly messageBytesMax?: number;

@@ -111,6 +111,8 @@ function clientOf(settings: RedisSettings, connectionName: string): Redis | Clus
     connectTimeout: connectTimeoutMs,
     socketTimeout: requestTimeoutMs,
     keepAlive: 10_000,
+    // ioredis keeps the process alive for this long after it closes a socket that was already closed.
+    disconnectTimeout: 250,
     maxRetriesPerRequest: 0,
     autoResendUnfulfilledCommands: false,
     ...(username !== undefined && { username }),

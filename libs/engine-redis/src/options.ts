@@ -15,7 +15,7 @@ export interface RedisOptions {
   readonly password?: string;
   /** true: the server proves who it is to the authorities that Node knows. Default: as the url says. */
   readonly tls?: ConnectionOptions | true;
-  /** Missing: says nothing. */
+  /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
   /** Missing: the time of the process. */
   readonly clock?: Clock;

@@ -3,6 +3,7 @@ import {
   type Deliver,
   type Engine,
   type EngineFeatures,
+  type EngineStartOptions,
   type GlobalRate,
   type OutgoingMessage,
   type RatePlace,
@@ -31,6 +32,9 @@ const CLOSE_DEADLINE_MS = 30_000;
 
 /** A Redis that lost its data hears of its members within a second, once they have connected again and tried again. */
 const MISSED_MS = 3_000;
+
+/** The interval of a timer that only keeps the process alive. */
+const KEEP_ALIVE_MS = 60_000;
 
 /** Who only looks is no member. */
 const NOBODY = '';
@@ -65,23 +69,28 @@ export class RedisEngine implements Engine {
   readonly features = FEATURES;
   readonly messageBytesMax: number;
   readonly emptyGroupMs = MISSED_MS;
+  readonly canRetryStart = true;
   readonly #settings: RedisSettings;
-  readonly #logger: Logger;
+  readonly #ownLogger: Logger | undefined;
   readonly #subscriptions = new Set<RedisSubscription>();
   #starting: Promise<void> | undefined;
+  #abortStart: (() => void) | undefined;
+  /** Set while the caller retries `start`: between attempts no socket keeps the process alive. */
+  #keepAlive: NodeJS.Timeout | undefined;
   #running: Running | undefined;
   #isClosed = false;
 
   constructor(options: RedisOptions) {
     ioredis(); // A missing package is reported here, not as a failed connection.
     this.#settings = redisSettings(options);
-    this.#logger = options.logger ?? silentLogger;
+    this.#ownLogger = options.logger;
     this.messageBytesMax = this.#settings.messageBytesMax;
   }
 
-  async start(): Promise<void> {
+  async start({ logger = silentLogger, willRetry = false }: EngineStartOptions = {}): Promise<void> {
     if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
-    this.#starting ??= this.#start();
+    if (willRetry) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);
+    this.#starting ??= this.#start(this.#ownLogger ?? logger);
     await this.#starting;
   }
 
@@ -138,6 +147,8 @@ export class RedisEngine implements Engine {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    clearInterval(this.#keepAlive);
+    this.#abortStart?.();
     await this.#starting?.catch(() => {});
     const running = this.#running;
     this.#running = undefined;
@@ -148,7 +159,7 @@ export class RedisEngine implements Engine {
     closeAll(running.parts);
   }
 
-  async #start(): Promise<void> {
+  async #start(logger: Logger): Promise<void> {
     const settings = this.#settings;
     const keys = new Keys(settings.prefix);
     const writes = new Connection(settings, 'writes');
@@ -156,13 +167,16 @@ export class RedisEngine implements Engine {
     const channels = new Channels(reads, keys, settings);
     const wakes = new Wakes(settings);
     const parts = { settings, keys, channels, writes, reads, wakes, trimmer: new Trimmer(writes, settings) };
+    const aborted = new Promise<never>((_, reject) => (this.#abortStart = () => reject(this.#notRunning())));
     try {
-      await Promise.all([writes.open(), reads.open(), wakes.open()]);
-      await checkServer(reads, settings, this.#logger);
+      await Promise.race([Promise.all([writes.open(), reads.open(), wakes.open()]), aborted]);
+      await Promise.race([checkServer(reads, settings, logger), aborted]);
     } catch (reason) {
       closeAll(parts);
       this.#starting = undefined; // It may be there when it is tried again.
       throw reason;
+    } finally {
+      this.#abortStart = undefined;
     }
     parts.trimmer.begin();
     this.#running = { parts, publisher: new Publisher(parts) };
@@ -174,6 +188,8 @@ export class RedisEngine implements Engine {
   }
 
   #notRunning(): TrunklineError {
+    if (this.#keepAlive !== undefined && !this.#isClosed)
+      return new TrunklineError('ENGINE_UNAVAILABLE', 'the engine is not connected yet');
     return new TrunklineError('CLOSED', this.#isClosed ? 'the engine is closed' : 'the engine is not started');
   }
 }

@@ -14,6 +14,7 @@ export * from './manual-link.js';
 export * from './postgres-server.js';
 export * from './process-fixture.js';
 export * from './raw-client.js';
+export * from './recording-logger.js';
 export * from './redis-server.js';
 export * from './s3-server.js';
 export * from './scripted-broker.js';

@@ -9,8 +9,8 @@ export class EmbeddedClusterEngine extends EmbeddedEngine {
 
   constructor(options: EmbeddedClusterOptions) {
     const started: { cluster?: EmbeddedCluster } = {};
-    super(options, async () => {
-      const cluster = await EmbeddedCluster.start(options);
+    super(options, async (logger) => {
+      const cluster = await EmbeddedCluster.start({ ...options, logger });
       started.cluster = cluster;
       return { host: cluster, end: () => cluster.close() };
     });
