@@ -25,6 +25,7 @@ import { DEFAULT_BUS } from './contract-metadata.js';
 import { dto } from './dto.js';
 import { misuse, outcomeOf } from './errors.js';
 import { type FoundHandler, exploreHandlers } from './explorer.js';
+import { logDisabled, logWhenBound } from './handler-log.js';
 import { HandlerRunner } from './handler-runner.js';
 import { configured } from './handler-settings.js';
 import { payloadIndex } from './parameters.js';
@@ -64,7 +65,15 @@ export class HandlerBinder implements OnApplicationBootstrap, OnModuleDestroy, O
     const handlers = exploreHandlers(this.discovery, this.scanner);
     this.#checkBuses(handlers);
     const own = handlers.filter((handler) => busOf(handler) === this.name);
-    for (const handler of configured(own, this.options.handlers)) this.#lanes.push(this.#bind(handler));
+    for (const handler of configured(own, this.options.handlers)) {
+      if (handler.isEnabled) {
+        const lane = this.#bind(handler);
+        this.#lanes.push(lane);
+        logWhenBound(this.bus.logger, handler, lane);
+      } else {
+        logDisabled(this.bus.logger, handler);
+      }
+    }
     // No timer of a bus keeps the process alive: waiting for a broker that is gone, it would end without a word.
     const awake = setInterval(() => {}, AWAKE_MS);
     try {

@@ -11,7 +11,8 @@ const DEPTH_MAX = 16;
  * JSON that becomes an instance of a class and is validated by its class-validator decorators. Properties without a
  * decorator are left out (`whitelist`); values are not converted (`"1"` is no number).
  *
- * What is not valid is a decoding error that names each field: such a message is never tried again.
+ * What is not valid is a decoding error that names each field: such a message is never tried again. With
+ * `validateOnSend` the same check runs before a payload is sent, on plain objects as well as instances.
  */
 export function dto<T extends object>(type: Type<T>): Codec<T> {
   // 250 files that only those pay for who have such classes; and they have loaded them for their decorators.
@@ -22,6 +23,7 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
   return {
     contentType: plainJson.contentType,
     encode: (value) => plainJson.encode(value),
+    validates: true,
     jsonSchema: () => schemaOfClass(type),
     decode: async (bytes) => {
       const plain = await plainJson.decode(bytes);

@@ -8,6 +8,8 @@ import type { FoundHandler } from './explorer.js';
  * that is missing, leaves the decorator's. Responders take `concurrency`, schedules `retry`.
  */
 export interface HandlerSettings {
+  /** `false`: the handler is not bound in this process and joins no group. Default: true. */
+  readonly enabled?: boolean | undefined;
   readonly concurrency?: number | undefined;
   readonly order?: DeliveryOrder | undefined;
   readonly from?: 'earliest' | 'latest' | undefined;
@@ -28,6 +30,11 @@ const KNOWN: Readonly<Record<HandlerMetadata['verb'], readonly string[]>> = {
 /** Settings that are texts; all others are numbers, or made of them. */
 const TEXTS = ['order', 'from'];
 
+/** A handler with its settings applied. */
+export interface ConfiguredHandler extends FoundHandler {
+  readonly isEnabled: boolean;
+}
+
 /**
  * The handlers of a bus with their settings, by the names of topics, queues, calls and schedules; a subscriber with a group
  * of its own is `orders.placed mail`, a broadcast `orders.placed broadcast`. Throws `MISUSE` for a name that no handler has,
@@ -35,8 +42,12 @@ const TEXTS = ['order', 'from'];
  */
 export function configured(
   handlers: readonly FoundHandler[],
-  settings: Readonly<Record<string, HandlerSettings>> = {},
-): readonly FoundHandler[] {
+  settings: boolean | Readonly<Record<string, HandlerSettings>> = true,
+): readonly ConfiguredHandler[] {
+  if (typeof settings === 'boolean') return handlers.map((handler) => ({ ...handler, isEnabled: settings }));
+  if (typeof settings !== 'object') {
+    throw misuse(`handlers must be true, false or an object of settings by name, got ${JSON.stringify(settings)}`);
+  }
   const names = handlers.map(({ metadata }) => nameOf(metadata));
   const lost = Object.keys(settings).find((name) => !names.includes(name));
   if (lost !== undefined) {
@@ -46,7 +57,15 @@ export function configured(
   return handlers.map((handler, at) => {
     const name = names[at] ?? '';
     const own = Object.hasOwn(settings, name) ? settings[name] : undefined;
-    return own === undefined ? handler : { ...handler, metadata: withSettings(handler.metadata, own, name) };
+    if (own === undefined) return { ...handler, isEnabled: true };
+    if (typeof own !== 'object') {
+      throw misuse(`handlers["${name}"] must be an object such as { enabled: false }, got ${JSON.stringify(own)}`);
+    }
+    const { enabled = true, ...rest } = own;
+    if (typeof enabled !== 'boolean') {
+      throw misuse(`handlers["${name}"].enabled must be true or false, got ${JSON.stringify(enabled)}`);
+    }
+    return { ...handler, metadata: withSettings(handler.metadata, rest, name), isEnabled: enabled };
   });
 }
 

@@ -72,6 +72,7 @@ function problemOf(
   { status, state, lanes, inbox, reason: own }: BusHealth,
   { stalledAfterMs = usualLimitMs }: HealthOptions,
 ): string | undefined {
+  if (own !== undefined && (state === 'starting' || state === 'failed')) return own;
   const silent = lanes.filter((lane) => lane.state !== 'running' && lane.state !== 'paused');
   const said = silent.map(
     ({ name, state: at, reason }) => `${name} is ${at}${reason === undefined ? '' : `: ${reason}`}`,

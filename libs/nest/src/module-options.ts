@@ -26,8 +26,11 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
   /**
    * What the application's configuration says of handlers, over what their decorators say: `{ 'email.send': { concurrency:
    * 50 } }`. A name that no handler has fails at start-up.
+   *
+   * `{ 'email.send': { enabled: false } }` turns one handler off, and `false` turns all of them off, including schedules. The
+   * bus still sends. Default: `true`, every handler as its decorator declares it.
    */
-  readonly handlers?: Readonly<Record<string, HandlerSettings>>;
+  readonly handlers?: boolean | Readonly<Record<string, HandlerSettings>>;
   /** Shows what messages this bus handles and sends, on the application's own HTTP server. Missing: nothing is served. */
   readonly asyncApi?: AsyncApiPage;
 }

@@ -1,4 +1,5 @@
-import type { Engine } from '@trunkline/bus';
+import { type Engine, engineLogger } from '@trunkline/bus';
+import { nestLogger } from './nest-logger.js';
 
 /** How many have started an engine and not closed it. */
 const users = new WeakMap<Engine, number>();
@@ -6,6 +7,8 @@ const users = new WeakMap<Engine, number>();
 /**
  * The same engine for one of several users in a process: a bus, a `TrunklineServer`, clients. The first `start` connects
  * it, the last `close` closes it. Each user takes one of these for itself, and closes its own subscriptions before.
+ *
+ * The engine logs through the logger of the user that starts it, or through Nest's if that user passes none.
  */
 export function sharedEngine(engine: Engine): Engine {
   let isMine = false;
@@ -16,12 +19,13 @@ export function sharedEngine(engine: Engine): Engine {
     return now;
   };
   const own: Pick<Engine, 'start' | 'close'> = {
-    start: async () => {
+    start: async (options = { logger: engineLogger(nestLogger()) }) => {
       if (!isMine) count(1);
       try {
-        await engine.start();
+        await engine.start(options);
       } catch (reason) {
-        if (isMine) count(-1);
+        // A user that retries still counts, or another one could close the engine between two attempts.
+        if (isMine && options.willRetry !== true) count(-1);
         throw reason;
       }
     },

@@ -27,8 +27,8 @@ import { DIRECT, WIRING, type Wiring } from './wiring.js';
  * buses. `Bus` is then injectable everywhere, and `@Subscribe`, `@Work` and `@Respond` work on providers and controllers.
  *
  * The bus starts when all modules are initialised (`onApplicationBootstrap`), before the application listens; start-up
- * fails when the engine is out of reach or a handler is misused. It drains when the application closes: call
- * `app.enableShutdownHooks()`, or SIGTERM ends the process without it.
+ * fails when a handler is misused or, without `connectInBackground`, when the engine is unreachable. It drains when the
+ * application closes: call `app.enableShutdownHooks()`, or SIGTERM ends the process without it.
  */
 @Module({})
 export class TrunklineModule extends ConfigurableModuleClass {

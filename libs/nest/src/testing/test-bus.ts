@@ -9,7 +9,7 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
 import type { TrunklineModuleOptions } from '../module-options.js';
 import { sharedEngine } from '../shared-engine.js';
@@ -30,6 +30,8 @@ export interface TestBusOptions {
   readonly seed?: number;
   /** When the test's time begins; without an engine only. Default: now. */
   readonly startAt?: Date;
+  /** The logger of buses whose module sets none. `nestLogger()` shows failures while you debug a test. Default: no logging. */
+  readonly logger?: Logger;
 }
 
 /** A letter that a test looks at. */
@@ -62,6 +64,7 @@ export class TestBus {
     readonly engine: Engine,
     readonly clock: Clock,
     seed: number,
+    private readonly logger: Logger = silentLogger,
   ) {
     this.#random = new SeededRandom(seed);
     this.#ledger = new Ledger(clock, clock instanceof VirtualClock);
@@ -154,7 +157,8 @@ export class TestBus {
 
   #options(given: TrunklineModuleOptions, engine: Engine): TrunklineModuleOptions {
     const sendInterceptors = [...(given.sendInterceptors ?? []), this.#spies.sender];
-    return { ...given, engine, clock: this.clock, random: this.#random, sendInterceptors };
+    const logger = given.logger ?? this.logger;
+    return { ...given, engine, clock: this.clock, random: this.#random, logger, sendInterceptors };
   }
 }
 
@@ -174,12 +178,12 @@ async function readable<T>(read: () => Promise<T>): Promise<T | undefined> {
  * const app = await bus.override(Test.createTestingModule({ imports: [AppModule] })).compile();
  * ```
  */
-export async function createTestBus({ engine, seed = 1, startAt }: TestBusOptions = {}): Promise<TestBus> {
+export async function createTestBus({ engine, seed = 1, startAt, logger }: TestBusOptions = {}): Promise<TestBus> {
   if (engine !== undefined) {
-    if (startAt === undefined) return new TestBus(engine, nodeClock, seed);
+    if (startAt === undefined) return new TestBus(engine, nodeClock, seed, logger);
     throw new TrunklineError('MISUSE', `startAt: the engine ${engine.name} lives in real time; leave one of them out`);
   }
   const clock = new VirtualClock(startAt?.getTime() ?? nodeClock.nowMs());
   const { memory } = await import('@trunkline/engine-memory');
-  return new TestBus(memory({ clock }), clock, seed);
+  return new TestBus(memory({ clock }), clock, seed, logger);
 }

@@ -3,6 +3,7 @@ import {
   type Deliver,
   type Delivery,
   type Engine,
+  type EngineStartOptions,
   type GlobalRate,
   type OutgoingMessage,
   PublishFailed,
@@ -42,9 +43,9 @@ export class WatchedEngine implements Engine {
     if (inner.takePlace !== undefined) this.takePlace = inner.takePlace.bind(inner);
   }
 
-  async start(): Promise<void> {
+  async start(options: EngineStartOptions = {}): Promise<void> {
     this.opened(1);
-    await this.inner.start();
+    await this.inner.start(options);
   }
 
   async close(): Promise<void> {
