@@ -1,13 +1,9 @@
 import type { Logger } from '@trunkline/kernel';
-import { BackgroundStart } from './background-start.js';
 import type { BatchHandler } from './batches.js';
-import { channelsOf } from './channels.js';
-import { closeAll } from './closing.js';
 import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './contract.js';
-import { channelName, isCall } from './contract.js';
+import { channelName } from './contract.js';
 import { Control } from './control.js';
 import { DeadLetterBox } from './dead-letter-box.js';
-import { engineLogger } from './engine-logger.js';
 import { TrunklineError } from './error.js';
 import type { BusFigures } from './figures.js';
 import { gather } from './gather.js';
@@ -16,6 +12,7 @@ import { healthOf } from './health.js';
 import { Inbox } from './inbox.js';
 import type { Items } from './iterators.js';
 import type { Lane } from './lane.js';
+import { Lifecycle } from './lifecycle.js';
 import { booleanOption, makeParts } from './make-parts.js';
 import { type ClassOf, nativeOf } from './native.js';
 import type {
@@ -80,13 +77,9 @@ export class Bus implements BusVerbs {
   readonly #control: Control;
   readonly #pauses: Pauses;
   readonly #answering: StreamParts;
-  readonly #background: BackgroundStart | undefined;
+  readonly #lifecycle: Lifecycle;
   readonly #lanes = new Map<string, Lane>();
   readonly #declared: Contract[] = [];
-  #state: BusHealth['state'] = 'new';
-  #connected: Promise<void> | undefined;
-  #started: Promise<void> | undefined;
-  #closed: Promise<void> | undefined;
 
   /** Throws `MISUSE` for a wrong name, limit or policy. */
   constructor(options: BusOptions) {
@@ -94,8 +87,6 @@ export class Bus implements BusVerbs {
     this.#parts = makeParts(options, prefix);
     this.service = this.#parts.service;
     this.logger = this.#parts.logger;
-    const inBackground = booleanOption('connectInBackground', options.connectInBackground);
-    if (inBackground && options.engine.canRetryStart === true) this.#background = new BackgroundStart(this.#parts);
     this.#sender = new Sender(this.#parts);
     this.#inbox = new Inbox(this.#parts, prefix);
     this.#control = new Control(this.#parts);
@@ -107,6 +98,19 @@ export class Bus implements BusVerbs {
     this.#streams = new Streams(this.#sender, this.#inbox);
     const slots = new Slots(this.#parts.limits.streamsOpenMax);
     this.#answering = { sender: this.#sender, control: this.#control, inbox: this.#inbox, slots };
+    const components = {
+      lanes: this.#lanes,
+      declared: this.#declared,
+      control: this.#control,
+      pauses: this.#pauses,
+      inbox: this.#inbox,
+      callers: [this.#requests, this.#streams],
+    };
+    this.#lifecycle = new Lifecycle(
+      this.#parts,
+      components,
+      booleanOption('connectInBackground', options.connectInBackground),
+    );
   }
 
   /** Resolves once the engine is answerable for the message. */
@@ -289,7 +293,8 @@ export class Bus implements BusVerbs {
   native(): unknown;
   native<T>(type: ClassOf<T>): T;
   native(type?: ClassOf<unknown>): unknown {
-    if (this.#state === 'new' || this.#state === 'closed') throw this.#notRunning('native');
+    const { state } = this.#lifecycle;
+    if (state === 'new' || state === 'closed') throw this.#lifecycle.notRunning('native');
     return nativeOf(this.#parts.engine, type);
   }
 
@@ -303,14 +308,12 @@ export class Bus implements BusVerbs {
    * With `connectInBackground` it resolves immediately; `health()` reports the progress.
    */
   start(): Promise<void> {
-    this.#started ??= this.#start();
-    return this.#started;
+    return this.#lifecycle.start();
   }
 
   /** Stops fetching, lets what runs finish (at most `deadlineMs`), acknowledges, leaves, closes. Handlers may still send. */
   drain(deadlineMs: number): Promise<void> {
-    this.#closed ??= this.#close(deadlineMs);
-    return this.#closed;
+    return this.#lifecycle.close(deadlineMs);
   }
 
   /** The same without waiting for handlers: what they did not finish is delivered again to somebody else. */
@@ -322,8 +325,8 @@ export class Bus implements BusVerbs {
     const { late: lateReplies } = this.#inbox;
     const openStreams = this.#streams.open + this.#answering.slots.taken;
     const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies };
-    const health = healthOf(this.#state, [...this.#lanes.values()], [this.#control, this.#pauses], this.#inbox, counts);
-    const reason = this.#state === 'starting' || this.#state === 'failed' ? this.#background?.reason : undefined;
+    const { state, reason } = this.#lifecycle;
+    const health = healthOf(state, [...this.#lanes.values()], [this.#control, this.#pauses], this.#inbox, counts);
     return reason === undefined ? health : { ...health, reason };
   }
 
@@ -341,16 +344,7 @@ export class Bus implements BusVerbs {
 
   #use(contract: Contract, options?: RequestOptions): Promise<void> | undefined {
     this.#parts.channels.claim(contract);
-    if (this.#state === 'running' || this.#state === 'draining') return undefined;
-    if (this.#state !== 'starting') throw this.#notRunning(contract.name);
-    if (this.#background === undefined) return this.#connected;
-    const timeoutMs = options?.timeoutMs ?? (isCall(contract) ? contract.timeoutMs : Infinity);
-    return this.#background.sends.wait(contract.name, timeoutMs, options?.signal);
-  }
-
-  #notRunning(what: string): TrunklineError {
-    const said = this.#state === 'new' ? 'has not started; await bus.start() first' : `is ${this.#state}`;
-    return new TrunklineError('CLOSED', `${what}: the bus of ${this.service} ${said}`);
+    return this.#lifecycle.beforeSend(contract, options);
   }
 
   #answer(call: Contract, make: () => Lane): HandlerLane {
@@ -362,93 +356,12 @@ export class Bus implements BusVerbs {
     if (this.#lanes.has(name)) {
       throw new TrunklineError('MISUSE', `${name}: registered twice in the service ${this.service}; ${advice}`);
     }
-    if (this.#state !== 'new' && this.#state !== 'running' && this.#state !== 'starting') throw this.#notRunning(name);
+    const { state } = this.#lifecycle;
+    if (state !== 'new' && state !== 'running' && state !== 'starting') throw this.#lifecycle.notRunning(name);
     const lane = make();
     this.#lanes.set(name, lane);
     lane.closed = () => this.#lanes.delete(name);
-    if (this.#state !== 'new') this.#startLate(lane);
+    if (state !== 'new') this.#lifecycle.startLate(lane);
     return lane;
-  }
-
-  async #start(): Promise<void> {
-    if (this.#state !== 'new') throw new TrunklineError('CLOSED', `the bus of ${this.service} is ${this.#state}`);
-    this.#state = 'starting';
-    if (this.#background === undefined) return await this.#connectAndBind();
-    try {
-      if (this.#parts.engine.negotiatesTransactions !== true) this.#lanes.forEach((lane) => lane.checkTransactions());
-    } catch (reason) {
-      this.#state = 'failed';
-      this.#background.watch(Promise.reject(reason));
-      throw reason;
-    }
-    this.#background.watch(this.#connectAndBind());
-  }
-
-  async #connectAndBind(): Promise<void> {
-    const { engine, logger } = this.#parts;
-    const options = { logger: engineLogger(logger), willRetry: this.#background !== undefined };
-    try {
-      this.#connected = this.#step(() => engine.start(options));
-      await this.#connected;
-      if (this.#background !== undefined) this.#lanes.forEach((lane) => lane.checkTransactions());
-      this.#background?.sends.open();
-      await this.#startLanes([...this.#lanes.values()], this.#declared);
-      if (this.#state === 'starting') this.#state = 'running';
-    } catch (reason) {
-      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-      if (this.#state === 'starting') this.#state = 'failed';
-      if (this.#background !== undefined) this.#abandonHandlers(error);
-      throw error;
-    }
-  }
-
-  /**
-   * The process outlives a background start that ended early. `ready()` of the handlers reports the error. After a failure
-   * the bus cannot send, so the handlers that did start leave their messages to other processes.
-   */
-  #abandonHandlers(error: TrunklineError): void {
-    for (const lane of this.#lanes.values()) {
-      if (lane.health().state === 'waiting') lane.failed(error);
-      if (this.#state === 'failed') lane.close(0).catch(() => {});
-    }
-  }
-
-  /** Runs a step of start-up: once, or in the background until it succeeds. */
-  #step(step: () => Promise<void>): Promise<void> {
-    return this.#background === undefined ? step() : this.#background.retrier.run(step);
-  }
-
-  async #startLanes(lanes: readonly Lane[], declared: readonly Contract[]): Promise<void> {
-    await this.#connected;
-    const own = this.#pauses.channelsFor(lanes);
-    const channels = [...declared.flatMap(channelsOf), ...lanes.flatMap(({ spec }) => spec.channels), ...own];
-    await this.#step(() => this.#parts.channels.make(channels));
-    const controlled = lanes.flatMap(({ spec }) => spec.control ?? []);
-    await Promise.all([this.#step(() => this.#control.listen(controlled)), this.#step(() => this.#pauses.hear(lanes))]);
-    await Promise.all(lanes.map((lane) => lane.start(this.#background?.retrier)));
-  }
-
-  /** A handler that was registered after `start` began. */
-  #startLate(lane: Lane): void {
-    this.#startLanes([lane], []).catch((reason: unknown) => {
-      lane.failed(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
-      if (this.#closed !== undefined) return;
-      this.#parts.logger.error(`${lane.name}: does not read`, { error: String(reason) });
-    });
-  }
-
-  async #close(deadlineMs: number): Promise<void> {
-    if (this.#started === undefined) {
-      this.#state = 'closed';
-      return;
-    }
-    if (this.#state !== 'failed') this.#state = 'draining';
-    this.#background?.stop();
-    await this.#started.catch(() => {});
-    await this.#background?.settled;
-    const lanes = [...this.#lanes.values()];
-    const own = [this.#control, this.#pauses, this.#inbox];
-    await closeAll(this.#parts, { lanes, asking: [this.#requests, this.#streams], own }, deadlineMs);
-    this.#state = 'closed';
   }
 }

@@ -1,5 +1,8 @@
 import 'reflect-metadata';
-import { Injectable, Logger, type LoggerService } from '@nestjs/common';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Injectable, type LoggerService } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { embedded } from '@trunkline/engine-embedded';
@@ -65,7 +68,6 @@ beforeEach(() => {
 });
 afterEach(async () => {
   for (const app of apps) await app.close();
-  Logger.overrideLogger(false);
 });
 
 function builder(options: Partial<TrunklineModuleOptions> = {}) {
@@ -101,6 +103,21 @@ describe('the log', () => {
     expect(lines.filter(([, message]) => !String(message).startsWith('Bound'))).toEqual([
       ['log', `Embedded broker listening on ${bootstrap}, data in memory only`],
     ]);
+  });
+
+  it('names the data directory of an embedded cluster', async () => {
+    const dataDir = await mkdtemp(join(tmpdir(), 'trunkline-startup-'));
+    const engine = embedded({ nodes: 1, dataDir });
+    try {
+      await start(builder({ engine, handlers: false }));
+      expect(lines).toContainEqual([
+        'log',
+        `Embedded cluster listening on ${engine.bootstrap}, data directory ${dataDir}`,
+      ]);
+    } finally {
+      await apps.pop()?.close();
+      await rm(dataDir, { recursive: true });
+    }
   });
 
   it('has nothing from an engine with a logger of its own', async () => {
