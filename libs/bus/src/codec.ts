@@ -22,6 +22,14 @@ export interface Codec<T, In = T> {
   accepts?(contentType: string): boolean;
   /** What its payloads look like, for documents: a whole JSON Schema (draft 7), without references. Missing: nobody knows. */
   readonly jsonSchema?: (() => JsonSchema) | undefined;
+  /** For a binary format: lets tools such as `trunkline consume --contracts` show and accept payloads as JSON. */
+  readonly jsonMapping?: JsonMapping | undefined;
+}
+
+/** Converts between the encoded payloads of a codec and JSON text. Both functions throw for invalid input. */
+export interface JsonMapping {
+  readonly toJson: (bytes: Uint8Array) => string;
+  readonly fromJson: (text: string) => Uint8Array;
 }
 
 export type JsonSchema = Readonly<Record<string, unknown>>;

@@ -12,6 +12,7 @@ export {
 } from './async-api/document.js';
 export {
   type Codec,
+  type JsonMapping,
   type JsonSchema,
   type PayloadIssue,
   bytes,
