@@ -46,6 +46,12 @@ describe('trunkline asyncapi, on the email sample', () => {
     ]);
   });
 
+  it('loads a CommonJS module whose exports Node cannot detect', () => {
+    const module = join(dir, 'contracts.cjs');
+    writeFileSync(module, `Object.assign(module.exports, require(${JSON.stringify(CONTRACTS)}));`);
+    expect(run(module, '--diff', file)).toMatchObject({ code: 0, stdout: 'Nothing breaks.\n' });
+  });
+
   it('says what it cannot read', () => {
     expect(run(join(dir, 'none.js'))).toMatchObject({ code: 2, stdout: '' });
     expect(run(here('apps/email/dist/config.js')).stderr).toContain('exports no contract');

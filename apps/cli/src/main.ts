@@ -1,26 +1,28 @@
 import { CommanderError } from 'commander';
+import type { Host } from './core/host.js';
 import { makeProgram } from './program.js';
 
 const WRONG_USAGE = 2;
 
-/** Runs the command line, and ends the process: 0, 1 when it failed, 2 when it was typed wrongly. */
+/** Runs the command line and exits with 0, with 1 if the command failed, or with 2 for a usage error. */
 export async function main(): Promise<void> {
-  setInterval(() => {}, 60_000); // Timers of the libs do not keep a process alive: it would end in the middle of a wait.
-  const exitCode = await run();
-  // Written out first: a pipe may still hold some of it.
+  setInterval(() => {}, 60_000); // The timers of the libs do not keep the process alive.
+  const exitCode = await run(process.argv.slice(2), process);
+  // A pipe may still hold buffered output.
   process.stdout.write('', () => process.exit(exitCode));
 }
 
-async function run(): Promise<number> {
+/** Runs one command and resolves with its exit code. */
+export async function run(args: readonly string[], host: Host): Promise<number> {
   try {
-    await makeProgram().parseAsync(process.argv);
-    return Number(process.exitCode ?? 0);
+    await makeProgram(host).parseAsync(args, { from: 'user' });
+    return Number(host.exitCode ?? 0);
   } catch (reason) {
-    // Commander has said what was wrong; help that was asked for is no mistake.
+    // Commander has printed the error, the help or the version already.
     if (reason instanceof CommanderError) return reason.exitCode === 0 ? 0 : WRONG_USAGE;
     const { lastWords } = await import('./core/fault.js');
     const { text, exitCode } = lastWords(reason);
-    process.stderr.write(`trunkline: ${text}\n`);
+    host.stderr.write(`trunkline: ${text}\n`);
     return exitCode;
   }
 }

@@ -10,7 +10,9 @@ import { addGroups } from './commands/groups.js';
 import { addQueues } from './commands/queues.js';
 import { addRecords } from './commands/records.js';
 import { addTopics } from './commands/topics.js';
-import { duration } from './commands/run.js';
+import { attachHost, duration } from './commands/run.js';
+import type { Host } from './core/host.js';
+import { VERSION } from './version.js';
 
 const TIMEOUT_MS = 30_000;
 
@@ -30,24 +32,27 @@ const PARTS = [
 ];
 
 /** The whole command line. Only words: what commands do is loaded when they run. */
-export function makeProgram(): Command {
-  const program = new Command('trunkline')
+export function makeProgram(host: Host = process): Command {
+  const program = new Command('trunkline');
+  attachHost(program, host);
+  program
     .description('Topics, groups, queues and calls of a Trunkline or Kafka cluster, or of the bus on Redis')
+    .version(VERSION, '--version', 'print the version')
     .exitOverride()
-    .showHelpAfterError('(--help tells more)')
+    .showHelpAfterError('(add --help for usage)')
     .configureHelp({ showGlobalOptions: true })
     .option(
       '-b, --brokers <host:port,...>',
-      'brokers to speak to, or redis://host:port (TRUNKLINE_BROKERS; else the context, else 127.0.0.1:9092)',
+      'brokers, or redis://host:port (default: TRUNKLINE_BROKERS, the current context, or 127.0.0.1:9092)',
     )
-    .option('-c, --context <name>', 'a context of "trunkline context"')
+    .option('-c, --context <name>', 'use a context saved with "trunkline context set"')
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['table', 'json']).default('table'))
     .addOption(
-      new Option('-o, --output <form>', 'for people or for programs').choices(['table', 'json']).default('table'),
+      new Option('--timeout <duration>', 'how long to wait for a response')
+        .argParser(duration)
+        .default(TIMEOUT_MS, '30s'),
     )
-    .addOption(
-      new Option('--timeout <duration>', 'how long an answer may take').argParser(duration).default(TIMEOUT_MS, '30s'),
-    )
-    .option('-y, --yes', 'do not ask before something is deleted or changed for good');
+    .option('-y, --yes', 'do not ask before deleting or permanently changing something');
   for (const add of PARTS) add(program);
   return program;
 }

@@ -93,7 +93,7 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
     expect(await command.values('consume', 'orders.placed', '--from', '1')).toMatchObject([{ value: 'two' }]);
     expect(await command.values('tail', 'orders.placed', '-n', '1')).toMatchObject([{ value: 'three', key: null }]);
     const delayed = await command.run(['produce', 'orders.placed', 'late', '--delay', '1h']);
-    expect(delayed).toMatchObject({ code: 2, stderr: expect.stringContaining('orders.placed is no queue') });
+    expect(delayed).toMatchObject({ code: 2, stderr: expect.stringContaining('orders.placed is not a queue') });
     let isSent = false;
     const followed = await command.run(['tail', 'orders.placed', '-n', '1', '-f'], {
       heard: (stdout, child) => {

@@ -1,8 +1,9 @@
-import { readFile, stat, writeFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { type AsyncApiDocument, type Contract, asyncApi, breakingChanges } from '@trunkline/bus';
+import { stat, writeFile } from 'node:fs/promises';
+import { type AsyncApiDocument, asyncApi, breakingChanges } from '@trunkline/bus';
+import { TextFileError, readJsonFile } from '@trunkline/platform';
+import { loadContracts } from '../contracts/load.js';
 import { Fault, UsageFault } from '../core/fault.js';
+import { isRecord } from '../core/json.js';
 import type { Session } from '../core/session.js';
 
 export interface AsyncApiFlags {
@@ -12,59 +13,42 @@ export interface AsyncApiFlags {
   readonly documentVersion: string;
 }
 
-const KINDS: readonly unknown[] = ['topic', 'queue', 'call', 'stream', 'upload'];
-
-/** Writes the AsyncAPI document of the contracts that modules export, or says what it breaks of an older one. */
+/** Writes the AsyncAPI document of the contracts that modules export, or lists its breaking changes. */
 export async function asyncapi({ print }: Session, modules: string[], flags: AsyncApiFlags): Promise<void> {
-  const found = await Promise.all(modules.map((path) => contractsOf(path)));
-  const contracts = new Map(found.flat().map((contract) => [contract.name, contract]));
-  const document = asyncApi({
-    title: flags.title,
-    version: flags.documentVersion,
-    contracts: [...contracts.values()],
-  });
+  const { out, diff } = flags;
+  const contracts = [...(await loadContracts(modules)).values()];
+  const document = asyncApi({ title: flags.title, version: flags.documentVersion, contracts });
   const text = `${JSON.stringify(document, null, 2)}\n`;
-  if (flags.out !== undefined) await writeFile(flags.out, text);
-  if (flags.diff === undefined) {
-    if (flags.out === undefined) process.stdout.write(text);
-    else print.note(`${flags.out}: ${contracts.size} contracts`);
-    return;
+  if (diff === undefined) {
+    if (out === undefined) return await print.write(text);
+    await writeFile(out, text);
+    return print.note(`${out}: ${contracts.length} contracts`);
   }
-  const changes = breakingChanges(await documentIn(flags.diff), document);
+  const changes = await changesSince(diff, document);
+  // Replacing the baseline after a failed check would make the next run pass.
+  const keepsBaseline = changes.length > 0 && out !== undefined && (await isSameFile(out, diff));
+  if (out !== undefined && !keepsBaseline) await writeFile(out, text);
   print.result({ breaking: changes }, () => (changes.length === 0 ? 'Nothing breaks.' : changes.join('\n')));
-  if (changes.length > 0) throw new Fault(`${changes.length} breaking changes since ${flags.diff}`);
+  if (changes.length === 0) return;
+  const advice = keepsBaseline ? '; the file was not changed. To accept the changes, run again without --diff' : '';
+  throw new Fault(`${changes.length} breaking changes since ${diff}${advice}`);
 }
 
-async function contractsOf(path: string): Promise<readonly Contract[]> {
-  const file = resolve(path);
-  const isFile = await stat(file).then(
-    (found) => found.isFile(),
-    () => false,
-  );
-  if (!isFile) throw new UsageFault(`${path} is no file; give a compiled module that exports contracts`);
-  let exported: Readonly<Record<string, unknown>>;
+async function changesSince(path: string, document: AsyncApiDocument): Promise<readonly string[]> {
+  const baseline = await readJsonFile(path).catch((reason: unknown) => {
+    throw reason instanceof TextFileError ? new UsageFault(reason.message) : reason;
+  });
+  const invalid = new UsageFault(`${path} is not a document that "trunkline asyncapi" wrote`);
+  if (!isRecord(baseline) || !isRecord(baseline['channels']) || !isRecord(baseline['operations'])) throw invalid;
   try {
-    exported = (await import(pathToFileURL(file).href)) as typeof exported;
+    return breakingChanges(baseline as unknown as AsyncApiDocument, document);
   } catch (reason) {
-    throw new Fault(`${path} cannot be loaded: ${String(reason)}`, { cause: reason });
+    // The comparison relies on the structure of generated channels and operations.
+    throw reason instanceof TypeError ? invalid : reason;
   }
-  const contracts = Object.values(exported).filter(isContract);
-  if (contracts.length === 0) throw new Fault(`${path} exports no contract: no topic(...), queue(...) or call(...)`);
-  return contracts;
 }
 
-/** By its looks: the project has a copy of the library of its own. */
-function isContract(value: unknown): value is Contract {
-  if (typeof value !== 'object' || value === null || !('kind' in value) || !('name' in value)) return false;
-  return KINDS.includes(value.kind) && ('codec' in value || 'request' in value);
-}
-
-async function documentIn(path: string): Promise<AsyncApiDocument> {
-  try {
-    const document = JSON.parse(await readFile(path, 'utf8')) as Partial<AsyncApiDocument>;
-    if (document.channels !== undefined && document.operations !== undefined) return document as AsyncApiDocument;
-  } catch (reason) {
-    throw new UsageFault(`${path} cannot be read as JSON: ${String(reason)}`);
-  }
-  throw new UsageFault(`${path} is no document of "trunkline asyncapi"`);
+async function isSameFile(left: string, right: string): Promise<boolean> {
+  const [a, b] = await Promise.all([left, right].map((path) => stat(path, { bigint: true }).catch(() => undefined)));
+  return a !== undefined && b !== undefined && a.dev === b.dev && a.ino === b.ino;
 }

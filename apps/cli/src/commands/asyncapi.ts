@@ -4,10 +4,10 @@ import { running } from './run.js';
 export function addAsyncApi(program: Command): void {
   program
     .command('asyncapi')
-    .description('the AsyncAPI document of the contracts that compiled modules export; asks no broker')
-    .argument('<module...>', 'dist/contracts.js')
-    .option('--out <file>', 'write it there instead of to stdout')
-    .option('--diff <file>', 'say what breaks services that know only this older document; code 1 when something does')
+    .description('print the AsyncAPI document of your contracts; needs no broker')
+    .argument('<module...>', 'compiled ESM or CommonJS modules that export contracts')
+    .option('--out <file>', 'write the document to a file')
+    .option('--diff <file>', 'list the breaking changes since this document; exits with 1 if there are any')
     .option('--title <text>', 'title of the document', 'Messages')
     .option('--document-version <text>', 'version of the document', '1.0.0')
     .action(running(async () => (await import('../asyncapi/asyncapi.js')).asyncapi));

@@ -1,14 +1,15 @@
 import type { Command } from 'commander';
-import { pairs, running } from './run.js';
+import { contractsOption, pairs, running } from './run.js';
 
 export function addCalls(program: Command): void {
   program
     .command('request <call> [value]')
-    .description('ask a call of the bus, and print the answer; an error as the answer ends with code 1')
-    .option('-k, --key <key>', 'goes where other messages with this key go')
-    .option('-H, --header <name=value>', 'a header; may be repeated', pairs)
-    .option('--stream', 'the call answers with many items: one a line')
-    .option('--content-type <type>', 'what the value is', 'application/json')
-    .option('--pretty', 'JSON over several lines')
+    .description('send a request and print the response; exits with 1 for an error response')
+    .option('-k, --key <key>', 'key that selects the partition')
+    .option('-H, --header <name=value>', 'add a header; repeatable', pairs)
+    .option('--stream', 'the call responds with a stream; print one item per line')
+    .option('--content-type <type>', 'content type of the value (default: application/json)')
+    .addOption(contractsOption().conflicts('contentType'))
+    .option('--pretty', 'indent JSON responses')
     .action(running(async () => (await import('../calls/request.js')).request));
 }

@@ -5,26 +5,26 @@ const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const;
 const load = () => import('../contexts/contexts.js');
 
 export function addContexts(program: Command): void {
-  const contexts = program.command('context').description('brokers and credentials under a name');
+  const contexts = program.command('context').description('save brokers and credentials under a name');
   contexts
     .command('list')
-    .description('the contexts there are')
+    .description('list the contexts')
     .action(running(async () => (await load()).list));
   contexts
     .command('set <name>')
-    .description('make a context, or replace it: --brokers says which')
-    .option('--tls', 'connections are secured')
-    .option('--ca <path>', 'certificates of who may vouch for the brokers; implies --tls')
-    .option('--username <name>', 'who we are there')
-    .option('--password-stdin', 'read the password from what comes in')
-    .addOption(new Option('--mechanism <name>', 'how we prove it').choices(MECHANISMS).default('SCRAM-SHA-512'))
+    .description('create or replace a context for the given --brokers')
+    .option('--tls', 'connect with TLS')
+    .option('--ca <path>', 'PEM file of trusted certificate authorities; implies --tls')
+    .option('--username <name>', 'user name')
+    .option('--password-stdin', 'read the password from standard input')
+    .addOption(new Option('--mechanism <name>', 'SASL mechanism').choices(MECHANISMS).default('SCRAM-SHA-512'))
     .action(running(async () => (await load()).set));
   contexts
     .command('use <name>')
-    .description('make a context the current one')
+    .description('set the current context')
     .action(running(async () => (await load()).use));
   contexts
     .command('delete <name>')
-    .description('forget a context')
+    .description('delete a context')
     .action(running(async () => (await load()).remove));
 }

@@ -6,8 +6,8 @@ const PORT = 9092;
 export function addDev(program: Command): void {
   program
     .command('dev')
-    .description('a broker here and now, with a sample service on it; Ctrl-C ends both')
-    .option('-p, --port <number>', 'where it listens, on this machine only', count(0, 65_535), PORT)
-    .option('--data-dir <path>', 'keep the logs there; else they are in memory, and gone at the end')
+    .description('run a local broker with a sample topic, queue and call until Ctrl-C')
+    .option('-p, --port <number>', 'port on 127.0.0.1, 0 for any free port', count(0, 65_535), PORT)
+    .option('--data-dir <path>', 'store the data in this directory (default: in memory)')
     .action(running(async () => (await import('../dev/dev.js')).dev));
 }

@@ -5,10 +5,10 @@ import { many, place, running } from './run.js';
 const load = () => import('../groups/groups.js');
 
 export function addGroups(program: Command): void {
-  const groups = program.command('groups').description('list and describe groups of readers, reset and delete them');
+  const groups = program.command('groups').description('list, describe, reset and delete consumer groups');
   groups
     .command('list')
-    .description('all groups, with how far they are behind')
+    .description('list the groups and their lag')
     .action(running(async () => (await load()).list));
   groups
     .command('describe <group>')
@@ -16,9 +16,9 @@ export function addGroups(program: Command): void {
     .action(running(async () => (await load()).describe));
   groups
     .command('reset <group>')
-    .description('let a group without members begin elsewhere')
-    .requiredOption('--to <place>', PLACES, place)
-    .option('-t, --topic <topic>', 'only this topic; may be repeated. Default: all that it has read', many)
+    .description('move the offsets of a group that has no members')
+    .requiredOption('--to <position>', PLACES, place)
+    .option('-t, --topic <topic>', 'only this topic; repeatable (default: all topics of the group)', many)
     .option('--dry-run', 'only show what would change')
     .action(running(async () => (await load()).reset));
   groups

@@ -4,24 +4,25 @@ import { running } from './run.js';
 const load = () => import('../queues/paused.js');
 
 export function addQueues(program: Command): void {
-  const queues = program
-    .command('queues')
-    .description('work queues of the bus: open jobs, workers, delayed and dead; pause them')
+  const queues = program.command('queues').description('list, pause, resume and drain queues');
+  queues
+    .command('list', { isDefault: true })
+    .description('list the queues with their open, delayed and dead jobs and their workers')
     .action(running(async () => (await import('../queues/queues.js')).queues));
   queues
     .command('pause <queue>')
-    .description('let no worker start another job, in no process, until it is resumed')
+    .description('stop all workers from starting jobs until the queue is resumed')
     .action(running(async () => (await load()).pause));
   queues
     .command('resume <queue>')
-    .description('let the workers go on')
+    .description('resume a paused queue')
     .action(running(async () => (await load()).resume));
   queues
     .command('drain <queue>')
-    .description('pause it, and wait until no job of it runs')
+    .description('pause a queue and wait for its running jobs')
     .action(running(async () => (await load()).drain));
   program
     .command('schedules')
-    .description('schedules of the bus: when they ran, and when they run next')
+    .description('list the schedules with their last and next run')
     .action(running(async () => (await import('../queues/schedules.js')).schedules));
 }

@@ -1,39 +1,91 @@
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { PLACES } from '../core/time.js';
-import { count, duration, pairs, place, running } from './run.js';
+import { FORMAT_HELP, type Template, parseTemplate } from '../records/template.js';
+import { contractsOption, count, duration, pairs, place, running } from './run.js';
 
-const LIMIT = 100;
 const LAST = 10;
+
+const INPUT_HELP = `
+Input formats:
+  lines       each line is a message (the default)
+  json        each JSON document is a message; it may span several lines
+  json-array  each element of a JSON array is a message
+  export      the output of "trunkline consume --export"`;
 
 export function addRecords(program: Command): void {
   program
     .command('produce <topic> [values...]')
-    .description('write messages: each value, or each line of a file or of what comes in')
-    .option('-k, --key <key>', 'their key')
-    .option('-K, --key-separator <text>', 'each message is its key, this text, and its value')
-    .option('-H, --header <name=value>', 'a header; may be repeated', pairs)
-    .option('-p, --partition <number>', 'where to; chosen by the key', count(0))
-    .option('-f, --file <path>', 'its lines are the messages')
-    .option('--whole', 'the file, or all that comes in, is one message')
-    .option('--delay <duration>', 'for work queues of the bus: due so much later', duration)
-    .option('--content-type <type>', 'what the value is', 'application/json')
+    .description('send messages: the given values, or the lines of a file or of standard input')
+    .option('-k, --key <key>', 'key of the messages')
+    .option('-K, --key-separator <text>', 'split each line into key and value at this text')
+    .option('-H, --header <name=value>', 'add a header; repeatable', pairs)
+    .option('-p, --partition <number>', 'partition to send to (default: chosen by the key)', count(0))
+    .option('-f, --file <path>', 'read the messages from a file')
+    .addOption(
+      new Option('--input <format>', 'how the input is split into messages')
+        .choices(['lines', 'json', 'json-array', 'export'])
+        .conflicts('whole'),
+    )
+    .option('--whole', 'send the whole input as one message')
+    .option('--encoding <name>', 'encoding of the input, such as windows-1252 (default: UTF-8 or UTF-16, detected)')
+    .addOption(new Option('--keep-partitions', 'with --input export: keep the partitions').conflicts('partition'))
+    .option('--keep-timestamps', 'with --input export: keep the timestamps')
+    .addOption(
+      new Option('--delay <duration>', 'for queues: run the jobs after this delay')
+        .argParser(duration)
+        .conflicts('partition'),
+    )
+    .option('--content-type <type>', 'set the content-type header (default: none; application/json with --delay)')
+    .addOption(contractsOption().conflicts('contentType'))
+    .addHelpText('after', INPUT_HELP)
     .action(running(async () => (await import('../records/produce.js')).produce));
-  withFilters(program.command('consume <topic>').description('show what a topic holds, the oldest first'))
-    .option('--from <place>', PLACES, place, 'earliest')
-    .option('--until <place>', 'the same; where to stop', place, 'latest')
-    .option('-n, --limit <number>', 'messages at most; 0: all', count(0), LIMIT)
+  withReadOptions(program.command('consume <topic>').description('print the messages of a topic, oldest first'))
+    .option('--from <position>', `where to start: ${PLACES}`, place, 'earliest')
+    .addOption(
+      new Option('--until <position>', 'where to stop, in the same notation (default: latest)')
+        .argParser(place)
+        .conflicts(['follow', 'for']),
+    )
+    .option(
+      '-n, --limit <number>',
+      'maximum number of messages, 0 for all (default: 100; all with --group, --follow, --value-only, --format or --export)',
+      count(0),
+    )
+    .addOption(
+      new Option('-g, --group <group>', 'consume in this group: resume at its offsets and commit what was printed')
+        // A filter would commit messages that were not printed.
+        .conflicts(['key', 'partition', 'until']),
+    )
     .action(running(async () => (await import('../records/consume.js')).consume));
-  withFilters(program.command('tail <topic>').description('show the last messages of a topic, and what comes'))
-    .option('-n, --limit <number>', 'the last so many', count(0, 100_000), LAST)
-    .option('-f, --follow', 'go on with what comes, until Ctrl-C')
-    .addOption(new Option('--for <duration>', 'follow so long').argParser(duration).implies({ follow: true }))
-    .action(running(async () => (await import('../records/consume.js')).tail));
+  withReadOptions(program.command('tail <topic>').description('print the last messages of a topic'))
+    .option('-n, --limit <number>', 'number of messages', count(0, 100_000), LAST)
+    .action(running(async () => (await import('../records/tail.js')).tail));
 }
 
-function withFilters(command: Command): Command {
+function withReadOptions(command: Command): Command {
   return command
     .option('-k, --key <key>', 'only messages with this key')
     .option('-p, --partition <number>', 'only this partition', count(0))
-    .option('--pretty', 'JSON over several lines')
-    .option('--headers', 'headers too');
+    .option('-f, --follow', 'keep printing new messages until Ctrl-C')
+    .addOption(new Option('--for <duration>', 'follow for this long').argParser(duration).implies({ follow: true }))
+    .option('--pretty', 'indent JSON values')
+    .option('--headers', 'print headers too')
+    .addOption(new Option('--value-only', 'print only the values, one per line').conflicts(['format', 'headers']))
+    .addOption(
+      new Option('--format <template>', 'print each message with a template').argParser(template).conflicts('headers'),
+    )
+    .addOption(
+      new Option('--export', 'print lossless JSON lines for "trunkline produce --input export"').conflicts([
+        'valueOnly',
+        'format',
+        'pretty',
+        'contracts',
+      ]),
+    )
+    .addOption(contractsOption())
+    .addHelpText('after', FORMAT_HELP);
+}
+
+function template(text: string): Template {
+  return parseTemplate(text, (problem) => new InvalidArgumentError(problem));
 }

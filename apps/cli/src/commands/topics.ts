@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { count, many, pairs, running } from './run.js';
 
 const load = () => import('../topics/topics.js');
@@ -7,8 +7,14 @@ export function addTopics(program: Command): void {
   const topics = program.command('topics').description('list, describe, create, alter and delete topics');
   topics
     .command('list')
-    .description('all topics, with what they hold')
-    .option('--internal', "the cluster's own as well")
+    .description('list the topics and their message counts')
+    .option('--internal', "include the cluster's internal topics and the bus's own topics")
+    .addOption(
+      new Option(
+        '--hide-bus',
+        "hide the bus's own topics, such as inboxes and dead letters (default on a terminal)",
+      ).conflicts('internal'),
+    )
     .action(running(async () => (await load()).list));
   topics
     .command('describe <topic>')
@@ -16,20 +22,20 @@ export function addTopics(program: Command): void {
     .action(running(async () => (await load()).describe));
   topics
     .command('create <topic>')
-    .description('make a topic')
-    .option('-p, --partitions <number>', "how many; the broker's default", count(1, 10_000))
-    .option('-r, --replicas <number>', "on how many brokers; the broker's default", count(1, 100))
-    .option('--set <name=value>', 'a setting by its Kafka name, as retention.ms=3600000; may be repeated', pairs)
+    .description('create a topic')
+    .option('-p, --partitions <number>', "number of partitions (default: the broker's)", count(1, 10_000))
+    .option('-r, --replicas <number>', "replication factor (default: the broker's)", count(1, 100))
+    .option('--set <name=value>', 'a setting by its Kafka name, such as retention.ms=3600000; repeatable', pairs)
     .action(running(async () => (await load()).create));
   topics
     .command('alter <topic>')
     .description('change settings, or add partitions')
-    .option('-p, --partitions <number>', 'how many it shall have in all', count(1, 10_000))
-    .option('--set <name=value>', 'change a setting; may be repeated', pairs)
-    .option('--unset <name>', 'back to the default; may be repeated', many)
+    .option('-p, --partitions <number>', 'new total number of partitions', count(1, 10_000))
+    .option('--set <name=value>', 'change a setting; repeatable', pairs)
+    .option('--unset <name>', 'reset a setting to its default; repeatable', many)
     .action(running(async () => (await load()).alter));
   topics
     .command('delete <topics...>')
-    .description('delete topics with all that is in them')
+    .description('delete topics and their messages')
     .action(running(async () => (await load()).remove));
 }

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { createInterface } from 'node:readline';
+import { readTextLines } from '@trunkline/platform';
 import {
   type BrokerContext,
   type Contexts,
@@ -9,12 +9,13 @@ import {
   writeContexts,
 } from '../core/context-file.js';
 import { Fault, UsageFault } from '../core/fault.js';
+import type { Host } from '../core/host.js';
 import type { Session } from '../core/session.js';
 import { brokerList } from '../core/target.js';
 import { contextsTable, shownContexts } from './show.js';
 
-export async function list({ print }: Session): Promise<void> {
-  const shown = shownContexts(await readContexts(contextFile(process.env)));
+export async function list({ print, host }: Session): Promise<void> {
+  const shown = shownContexts(await readContexts(contextFile(host.env)));
   print.result(shown, () => contextsTable(shown));
 }
 
@@ -36,27 +37,30 @@ export async function set(session: Session, name: string, given: SetOptions): Pr
   const context: BrokerContext = {
     brokers,
     ...((tls === true || ca !== undefined) && { tls: ca === undefined ? {} : { ca: resolve(ca) } }),
-    ...(username !== undefined && { sasl: { mechanism, username, password: await firstLine() } }),
+    ...(username !== undefined && { sasl: { mechanism, username, password: await readPassword(session.host) } }),
   };
-  await change(({ current, contexts }) => ({ current: current ?? name, contexts: { ...contexts, [name]: context } }));
+  await change(session.host, ({ current, contexts }) => ({
+    current: current ?? name,
+    contexts: { ...contexts, [name]: context },
+  }));
   session.print.result({ set: name }, () => `context ${name} is set`);
 }
 
-export async function use({ print }: Session, name: string): Promise<void> {
-  await change(({ contexts }) => ({ current: known(contexts, name), contexts }));
+export async function use({ print, host }: Session, name: string): Promise<void> {
+  await change(host, ({ contexts }) => ({ current: known(contexts, name), contexts }));
   print.result({ current: name }, () => `context ${name} is the current one`);
 }
 
 export async function remove(session: Session, name: string): Promise<void> {
-  await change(({ current, contexts }) => {
+  await change(session.host, ({ current, contexts }) => {
     const { [known(contexts, name)]: _gone, ...others } = contexts;
     return { ...(current !== undefined && current !== name && { current }), contexts: others };
   });
   session.print.result({ deleted: name }, () => `context ${name} is forgotten`);
 }
 
-async function change(how: (before: Contexts) => Contexts): Promise<void> {
-  const path = contextFile(process.env);
+async function change(host: Host, how: (before: Contexts) => Contexts): Promise<void> {
+  const path = contextFile(host.env);
   await writeContexts(path, how(await readContexts(path)));
 }
 
@@ -65,7 +69,7 @@ function known(contexts: Contexts['contexts'], name: string): string {
   throw new Fault(`there is no context ${name}; "trunkline context list" shows those that are there`);
 }
 
-async function firstLine(): Promise<string> {
-  for await (const line of createInterface({ input: process.stdin })) return line;
-  throw new Fault('no password came in; try: trunkline context set ... --password-stdin < file');
+async function readPassword({ stdin }: Host): Promise<string> {
+  for await (const { text } of readTextLines(stdin)) return text;
+  throw new Fault('standard input has no password; try: trunkline context set ... --password-stdin < file');
 }

@@ -1,7 +1,9 @@
-import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { TextFileError, parseJsonText, readTextFile } from '@trunkline/platform';
 import { Fault } from './fault.js';
+import { isRecord } from './json.js';
 
 export const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const;
 
@@ -30,21 +32,17 @@ export function contextFile(environment: Readonly<Record<string, string | undefi
 
 /** None when there is no file. Throws Fault when it is not what this program writes. */
 export async function readContexts(path: string): Promise<Contexts> {
-  const text = await readFile(path, 'utf8').catch((reason: unknown) => {
-    if (reason instanceof Error && Reflect.get(reason, 'code') === 'ENOENT') return undefined;
+  const text = await readTextFile(path).catch((reason: unknown) => {
+    if (reason instanceof TextFileError && reason.code === 'NOT_FOUND') return undefined;
     throw reason;
   });
-  return text === undefined ? { contexts: {} } : parseContexts(text, path);
+  return text === undefined || text.trim() === '' ? { contexts: {} } : parseContexts(text, path);
 }
 
 export function parseContexts(text: string, path: string): Contexts {
-  const wrong = (what: string): Fault => new Fault(`${path}: ${what}; mend it, or remove it and set the contexts anew`);
-  let read: unknown;
-  try {
-    read = JSON.parse(text);
-  } catch {
-    throw wrong('it is not JSON');
-  }
+  const wrong = (what: string): Fault =>
+    new Fault(`${path}: ${what}; fix the file, or delete it and set the contexts again`);
+  const read = parseJsonText(text, path);
   if (!isRecord(read) || !isRecord(read['contexts'])) throw wrong('it has no "contexts"');
   const { current, contexts } = read;
   if (current !== undefined && typeof current !== 'string') throw wrong('"current" is not a name');
@@ -70,10 +68,6 @@ function contextFault(context: unknown): string | undefined {
   return MECHANISMS.some((mechanism) => mechanism === sasl['mechanism'])
     ? undefined
     : `"mechanism" is none of ${MECHANISMS.join(', ')}`;
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** Written beside it and put in its place: readable for its owner alone at every moment. */

@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseContexts } from './context-file.js';
 import { Fault, UsageFault, lastWords } from './fault.js';
-import { payloadText, prettyJson } from './payload.js';
+import { prettyJson } from './json.js';
+import { payloadText } from './payload.js';
 import { Printer, type Sink } from './printer.js';
 import { plainText, tableText } from './table.js';
 import { chooseTarget } from './target.js';
@@ -73,7 +74,7 @@ describe('payloads', () => {
 describe('the printer', () => {
   const printed = (isJson: boolean, isTTY: boolean, environment = {}): string => {
     let text = '';
-    const stdout: Sink = { isTTY, write: (more) => (text += more) !== '', once: () => {} };
+    const stdout: Sink = { isTTY, write: (more) => (text += String(more)) };
     const printer = new Printer({ stdout, stderr: stdout, isJson, environment });
     printer.result([{ a: 1 }], () => ({ head: ['a'], rows: [[1]] }));
     return text;
@@ -105,7 +106,7 @@ describe('which brokers', () => {
   });
 
   it.each([
-    ['{', 'it is not JSON'],
+    ['{', 'config.json, line 1, column 2: not valid JSON'],
     ['[]', 'it has no "contexts"'],
     ['{"contexts":{"a":{"brokers":[]}}}', 'context a: "brokers" is not a list of host:port'],
     ['{"contexts":{"a":{"brokers":["b"],"sasl":{"username":"u"}}}}', 'context a: "sasl" lacks username or password'],

@@ -1,7 +1,10 @@
 /** What went wrong, in a sentence for whoever typed the command, with what to do. Exit code 1. */
 export class Fault extends Error {
-  constructor(text: string, options?: ErrorOptions) {
+  readonly exitCode: number;
+
+  constructor(text: string, options?: ErrorOptions & { readonly exitCode?: number }) {
     super(text, options);
+    this.exitCode = options?.exitCode ?? FAILED;
     this.name = 'Fault';
   }
 }
@@ -9,7 +12,7 @@ export class Fault extends Error {
 /** The command was typed in a way that cannot be meant. Exit code 2. */
 export class UsageFault extends Fault {
   constructor(text: string) {
-    super(text);
+    super(text, { exitCode: WRONG_USAGE });
     this.name = 'UsageFault';
   }
 }
@@ -38,9 +41,11 @@ export interface LastWords {
 /** A sentence where somebody can do something about it; the whole error where it is a defect of ours. */
 export function lastWords(reason: unknown): LastWords {
   if (!(reason instanceof Error)) return { text: String(reason), exitCode: FAILED };
-  if (reason instanceof UsageFault) return { text: reason.message, exitCode: WRONG_USAGE };
-  if (reason instanceof Fault) return { text: reason.message, exitCode: FAILED };
+  if (reason instanceof Fault) return { text: reason.message, exitCode: reason.exitCode };
   const code: unknown = Reflect.get(reason, 'code');
+  if (reason.name === 'TextFileError') {
+    return { text: reason.message, exitCode: code === 'UNKNOWN_ENCODING' ? WRONG_USAGE : FAILED };
+  }
   if (OF_LIBS.has(reason.name)) {
     const sentence = SENTENCES[String(code)] ?? 'the broker refused';
     const said = reason.message.replace(/^\[\w+\] /, '').replace('the broker refused', sentence);
@@ -48,5 +53,5 @@ export function lastWords(reason: unknown): LastWords {
   }
   // The system's own: a file that is not there, a port that is taken.
   if (typeof code === 'string' && /^E[A-Z]+$/.test(code)) return { text: reason.message, exitCode: FAILED };
-  return { text: `a defect of this program: ${reason.stack ?? reason.message}`, exitCode: DEFECT };
+  return { text: `internal error: ${reason.stack ?? reason.message}`, exitCode: DEFECT };
 }

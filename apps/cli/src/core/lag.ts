@@ -39,11 +39,12 @@ export async function endsOf(
   admin: Pick<Admin, 'offsets'>,
   places: readonly TopicPartition[],
   at: 'earliest' | 'latest' = 'latest',
+  isolationLevel: 'read_committed' | 'read_uncommitted' = 'read_uncommitted',
 ): Promise<ReadonlyMap<string, number>> {
   const ends = new Map<string, number>();
   if (places.length === 0) return ends;
   const once = new Map(places.map(({ topic, partition }) => [`${topic}/${partition}`, { topic, partition, at }]));
-  for (const [{ topic, partition }, outcome] of await admin.offsets.list([...once.values()])) {
+  for (const [{ topic, partition }, outcome] of await admin.offsets.list([...once.values()], { isolationLevel })) {
     if (outcome.ok && outcome.value.offset !== undefined) ends.set(`${topic}/${partition}`, outcome.value.offset);
   }
   return ends;

@@ -14,12 +14,3 @@ export function payloadText(bytes: Uint8Array | null): string | null {
   if (bytes === null) return null;
   return textOf(bytes) ?? `base64:${Buffer.from(bytes).toString('base64')}`;
 }
-
-/** JSON over several lines; other text as it is. */
-export function prettyJson(text: string): string {
-  try {
-    return JSON.stringify(JSON.parse(text), null, 2);
-  } catch {
-    return text;
-  }
-}

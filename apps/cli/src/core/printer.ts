@@ -2,8 +2,7 @@ import { type TableView, tableText } from './table.js';
 
 /** What of a stream is needed here. */
 export interface Sink {
-  write(text: string): boolean;
-  once(event: 'drain', listener: () => void): unknown;
+  write(chunk: string | Uint8Array, done?: (error?: Error | null) => void): unknown;
   readonly isTTY?: boolean;
 }
 
@@ -18,12 +17,14 @@ export interface PrinterOptions {
 export class Printer {
   readonly isJson: boolean;
   readonly isColored: boolean;
+  readonly isTerminal: boolean;
 
   constructor(private readonly options: PrinterOptions) {
     const { stdout, isJson, environment } = options;
     this.isJson = isJson;
+    this.isTerminal = stdout.isTTY === true;
     const isDumb = (environment['NO_COLOR'] ?? '') !== '' || environment['TERM'] === 'dumb';
-    this.isColored = !isJson && stdout.isTTY === true && !isDumb;
+    this.isColored = !isJson && this.isTerminal && !isDumb;
   }
 
   /** One result: a JSON value in a line, or `view` for people. */
@@ -33,11 +34,20 @@ export class Printer {
     this.options.stdout.write(`${typeof shown === 'string' ? shown : tableText(shown, this.isColored)}\n`);
   }
 
-  /** One of many results. Resolves when there is room for the next one. */
-  async item(value: unknown, view: () => string): Promise<void> {
-    const { stdout } = this.options;
-    const hasRoom = stdout.write(`${this.isJson ? JSON.stringify(value) : view()}\n`);
-    if (!hasRoom) await new Promise<void>((resolve) => void stdout.once('drain', resolve));
+  /** One of many results. Resolves as {@link write} does. */
+  item(value: unknown, view: () => string): Promise<void> {
+    return this.write(`${this.isJson ? JSON.stringify(value) : view()}\n`);
+  }
+
+  /** Resolves once the operating system has the output, and rejects if the write fails. */
+  write(output: string | Uint8Array): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.options.stdout.write(output, (error) => {
+        // The stream's `error` listener decides the exit code, so it has to run first.
+        if (error) setImmediate(reject, error);
+        else resolve();
+      });
+    });
   }
 
   /** For people, beside the result. */

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises';
 import type { Bus } from '@trunkline/bus';
 import type { RedisEngine } from '@trunkline/engine-redis';
 import { type Admin, KafkaClient, KafkaError, type SaslOptions } from '@trunkline/client';
@@ -13,10 +12,12 @@ import {
   nodeRandom,
   nodeScramHashes,
 } from '@trunkline/platform';
+import { readCertificates } from './certificates.js';
 import { confirm } from './confirm.js';
 import { contextFile, readContexts } from './context-file.js';
 import type { Ending } from './ending.js';
 import { Fault } from './fault.js';
+import type { Host } from './host.js';
 import { Printer } from './printer.js';
 import { isRedis } from '../redis/target.js';
 import { type Target, chooseTarget } from './target.js';
@@ -47,8 +48,9 @@ export class Session {
   constructor(
     readonly options: CommonOptions,
     readonly ending: Ending,
+    readonly host: Host,
   ) {
-    const { stdout, stderr, env: environment } = process;
+    const { stdout, stderr, env: environment } = host;
     this.print = new Printer({ stdout, stderr, environment, isJson: options.output === 'json' });
     this.timeoutMs = options.timeout;
   }
@@ -60,9 +62,9 @@ export class Session {
   /** Reads the contexts only when they can matter. */
   async target(): Promise<Target> {
     const { brokers, context } = this.options;
-    const isGiven = brokers !== undefined || (context === undefined && process.env['TRUNKLINE_BROKERS']);
-    const contexts = isGiven ? { contexts: {} } : await readContexts(contextFile(process.env));
-    return chooseTarget({ brokers, context }, process.env, contexts);
+    const isGiven = brokers !== undefined || (context === undefined && this.host.env['TRUNKLINE_BROKERS']);
+    const contexts = isGiven ? { contexts: {} } : await readContexts(contextFile(this.host.env));
+    return chooseTarget({ brokers, context }, this.host.env, contexts);
   }
 
   /** The engine of {@link bus} where the target is Redis; undefined where it is a cluster of Kafka's protocol. */
@@ -91,7 +93,7 @@ export class Session {
 
   /** Asks on a terminal; elsewhere only `--yes` will do. Throws Fault when it is not to be. */
   async confirm(what: string): Promise<void> {
-    if (this.options.yes !== true) await confirm(what, this.signal);
+    if (this.options.yes !== true) await confirm(what, this.host, this.signal);
   }
 
   async #connect(): Promise<KafkaClient> {
@@ -172,7 +174,7 @@ export class Session {
 }
 
 async function authoritiesOf({ tls }: Target): Promise<string | undefined> {
-  return tls?.ca === undefined ? undefined : await readFile(tls.ca, 'utf8');
+  return tls?.ca === undefined ? undefined : await readCertificates(tls.ca);
 }
 
 async function credentialsOf(target: Target): Promise<{ tls?: TlsOptions; sasl?: SaslOptions }> {

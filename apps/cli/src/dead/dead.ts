@@ -1,9 +1,9 @@
 import type { Admin } from '@trunkline/client';
-import type { DeadLetterBox } from '@trunkline/bus';
-import { Fault } from '../core/fault.js';
+import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
 import { endsOf } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { deadOf } from '../redis/lists.js';
+import { deadLetterGroup } from './group-name.js';
 import { type ListedDead, deadTable, letterText, redriveText, shownLetter } from './show.js';
 import { type Condition, satisfies } from './where.js';
 
@@ -32,26 +32,32 @@ export async function deadLetters(admin: Admin): Promise<readonly ListedDead[]> 
     .filter(({ letters }) => letters > 0);
 }
 
-export interface ShowOptions {
+export interface ShowOptions extends ContractsOption {
   readonly where?: readonly Condition[];
   readonly limit: number;
   readonly all?: boolean;
 }
 
-export async function show(session: Session, group: string, options: ShowOptions): Promise<void> {
+export async function show(session: Session, name: string, options: ShowOptions): Promise<void> {
   const { where = [], limit, all = false } = options;
-  const box = await boxOf(session, group);
+  const group = await findGroup(session, name);
+  if (group === undefined) return session.print.note(`${name} has no dead letters`);
+  const converter = await messageConverter(`${group}${DEAD}`, options);
+  const box = (await session.bus()).deadLetters(group);
   let shown = 0;
   for await (const letter of box.list()) {
     if ((letter.isRedriven && !all) || !satisfies(letter, where, Date.now())) continue;
     if (limit > 0 && shown === limit) {
-      session.print.note(`shown: ${limit}, and there are more; --limit 0 shows all`);
+      session.print.note(`showing the first ${limit} dead letters; --limit 0 shows all`);
       break;
     }
     shown += 1;
-    await session.print.item(shownLetter(letter), () => letterText(letter));
+    const headers = [...letter.headers].map(([key, value]) => ({ key, value }));
+    const warn = (problem: string): void => session.print.note(`${letter.offset}: ${problem}`);
+    const readable = { ...letter, value: converter?.display(letter.value, headers, warn) ?? letter.value };
+    await session.print.item(shownLetter(readable), () => letterText(readable));
   }
-  if (shown === 0) session.print.note('there are no such letters');
+  if (shown === 0) session.print.note('no matching dead letters');
 }
 
 export interface RedriveOptions {
@@ -61,9 +67,14 @@ export interface RedriveOptions {
   readonly dryRun?: boolean;
 }
 
-export async function redrive(session: Session, group: string, options: RedriveOptions): Promise<void> {
+export async function redrive(session: Session, name: string, options: RedriveOptions): Promise<void> {
   const { where = [], limit, rate, dryRun = false } = options;
-  const box = await boxOf(session, group);
+  const group = await findGroup(session, name);
+  if (group === undefined) {
+    const empty = { matched: 0, redriven: 0, quarantined: 0, isDryRun: dryRun };
+    return session.print.result(empty, () => `${name} has no dead letters`);
+  }
+  const box = (await session.bus()).deadLetters(group);
   if (!dryRun) await session.confirm(`send dead letters of ${group} back to their handlers`);
   const nowMs = Date.now();
   const report = await box.redrive({
@@ -76,15 +87,11 @@ export async function redrive(session: Session, group: string, options: RedriveO
   session.print.result(report, () => redriveText(report));
 }
 
-async function boxOf(session: Session, group: string): Promise<DeadLetterBox> {
-  if (!(await isThere(session, `${group}${DEAD}`)))
-    throw new Fault(`no group ${group} has dead letters; "trunkline dead list" shows those that have`);
-  return (await session.bus()).deadLetters(group);
-}
-
-async function isThere(session: Session, name: string): Promise<boolean> {
+async function findGroup(session: Session, name: string): Promise<string | undefined> {
   const redis = await session.redis();
-  if (redis !== undefined) return (await redis.overview((channel) => channel === name)).length > 0;
-  const { topics } = await session.admin();
-  return (await topics.describe([name])).get(name)?.ok === true;
+  const topics =
+    redis === undefined
+      ? (await (await session.admin()).topics.list()).map((topic) => topic.name)
+      : (await redis.overview((channel) => channel.startsWith(name))).map(({ channel }) => channel);
+  return deadLetterGroup(name, topics);
 }

@@ -3,7 +3,7 @@ import { textOf } from '../core/payload.js';
 import { parseDuration } from '../core/time.js';
 
 /** What may be typed, for help and for mistakes. */
-export const WHERE = 'code=HANDLER_FAILED, key=ada, older=1h or newer=1h; all that are said must hold';
+export const WHERE = 'code=HANDLER_FAILED, key=ada, older=1h or newer=1h; repeat it to combine conditions';
 
 export type Condition =
   | { readonly kind: 'code' | 'key'; readonly text: string }

@@ -1,5 +1,8 @@
+import { once } from 'node:events';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
+import { Fault } from '../core/fault.js';
 import type { Session } from '../core/session.js';
+import { plainText } from '../core/table.js';
 import { BROKER_DEFAULT } from '../core/target.js';
 import { startSample } from './sample.js';
 
@@ -8,28 +11,49 @@ export interface DevOptions {
   readonly dataDir?: string;
 }
 
-export async function dev({ ending, print, signal }: Session, { port, dataDir }: DevOptions): Promise<void> {
-  ending.interruptedCode = 0; // There is no other way to end it.
-  const listeners = `PLAINTEXT://127.0.0.1:${port}`;
-  const broker = await EmbeddedBroker.start({ listeners, ...(dataDir === undefined ? { memory: true } : { dataDir }) });
+export async function dev({ ending, print, signal }: Session, options: DevOptions): Promise<void> {
+  ending.interruptedCode = 0; // Ctrl-C is the normal way to stop.
+  const broker = await startBroker(options);
   ending.before(() => broker.close());
-  const sample = await startSample(broker.engine());
+  const sample = await startSample(broker.engine(), (line) => print.note(plainText(line)));
   ending.before(() => sample.close());
   const { bootstrap } = broker;
   print.result({ brokers: bootstrap }, () => `ready ${bootstrap}\n\n${whatToTry(bootstrap)}`);
-  await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
+  if (!signal.aborted) await once(signal, 'abort');
 }
 
-/** Commands that show something at once. */
-export function whatToTry(bootstrap: string): string {
-  const before = bootstrap === BROKER_DEFAULT ? '' : `export TRUNKLINE_BROKERS=${bootstrap}\n  `;
-  return `In another terminal:
-  ${before}trunkline tail sample.ticks -f                       a message each second
-  trunkline request sample.hello '{"name":"Ada"}'      a question and its answer
-  trunkline request sample.count 3 --stream            a question with many answers
-  trunkline produce sample.jobs '{"fail":true}'        a job that fails ...
-  trunkline dead show sample.jobs.workers              ... and where it went
-  trunkline groups list
+async function startBroker({ port, dataDir }: DevOptions): Promise<EmbeddedBroker> {
+  const listeners = `PLAINTEXT://127.0.0.1:${port}`;
+  try {
+    return await EmbeddedBroker.start({ listeners, ...(dataDir === undefined ? { memory: true } : { dataDir }) });
+  } catch (reason) {
+    if (!isAddressInUse(reason)) throw reason;
+    throw new Fault(`port ${port} is in use; choose another with --port, or any free port with --port 0`);
+  }
+}
 
-Ctrl-C ends it.`;
+function isAddressInUse(reason: unknown): boolean {
+  if (typeof reason !== 'object' || reason === null) return false;
+  return Reflect.get(reason, 'code') === 'EADDRINUSE' || isAddressInUse(Reflect.get(reason, 'cause'));
+}
+
+/** Example commands for each messaging pattern. */
+export function whatToTry(bootstrap: string): string {
+  const setup = bootstrap === BROKER_DEFAULT ? '' : `\n  export TRUNKLINE_BROKERS=${bootstrap}\n`;
+  return `A sample service is running and logs here what it handles. In another terminal:
+${setup}
+Topic: every subscribing service gets each event
+  trunkline produce sample.events '{"order":1}'
+  trunkline tail sample.ticks -f
+
+Queue: one worker runs each job, and a failed job becomes a dead letter
+  trunkline produce sample.jobs '{"to":"ada"}' '{"fail":true}'
+  trunkline queues list
+  trunkline dead show sample.jobs
+
+Call: a request gets one response, or a stream
+  trunkline request sample.hello '{"name":"Ada"}'
+  trunkline request sample.count 3 --stream
+
+Press Ctrl-C to stop.`;
 }

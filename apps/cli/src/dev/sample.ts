@@ -1,10 +1,11 @@
 import { Bus, CallFailed, type Engine, Reject, call, every, json, queue, topic } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
+const Events = topic('sample.events', json<unknown>(), { partitions: 2 });
 const Ticks = topic('sample.ticks', json<{ readonly number: number; readonly at: string }>(), { partitions: 2 });
-const Jobs = queue('sample.jobs', json<{ readonly fail?: boolean }>(), { partitions: 2 });
+const Jobs = queue('sample.jobs', json<{ readonly fail?: boolean } | null>(), { partitions: 2 });
 const Hello = call('sample.hello', {
-  request: json<{ readonly name?: string }>(),
+  request: json<{ readonly name?: string } | null>(),
   reply: json<{ readonly text: string }>(),
   partitions: 2,
 });
@@ -13,19 +14,24 @@ const Count = call.stream('sample.count', { request: json<number>(), item: json<
 const TICK_MS = 1_000;
 const MINUTE_MS = 60_000;
 
-/** A service that does a little of everything, so that there is something to look at. */
-export async function startSample(engine: Engine): Promise<{ close(): Promise<void> }> {
+/** Starts a service with a subscriber, a worker, two responders and a schedule. It logs each message that it handles. */
+export async function startSample(engine: Engine, log: (line: string) => void): Promise<{ close(): Promise<void> }> {
   const bus = new Bus({ service: 'sample', engine, clock: nodeClock, random: nodeRandom });
   bus.declare([Ticks]);
+  bus.subscribe(Events, (event) => log(`topic ${Events.name}: received ${JSON.stringify(event)}`));
   bus.work(Jobs, (job) => {
-    if (job.fail === true) throw new Reject('this job was told to fail');
+    const fails = job?.fail === true;
+    log(`queue ${Jobs.name}: ${fails ? 'rejected' : 'completed'} ${JSON.stringify(job)}`);
+    if (fails) throw new Reject('the job has "fail": true');
   });
-  bus.respond(Hello, ({ name }) => {
-    if (name === undefined) throw new CallFailed('NO_NAME', 'say who you are: {"name":"Ada"}');
-    return { text: `hello ${name}` };
+  bus.respond(Hello, (request) => {
+    log(`call ${Hello.name}: received ${JSON.stringify(request)}`);
+    if (request?.name === undefined) throw new CallFailed('NO_NAME', 'a name is required, as in {"name":"Ada"}');
+    return { text: `hello ${request.name}` };
   });
-  bus.respondStream(Count, async function* (until) {
-    for (let number = 1; number <= until; number++) yield number;
+  bus.respondStream(Count, async function* (last) {
+    log(`call ${Count.name}: received ${JSON.stringify(last)}`);
+    for (let number = 1; number <= last; number++) yield number;
   });
   bus.schedule('minute', every(MINUTE_MS), () => {});
   await bus.start();
@@ -33,7 +39,7 @@ export async function startSample(engine: Engine): Promise<{ close(): Promise<vo
   const tick = (): void => {
     number += 1;
     const sent = bus.publish(Ticks, { number, at: new Date().toISOString() }, { key: String(number % 4) });
-    sent.catch(() => {}); // The broker is ending.
+    sent.catch(() => {}); // The broker is shutting down.
   };
   tick();
   const timer = setInterval(tick, TICK_MS);

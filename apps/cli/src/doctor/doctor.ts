@@ -31,7 +31,7 @@ export async function doctor(session: Session): Promise<void> {
   if (isWhole) findings.push(...groupFindings(await idleGroups(admin), await deadLetters(admin)));
   else findings.push({ level: 'notice', text: 'groups and dead letters were not looked at: not every broker answers' });
   session.print.result(findings, () => plainText(findingsText(findings), true));
-  if (findings.some(({ level }) => level === 'broken')) process.exitCode = 1;
+  if (findings.some(({ level }) => level === 'broken')) session.host.exitCode = 1;
 }
 
 /** Goes where the broker sends its clients. */

@@ -1,20 +1,21 @@
-import type { RecordMetadata } from '@trunkline/client';
+import { stat } from 'node:fs/promises';
 import { utf8 } from '@trunkline/kernel';
-import { UsageFault } from '../core/fault.js';
+import { type ContractsOption, isTextType, messageConverter } from '../contracts/payloads.js';
+import { Fault, UsageFault } from '../core/fault.js';
 import type { Session } from '../core/session.js';
-import { showDuration } from '../core/time.js';
-import { type Input, type InputOptions, inputs } from './input.js';
+import { type Destination, delayDestination, kafkaDestination, redisDestination } from './destination.js';
+import { type InputMessage, type InputOptions, readMessages, withOrigin } from './input.js';
+import { failure, sendAll } from './send-all.js';
 import { mustBeThere } from './there.js';
 
-/** Messages on their way at once. */
-const SENDING_MAX = 1_000;
-
-export interface ProduceOptions extends InputOptions {
+export interface ProduceOptions extends InputOptions, ContractsOption {
   readonly header?: Readonly<Record<string, string>>;
   readonly partition?: number;
+  readonly keepPartitions?: boolean;
+  readonly keepTimestamps?: boolean;
   /** Milliseconds. */
   readonly delay?: number;
-  readonly contentType: string;
+  readonly contentType?: string;
 }
 
 export async function produce(
@@ -23,75 +24,102 @@ export async function produce(
   values: readonly string[],
   options: ProduceOptions,
 ): Promise<void> {
-  const { partition, delay, header = {} } = options;
-  if (delay !== undefined && partition !== undefined)
-    throw new UsageFault('--delay and --partition exclude each other');
-  await mustBeThere(session, topic, partition);
-  const messages = inputs(values, options, process.stdin);
-  if (delay !== undefined) return await enqueue(session, topic, messages, delay, options);
-  const redis = await session.redis();
-  if (redis !== undefined) {
-    const headersOf = new Map(Object.entries(header).map(([name, value]) => [name, utf8(value)]));
-    return await each(messages, async ({ key, value }) => {
-      const bytes = typeof value === 'string' ? utf8(value) : value;
-      const place = { ...(key !== undefined && { key: utf8(key) }), ...(partition !== undefined && { partition }) };
-      await redis.publish([{ channel: topic, value: bytes, headers: headersOf, ...place }]);
-      await session.print.item({ topic }, () => 'written');
-    });
+  checkOptions(values, options);
+  const { print, host } = session;
+  const { file, header = {} } = options;
+  const converter = await messageConverter(topic, options);
+  const contentType = options.contentType ?? converter?.contentType ?? header['content-type'];
+  if (contentType !== (header['content-type'] ?? contentType)) {
+    throw new UsageFault(
+      `the header content-type=${header['content-type']} contradicts the content type ${contentType}`,
+    );
   }
-  const producer = (await session.client()).producer({ deliveryTimeoutMs: session.timeoutMs });
-  const headers = Object.entries(header).map(([key, value]) => ({ key, value: utf8(value) }));
-  const told = async (sent: RecordMetadata): Promise<void> => {
-    const { offset } = sent;
-    await session.print.item({ topic, partition: sent.partition, offset }, () => `${sent.partition}/${offset}`);
-  };
-  await each(messages, async ({ key, value }) => {
-    const record = {
-      topic,
-      value,
-      headers,
-      ...(key !== undefined && { key }),
+  const given = new Map(
+    Object.entries({ ...header, ...(contentType !== undefined && { 'content-type': contentType }) }),
+  );
+  const headers = [...given].map(([key, value]) => ({ key, value: utf8(value) }));
+  const partitions = await mustBeThere(session, topic, options.partition);
+  const destination = await destinationOf(session, topic, options, contentType);
+
+  const prepare = async (read: InputMessage): Promise<InputMessage> => {
+    const { origin, key, value, timestampMs = -1 } = read;
+    const partition = options.keepPartitions === true ? read.partition : options.partition;
+    if (partition !== undefined && partition >= partitions) {
+      throw new Fault(`${topic} has no partition ${partition}; add partitions or remove --keep-partitions`);
+    }
+    const message = {
+      origin,
+      key,
+      value: value !== null && converter !== undefined ? await converter.encode(value) : value,
+      headers: [...read.headers.filter((own) => !given.has(own.key)), ...headers],
       ...(partition !== undefined && { partition }),
+      ...(options.keepTimestamps === true && timestampMs >= 0 && { timestampMs }),
     };
-    await told(await producer.send(record));
-  });
+    destination.check(message);
+    return message;
+  };
+  const isText = converter?.hasTextForm ?? isTextType(contentType ?? '');
+  async function* messages(warn: (text: string) => void): AsyncGenerator<InputMessage, void, undefined> {
+    for await (const read of readMessages(values, options, { stdin: host.stdin, isText, warn })) {
+      yield await prepare(read).catch((reason: unknown) => Promise.reject(withOrigin(read.origin, reason)));
+    }
+  }
+
+  // Input that can be read twice is validated first, so that an error in it sends nothing.
+  if (values.length > 0 || (file !== undefined && (await isRegularFile(file)))) {
+    await validate(messages(() => {}));
+  } else if (file === undefined && host.stdin.isTTY === true) {
+    print.note('reading messages from the terminal; finish with Ctrl-D');
+  }
+  const warn = (text: string): void => print.note(`warning: ${text}`);
+  session.ending.closedOutputCode = 1; // The rest of the input is not sent.
+  const sent = await sendAll(messages(warn), destination, session);
+  if (sent === 0) warn(`${file ?? 'standard input'} contains no messages`);
+  else if (options.delay !== undefined) print.note('a delayed job is delivered only while a queue worker is running');
 }
 
-/** Through the bus: its services send the jobs on when they are due. */
-async function enqueue(
+function checkOptions(values: readonly string[], options: ProduceOptions): void {
+  const { input } = options;
+  const reject = (flags: Readonly<Record<string, unknown>>, problem: string): void => {
+    const flag = Object.keys(flags).find((name) => flags[name] !== undefined);
+    if (flag !== undefined) throw new UsageFault(`${flag} ${problem}`);
+  };
+  if (values.length > 0) {
+    reject({ '--input': input, '--encoding': options.encoding }, 'applies to a file or standard input, not to values');
+  }
+  if (input !== undefined && input !== 'lines') {
+    reject({ '--key-separator': options.keySeparator }, `cannot be used with --input ${input}`);
+  }
+  if (input === 'export') {
+    const flags = { '--key': options.key, '--delay': options.delay, '--contracts': options.contracts };
+    reject(flags, 'cannot be used with --input export');
+  } else {
+    const flags = { '--keep-partitions': options.keepPartitions, '--keep-timestamps': options.keepTimestamps };
+    reject(flags, 'requires --input export');
+  }
+}
+
+async function destinationOf(
   session: Session,
   topic: string,
-  messages: AsyncIterable<Input>,
-  delayMs: number,
-  { contentType, header = {} }: ProduceOptions,
-): Promise<void> {
-  const [known] = (await (await session.redis())?.overview((channel) => channel === topic)) ?? [];
-  if (known?.isWork === false) throw new UsageFault(`${topic} is no queue; --delay is for jobs`);
-  const { queue } = await import('@trunkline/bus');
-  const bus = await session.bus();
-  const raw = (value: Uint8Array): Uint8Array => value;
-  const jobs = queue(topic, { contentType, encode: raw, decode: raw });
-  const dueAt = new Date(Date.now() + delayMs);
-  await each(messages, async ({ key, value }) => {
-    const job = typeof value === 'string' ? utf8(value) : value;
-    await bus.enqueue(jobs, job, { at: dueAt, headers: header, ...(key !== undefined && { key }) });
-    await session.print.item({ topic, dueAt }, () => `due in ${showDuration(delayMs)}, at ${dueAt.toISOString()}`);
-  });
-  session.print.note('sent on by the services that work on queues: while none runs, it waits');
+  { delay, keepTimestamps }: ProduceOptions,
+  contentType = 'application/json',
+): Promise<Destination> {
+  if (delay !== undefined) return await delayDestination(session, topic, delay, contentType);
+  const redis = await session.redis();
+  if (redis === undefined) return await kafkaDestination(session, topic);
+  if (keepTimestamps === true) throw new UsageFault('--keep-timestamps is not supported on Redis');
+  return redisDestination(redis, topic);
 }
 
-/** Sends as they come, a bounded number at once. Rejects with the first that failed, once none is on its way. */
-async function each(messages: AsyncIterable<Input>, send: (message: Input) => Promise<void>): Promise<void> {
-  const sending = new Set<Promise<void>>();
-  const failures: unknown[] = [];
-  for await (const message of messages) {
-    const sent = send(message)
-      .catch((reason: unknown) => void failures.push(reason))
-      .finally(() => sending.delete(sent));
-    sending.add(sent);
-    if (sending.size >= SENDING_MAX) await Promise.race(sending);
-    if (failures.length > 0) break;
+async function isRegularFile(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => undefined))?.isFile() === true;
+}
+
+async function validate(messages: AsyncIterable<InputMessage>): Promise<void> {
+  try {
+    for await (const _message of messages);
+  } catch (reason) {
+    throw failure(reason, 'No messages were sent.');
   }
-  await Promise.all(sending);
-  if (failures.length > 0) throw failures[0];
 }

@@ -1,5 +1,6 @@
 import type { Admin, FetchedRecord, KafkaClient, TopicPartition } from '@trunkline/client';
 import { Fault } from '../core/fault.js';
+import { endsOf } from '../core/lag.js';
 
 const POLL_MS = 500;
 
@@ -11,13 +12,15 @@ export interface Range {
   /** No record for so long, though there should be one, is an error; milliseconds. */
   readonly silenceMs: number;
   readonly signal: AbortSignal;
+  /** Skips the records of aborted transactions. Default: false. */
+  readonly committedOnly?: boolean;
 }
 
 /** Records of partitions, in the order of each. Ends at the ends, or when the signal is aborted. */
 export async function* readRecords(
   client: KafkaClient,
   places: readonly TopicPartition[],
-  { begins, ends, silenceMs, signal }: Range,
+  { begins, ends, silenceMs, signal, committedOnly = false }: Range,
 ): AsyncGenerator<FetchedRecord, void, undefined> {
   const open = new Map<string, TopicPartition & { readonly offset: number; readonly end: number }>();
   for (const { topic, partition } of places) {
@@ -27,7 +30,10 @@ export async function* readRecords(
     if (offset !== undefined && offset < end) open.set(name, { topic, partition, offset, end });
   }
   if (open.size === 0) return;
-  const consumer = client.consumer({ maxPollRecords: 500 });
+  const consumer = client.consumer({
+    maxPollRecords: 500,
+    isolationLevel: committedOnly ? 'read_committed' : 'read_uncommitted',
+  });
   const stop = (): void => void consumer.close(0);
   signal.addEventListener('abort', stop, { once: true });
   try {
@@ -54,6 +60,19 @@ export async function* readRecords(
   } finally {
     signal.removeEventListener('abort', stop);
     await consumer.close(0);
+  }
+}
+
+/** The last stable offsets by `topic/partition`: where reading stops while a transaction is open. */
+export function stableEnds(admin: Admin, places: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>> {
+  return endsOf(admin, places, 'latest', 'read_committed');
+}
+
+/** Throws Fault if a partition has no offset, because the output would silently lack its messages. */
+export function requireOffsets(places: readonly TopicPartition[], offsets: ReadonlyMap<string, number>): void {
+  const missing = places.map(({ topic, partition }) => `${topic}/${partition}`).filter((name) => !offsets.has(name));
+  if (missing.length > 0) {
+    throw new Fault(`cannot get the offsets of ${missing.join(', ')}; "trunkline doctor" checks the partition leaders`);
   }
 }
 

@@ -1,5 +1,6 @@
 import type { FetchedRecord } from '@trunkline/client';
-import { payloadText, prettyJson, textOf } from '../core/payload.js';
+import { prettyJson } from '../core/json.js';
+import { payloadText, textOf } from '../core/payload.js';
 import { plainText } from '../core/table.js';
 import { showTime } from '../core/time.js';
 

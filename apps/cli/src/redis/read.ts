@@ -29,6 +29,25 @@ export async function* readBetween(
   for await (const delivery of readHistory({ engine, clock: nodeClock }, channel, mode)) yield recordOf(delivery);
 }
 
+/** The messages of a channel from a position on, then new ones until `stop` is aborted. */
+export async function* readAndFollow(
+  engine: RedisEngine,
+  channel: string,
+  from: Place,
+  only: number | undefined,
+  stop: AbortSignal,
+): AsyncGenerator<ReadRecord, void, undefined> {
+  // Subscribing first leaves no gap; the offsets in `next` remove the overlap.
+  const followed = await follow(engine, channel, only, stop);
+  const next = new Map<number, number>();
+  for await (const record of readBetween(engine, channel, { from, until: 'latest', partition: only })) {
+    if (stop.aborted) break;
+    next.set(record.partition, record.offset + 1);
+    yield record;
+  }
+  for await (const record of followed) if (record.offset >= (next.get(record.partition) ?? 0)) yield record;
+}
+
 export interface EndOptions {
   /** Messages of each partition. */
   readonly limit: number;
@@ -60,7 +79,7 @@ export async function endOf(
   };
 }
 
-/** Hears of what comes from when this resolves. */
+/** Receives the messages that are published after this resolves. The subscription closes when `over` is aborted. */
 async function follow(
   engine: RedisEngine,
   channel: string,
@@ -77,7 +96,12 @@ async function follow(
       wake();
     });
   });
-  over.addEventListener('abort', () => wake(), { once: true });
+  const close = (): void => {
+    void subscription.close(0);
+    wake();
+  };
+  if (over.aborted) close();
+  else over.addEventListener('abort', close, { once: true });
   return (async function* () {
     while (!over.aborted) {
       const next = coming.shift();
@@ -88,7 +112,6 @@ async function follow(
       yield recordOf(next.delivery);
       next.taken();
     }
-    await subscription.close(0);
   })();
 }
 
@@ -96,7 +119,7 @@ function pointOf(place: Exclude<Place, string>): { readonly offset: number } | {
   return 'offset' in place ? place : { timeMs: place.timestampMs };
 }
 
-function recordOf({ channel, partition, offset, timestampMs, key, value, headers }: Delivery): ReadRecord {
+export function recordOf({ channel, partition, offset, timestampMs, key, value, headers }: Delivery): ReadRecord {
   const listed = [...headers].map(([name, bytes]) => ({ key: name, value: bytes }));
   return { topic: channel, partition, offset, timestampMs, key, value, headers: listed };
 }

@@ -1,18 +1,45 @@
-import type { ConfigEntry } from '@trunkline/client';
+import type { Admin, ConfigEntry } from '@trunkline/client';
 import { UsageFault } from '../core/fault.js';
 import { endsOf } from '../core/lag.js';
 import type { Session } from '../core/session.js';
+import { busTopics } from './bus-topics.js';
 import { type DescribedTopic, listedTopics, ownSettings, topicText, topicsTable } from './show.js';
 
-export async function list(session: Session, options: { readonly internal?: boolean }): Promise<void> {
+export interface ListOptions {
+  readonly internal?: boolean;
+  readonly hideBus?: boolean;
+}
+
+export async function list(session: Session, { internal = false, hideBus }: ListOptions): Promise<void> {
+  const { print } = session;
   const admin = await session.admin();
-  const found = await admin.topics.list({ includeInternal: options.internal ?? false });
+  const all = await admin.topics.list({ includeInternal: internal });
+  // Scripts get every topic unless they ask otherwise.
+  const hides = hideBus ?? (print.isTerminal && !print.isJson && !internal);
+  const hidden = hides
+    ? await findBusTopics(
+        admin,
+        all.map(({ name }) => name),
+      )
+    : new Set<string>();
+  const found = all.filter(({ name }) => !hidden.has(name));
   const places = found.flatMap(({ name, partitions }) =>
     Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition })),
   );
   const [begins, ends] = await Promise.all([endsOf(admin, places, 'earliest'), endsOf(admin, places)]);
   const listed = listedTopics(found, begins, ends);
-  session.print.result(listed, () => topicsTable(listed));
+  print.result(listed, () => topicsTable(listed));
+  if (hidden.size > 0 && hideBus === undefined)
+    print.note(`topics of the bus hidden: ${hidden.size}; --internal shows them`);
+}
+
+async function findBusTopics(admin: Admin, topics: readonly string[]): Promise<ReadonlySet<string>> {
+  // Without permission to list groups, schedule topics stay visible.
+  const groups = await admin.groups.list().catch(() => []);
+  return busTopics(
+    topics,
+    groups.map(({ groupId }) => groupId),
+  );
 }
 
 export async function describe(session: Session, name: string): Promise<void> {

@@ -1,0 +1,45 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from '@jest/globals';
+import { startCommand } from '../in-process.js';
+
+const dir = mkdtempSync(join(tmpdir(), 'trunkline-asyncapi-'));
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+function save(name: string, content: string | Uint8Array): string {
+  writeFileSync(join(dir, name), content);
+  return join(dir, name);
+}
+const contract = (name: string) => JSON.stringify({ kind: 'topic', name, codec: { contentType: 'application/json' } });
+const both = save('both.mjs', `export const A = ${contract('placed')}, B = ${contract('paid')};`);
+const one = save('one.cjs', `module.exports = { default: { A: ${contract('placed')} } };`);
+const asyncapi = (...args: string[]) => startCommand(['asyncapi', ...args]).result;
+
+describe('asyncapi --diff', () => {
+  it('compares before it writes, and keeps the baseline when something breaks', async () => {
+    const file = save('messages.json', (await asyncapi(one)).stdout);
+    expect(await asyncapi(both, '--diff', file, '--out', file)).toMatchObject({ code: 0, stdout: 'Nothing breaks.\n' });
+    const baseline = readFileSync(file, 'utf8');
+    expect(baseline).toContain('"paid"');
+    const broken = await asyncapi(one, '--diff', file, '--out', `${dir}/./messages.json`);
+    expect(broken).toMatchObject({ code: 1, stdout: expect.stringContaining('paid: the channel is') });
+    expect(readFileSync(file, 'utf8')).toBe(baseline);
+  });
+
+  it.each(['utf8', 'utf16le'] as const)('reads a %s document with a BOM and CRLF', async (encoding) => {
+    const text = `\ufeff${(await asyncapi(both)).stdout.replaceAll('\n', '\r\n')}`;
+    expect(await asyncapi(both, '--diff', save('windows.json', Buffer.from(text, encoding)))).toMatchObject({
+      code: 0,
+    });
+  });
+
+  it.each([
+    ['{\n  "channels": {},\n}', 'bad.json, line 3, column 1: not valid JSON'],
+    ['null', 'is not a document'],
+    ['{"channels":{"placed":{}},"operations":{}}', 'is not a document'],
+  ])('rejects %j', async (text, message) => {
+    const result = await asyncapi(both, '--diff', save('bad.json', text));
+    expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
+  });
+});

@@ -1,0 +1,86 @@
+import type { Codec, Contract } from '@trunkline/bus';
+import { asError, utf8 } from '@trunkline/kernel';
+import { Fault } from '../core/fault.js';
+import { textOf } from '../core/payload.js';
+import { plainText } from '../core/table.js';
+import { topicOfGroup } from '../topics/bus-topics.js';
+import { loadContracts } from './load.js';
+
+export interface ContractsOption {
+  /** Paths of modules that export contracts. */
+  readonly contracts?: readonly string[];
+}
+
+/** Header names and values, in order. */
+export type HeaderList = readonly { readonly key: string; readonly value: Uint8Array | null }[];
+
+/** Converts between the payloads of one codec and the text that a user reads and types. */
+export class PayloadConverter {
+  constructor(
+    private readonly name: string,
+    private readonly codec: Codec<unknown, never>,
+  ) {
+    if (codec.jsonMapping === undefined && codec.contentType.startsWith('application/protobuf')) {
+      throw new Fault(`the protobuf codec of ${name} has no JSON mapping; upgrade the library that the module imports`);
+    }
+  }
+
+  get contentType(): string {
+    return this.codec.contentType;
+  }
+
+  /** Whether the user types payloads as text. A codec for raw bytes has no such form. */
+  get hasTextForm(): boolean {
+    return this.codec.jsonMapping !== undefined || isTextType(this.contentType);
+  }
+
+  /** Returns the payload for what the user typed, and throws if a handler could not decode it. */
+  async encode(value: Uint8Array): Promise<Uint8Array> {
+    const { codec } = this;
+    try {
+      const payload = codec.jsonMapping?.fromJson(Buffer.from(value).toString()) ?? value;
+      await codec.decode(payload);
+      return payload;
+    } catch (reason) {
+      throw new Fault(`invalid payload for ${this.name}: ${plainText(asError(reason).message)}`, { cause: reason });
+    }
+  }
+
+  /** Returns the payload as JSON text. One that cannot be converted is returned unchanged, after a call of `warn`. */
+  display(value: Uint8Array | null, headers: HeaderList, warn: (problem: string) => void): Uint8Array | null {
+    const { codec } = this;
+    if (value === null || codec.jsonMapping === undefined) return value;
+    try {
+      if (headers.some(({ key }) => key === 'tl-claim-sha256')) throw new Error('the payload is in a claim store');
+      const header = headers.findLast(({ key }) => key === 'content-type')?.value;
+      const type = header === undefined || header === null ? codec.contentType : (textOf(header) ?? '');
+      if (type !== codec.contentType && codec.accepts?.(type) === false) throw new Error(`its content type is ${type}`);
+      return utf8(codec.jsonMapping.toJson(value));
+    } catch (reason) {
+      warn(plainText(`not decoded with the contract ${this.name}: ${asError(reason).message}`));
+      return value;
+    }
+  }
+}
+
+/** The converter for the messages of a topic; for a call, its requests. Undefined without `--contracts`. */
+export async function messageConverter(topic: string, options: ContractsOption): Promise<PayloadConverter | undefined> {
+  const contract = await findContract(topic, options);
+  return contract && new PayloadConverter(contract.name, 'codec' in contract ? contract.codec : contract.request);
+}
+
+/** The contract of a topic, of a queue's high-priority topic, or of a dead-letter topic. Undefined without `--contracts`. */
+export async function findContract(topic: string, options: ContractsOption): Promise<Contract | undefined> {
+  if (options.contracts === undefined) return undefined;
+  const contracts = await loadContracts(options.contracts);
+  const [, base = '', suffix] = /^(.+)\.(high|dead)$/.exec(topic) ?? [];
+  const contract =
+    contracts.get(topic) ?? contracts.get(suffix === 'dead' ? (topicOfGroup(base, contracts) ?? '') : base);
+  if (contract !== undefined) return contract;
+  const known = [...contracts.keys()].toSorted().join(', ');
+  throw new Fault(`${options.contracts.join(', ')} exports no contract for ${topic}; it exports ${known}`);
+}
+
+export function isTextType(contentType: string): boolean {
+  return /^text\/|[/+]json\s*(;|$)/i.test(contentType);
+}

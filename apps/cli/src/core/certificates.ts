@@ -1,0 +1,14 @@
+import { readTextFile } from '@trunkline/platform';
+import { Fault } from './fault.js';
+
+/** Reads a PEM file of certificate authorities. Node would silently ignore a file that has no certificate. */
+export async function readCertificates(path: string): Promise<string> {
+  const pem = await readTextFile(path, { fallbackEncoding: 'windows-1252' }).catch((reason: unknown) => {
+    const code: unknown = Reflect.get(Object(reason), 'code');
+    if (code === 'BINARY' || code === 'INVALID_ENCODING') return '';
+    throw reason;
+  });
+  // OpenSSL skips a certificate whose first line is indented.
+  if (/-----BEGIN (X509 |TRUSTED )?CERTIFICATE-----/.test(pem)) return pem.replace(/^[ \t]+|[ \t]+$/gm, '');
+  throw new Fault(`${path} contains no PEM certificate; convert a DER file with "openssl x509 -inform der -in FILE"`);
+}

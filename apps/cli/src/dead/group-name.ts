@@ -1,0 +1,22 @@
+import { Fault, UsageFault } from '../core/fault.js';
+import { topicOfGroup } from '../topics/bus-topics.js';
+
+const DEAD = '.dead';
+
+/**
+ * Finds the group whose dead letters `name` refers to. `name` is a group, a queue, or a topic with one such group.
+ * Returns undefined for an existing topic or queue that has no dead letters.
+ */
+export function deadLetterGroup(name: string, topics: readonly string[]): string | undefined {
+  const groups = topics.filter((topic) => topic.endsWith(DEAD)).map((topic) => topic.slice(0, -DEAD.length));
+  const exact = groups.find((group) => group === name || `${group}${DEAD}` === name);
+  if (exact !== undefined) return exact;
+  if (groups.includes(`${name}.workers`)) return `${name}.workers`;
+  const existing = new Set(topics);
+  if (!existing.has(name)) {
+    throw new Fault(`no group ${name} has dead letters; "trunkline dead list" shows the groups that do`);
+  }
+  const candidates = groups.filter((group) => topicOfGroup(group, existing) === name).toSorted();
+  if (candidates.length <= 1) return candidates[0];
+  throw new UsageFault(`several groups of ${name} have dead letters; name one of ${candidates.join(', ')}`);
+}

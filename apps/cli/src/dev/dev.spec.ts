@@ -1,0 +1,61 @@
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { until } from '@trunkline/testing';
+import { type RunningCommand, TestCli, startCommand } from '../in-process.js';
+
+let dev: RunningCommand;
+let brokers = '';
+const cli = new TestCli(() => brokers);
+
+beforeAll(async () => {
+  dev = startCommand(['dev', '--port', '0']);
+  brokers = await until('dev is ready', () => /^ready (\S+)/.exec(dev.stdout())?.[1]);
+});
+afterAll(() => dev.interrupt());
+
+describe('trunkline dev', () => {
+  it('suggests commands that work, and logs a topic, a queue and a call', async () => {
+    const commands = [...dev.stdout().matchAll(/^ {2}trunkline (.+)$/gm)].map(([, line]) => line!.replaceAll("'", ''));
+    for (const command of commands) await cli.output(...command.split(' ').filter((word) => word !== '-f'));
+    await until('everything is handled', () => dev.stderr().split('\n').length > 5);
+    expect(dev.stderr().split('\n')).toEqual(
+      expect.arrayContaining([
+        'topic sample.events: received {"order":1}',
+        'queue sample.jobs: completed {"to":"ada"}',
+        'call sample.hello: received {"name":"Ada"}',
+      ]),
+    );
+  });
+
+  it('finds dead letters by the name of their queue', async () => {
+    await cli.output('produce', 'sample.jobs', '{"fail":true}', '-k', 'bob');
+    await until('the job is dead', async () => (await cli.output('dead', 'show', 'sample.jobs')).includes('key bob'));
+    expect(await cli.json('dead', 'redrive', 'sample.jobs', '-w', 'key=bob', '--dry-run')).toMatchObject([
+      { matched: 1 },
+    ]);
+    expect(await cli.run(['dead', 'show', 'sample.ticks'])).toMatchObject({ code: 0, stdout: '' });
+    expect(await cli.run(['dead', 'redrive', 'sample', '--yes'])).toMatchObject({ code: 1, stdout: '' });
+  });
+
+  it('lists queues with and without "list"', async () => {
+    for (const args of [['queues'], ['queues', 'list']]) {
+      expect(await cli.json(...args)).toMatchObject([[{ queue: 'sample.jobs', workers: 1 }]]);
+    }
+    expect((await cli.run(['queues', 'lsit'])).code).toBe(2);
+  });
+
+  it("hides the bus's topics on a terminal or on request, and never from existing scripts", async () => {
+    const own = ['sample.count', 'sample.events', 'sample.hello', 'sample.jobs', 'sample.ticks'];
+    const listed = async (isTTY: boolean, ...flags: string[]) =>
+      (await cli.run(['topics', 'list', ...flags], { isTTY })).stdout.match(/(sample|trunkline)[\w.-]+/g);
+    expect(await listed(true)).toEqual(own);
+    expect(await listed(false, '--hide-bus', '-o', 'json')).toEqual(own);
+    for (const all of [listed(false), listed(true, '-o', 'json'), listed(true, '--internal')]) {
+      expect(await all).toContain('sample.minute.schedule');
+    }
+  });
+
+  it('says what to do when the port is in use', async () => {
+    const second = await startCommand(['dev', '--port', brokers.split(':')[1]!]).result;
+    expect(second).toMatchObject({ code: 1, stderr: expect.stringContaining('is in use; choose another with --port') });
+  });
+});

@@ -1,0 +1,79 @@
+import { fromUtf8 } from '@trunkline/kernel';
+import type { RedisEngine } from '@trunkline/engine-redis';
+import { Fault, UsageFault } from '../core/fault.js';
+import type { Session } from '../core/session.js';
+import { showDuration } from '../core/time.js';
+import type { ImportedRecord } from './export-format.js';
+
+/** What `produce` prints for a message that was stored. */
+export interface Receipt {
+  readonly json: object;
+  readonly text: string;
+}
+
+/** Where `produce` sends messages. */
+export interface Destination {
+  /** Throws Fault if the message cannot be stored here as it is. */
+  check(message: ImportedRecord): void;
+  send(message: ImportedRecord): Promise<Receipt>;
+}
+
+export async function kafkaDestination(session: Session, topic: string): Promise<Destination> {
+  const producer = (await session.client()).producer({ deliveryTimeoutMs: session.timeoutMs });
+  return {
+    check: () => {},
+    send: async (message) => {
+      const { partition, offset } = await producer.send({ topic, ...message });
+      return { json: { topic, partition, offset }, text: `${partition}/${offset}` };
+    },
+  };
+}
+
+export function redisDestination(redis: RedisEngine, topic: string): Destination {
+  return {
+    check: ({ headers, value }) => {
+      const names = new Set<string>();
+      for (const { key, value: header } of headers) {
+        const problem = header === null ? 'null' : names.has(key) ? 'repeated' : undefined;
+        if (problem !== undefined) throw new Fault(`Redis cannot store the ${problem} header ${JSON.stringify(key)}`);
+        names.add(key);
+      }
+      if (value !== null && value.byteLength > redis.messageBytesMax) {
+        throw new Fault(`the value has ${value.byteLength} bytes, and the limit is ${redis.messageBytesMax}`);
+      }
+    },
+    send: async ({ key, value, headers, partition }) => {
+      const byName = new Map(headers.map((header) => [header.key, header.value!]));
+      const placement = { ...(key !== null && { key }), ...(partition !== undefined && { partition }) };
+      await redis.publish([{ channel: topic, value, headers: byName, ...placement }]);
+      return { json: { topic }, text: 'written' };
+    },
+  };
+}
+
+/** Delayed jobs go through the bus, which sets their content-type header itself. */
+export async function delayDestination(
+  session: Session,
+  topic: string,
+  delayMs: number,
+  contentType: string,
+): Promise<Destination> {
+  const [known] = (await (await session.redis())?.overview((channel) => channel === topic)) ?? [];
+  if (known?.isWork === false) throw new UsageFault(`${topic} is not a queue; --delay is for jobs`);
+  const { bytes, queue } = await import('@trunkline/bus');
+  const bus = await session.bus();
+  const jobs = queue(topic, { ...bytes(), contentType });
+  const dueAt = new Date(Date.now() + delayMs);
+  return {
+    check: () => {},
+    send: async ({ key, value, headers }) => {
+      const own = headers.filter((header) => header.key !== 'content-type');
+      await bus.enqueue(jobs, value!, {
+        at: dueAt,
+        headers: Object.fromEntries(own.map((header) => [header.key, header.value!])),
+        ...(key !== null && { key: fromUtf8(key) }),
+      });
+      return { json: { topic, dueAt }, text: `due in ${showDuration(delayMs)}, at ${dueAt.toISOString()}` };
+    },
+  };
+}

@@ -1,0 +1,23 @@
+/**
+ * The topics that the bus creates for its own use. A suffix alone is not enough: `air.control` may be a user's topic, so
+ * a name counts only if the topic or group that it belongs to exists too.
+ */
+export function busTopics(topics: readonly string[], groups: readonly string[]): ReadonlySet<string> {
+  const existing = new Set(topics);
+  const isBusTopic = (name: string): boolean => {
+    if (/^trunkline\.(delays|pauses)(\.|$)/.test(name) || name.endsWith('.inbox')) return true;
+    if (name.endsWith('.schedule')) return groups.includes(`${name}.workers`);
+    const [, base = '', suffix] = /^(.+)\.(control|high|dead|redriven)$/.exec(name) ?? [];
+    if (suffix === 'control' || suffix === 'high') return existing.has(base);
+    return topicOfGroup(base, existing) !== undefined;
+  };
+  return new Set(topics.filter(isBusTopic));
+}
+
+/** The bus names a group `<topic>.<suffix>`. Returns the longest of `topics` that fits. */
+export function topicOfGroup(group: string, topics: { has(name: string): boolean }): string | undefined {
+  for (let end = group.lastIndexOf('.'); end > 0; end = group.lastIndexOf('.', end - 1)) {
+    if (topics.has(group.slice(0, end))) return group.slice(0, end);
+  }
+  return undefined;
+}
