@@ -8,6 +8,7 @@ describeNestApp('Nest 12, ESM, Fastify, TypeScript 6 and Vitest on Node 24', {
   packages: [
     '@nestjs/microservices@12',
     '@nestjs/platform-fastify@12',
+    '@fastify/view', // Nest's Fastify adapter cannot be bundled without it.
     'class-validator@0.15',
     'ioredis@6',
     '@swc/cli@0.8',

@@ -81,7 +81,7 @@ async function exercise(project: Project, env: NodeJS.ProcessEnv): Promise<void>
   expect(await get('price/dynamite')).toEqual({ error: expect.stringContaining('Forbidden') });
   expect(await get('greet/ada')).toEqual({ text: 'hello ada, call 1' });
   expect(await get('greet/bob')).toEqual({ text: 'hello bob, call 1' });
-  expect(await get('double/21')).toEqual({ value: 42 });
+  expect(await get('double/21')).toEqual({ amount: 42 });
   expect(JSON.stringify(await get('asyncapi.json'))).toContain('"format":"email"');
   expect(await get('health')).toMatchObject({ trunkline: { status: 'up' } });
 

@@ -85,7 +85,7 @@ broker           ${host}:${brokerPort} (any Kafka client, as kcat)
 try
   curl http://${host}:${emailPort}/orders -H 'content-type: application/json' -d '${order}'
   curl -G http://${host}:${queryPort}/query --data-urlencode 'sql=${sql}'
-  npx trunkline tail orders.placed${brokerPort === DEFAULT_PORT ? '' : ` --brokers ${host}:${brokerPort}`}
+  npm run trunkline -- tail orders.placed${brokerPort === DEFAULT_PORT ? '' : ` --brokers ${host}:${brokerPort}`}
 
 Ctrl-C ends everything; the data stays for the next start.
 ready`);

@@ -24,11 +24,11 @@ if (what === 'tcp') {
   const app = await NestFactory.createMicroservice(App, options);
   await app.listen();
 } else {
-  const { Respond, TrunklineModule, call, json } = await import('@trunkline/nest');
+  const { Respond, TrunklineModule, call, json } = await import('trunkline');
   const engine =
     what === 'embedded'
-      ? (await import('@trunkline/engine-embedded')).embedded({ memory: true })
-      : (await import('@trunkline/engine-kafka')).kafka({ brokers: [`127.0.0.1:${port}`] });
+      ? (await import('trunkline/embedded')).embedded({ memory: true })
+      : (await import('trunkline/kafka')).kafka({ brokers: [`127.0.0.1:${port}`] });
   Injectable()(Echo);
   handled(Respond(call('echo', { request: json(), reply: json() })));
   Module({ imports: [TrunklineModule.forRoot({ service: 'echo', engine })], providers: [Echo] })(App);

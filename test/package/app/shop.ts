@@ -138,13 +138,13 @@ class MathController {
   constructor(@Inject('MATH') private readonly math: ClientProxy) {}
 
   @MessagePattern('math.double')
-  double({ value }: { value: number }) {
-    return { value: value * 2 };
+  double({ amount }: { amount: number }) {
+    return { amount: amount * 2 };
   }
 
   @Get('double/:value')
   request(@Param('value') value: string) {
-    return this.math.send('math.double', { value: Number(value) });
+    return this.math.send('math.double', { amount: Number(value) });
   }
 }
 
