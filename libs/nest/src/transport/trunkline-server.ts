@@ -21,6 +21,7 @@ import { makeBus } from '../trunkline.module.js';
 import { type Answer, Answers, asError } from './answers.js';
 import { type KafkaPacket, outgoing, recordOf } from './packets.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
+import { preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 import { topicOf } from './topic-name.js';
 import { TrunklineContext } from './trunkline-context.js';
@@ -50,6 +51,7 @@ export class TrunklineServer
   /** Throws `MISUSE` for a wrong name, limit or policy. */
   constructor(options: TrunklineServerOptions) {
     super();
+    preserveRpcOutcomes();
     const { engine, limits, parser, transportId = Transport.KAFKA } = options;
     this.#options = options;
     this.transportId = transportId;
