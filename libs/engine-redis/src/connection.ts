@@ -24,7 +24,11 @@ export class Connection {
   ) {
     this.client = clientOf(settings, `trunkline-${name}`);
     this.client.on('ready', () => (this.#trouble = undefined));
-    this.client.on('error', (reason: unknown) => (this.#trouble = saidBy(reason)));
+    this.client.on('error', (reason: unknown) => {
+      const text = saidBy(reason);
+      // After a failed login, ioredis 5 also reports that its ready check found the socket closed. Keep the cause.
+      if (this.#trouble === undefined || !text.startsWith("Stream isn't writeable")) this.#trouble = text;
+    });
     this.client.on('close', () => (this.#trouble ??= 'the connection was closed'));
   }
 
