@@ -7,7 +7,7 @@ const QUORUM: readonly ConfigDefinition[] = [
     'controller.quorum.voters',
     'LIST',
     '',
-    'The voters of the metadata, id@host:port each; none: a cluster of one.',
+    'Voters of the metadata quorum, as id@host:port. Empty: a cluster of one.',
     {
       check: plainList,
     },
@@ -15,26 +15,32 @@ const QUORUM: readonly ConfigDefinition[] = [
   define('controller.quorum.bootstrap.servers', 'LIST', '', 'Where a node without a vote asks for the quorum.', {
     check: plainList,
   }),
-  define('controller.listener.names', 'LIST', null, 'The listeners of controllers; unset: the first listener.'),
+  define('controller.listener.names', 'LIST', null, 'Listeners that controllers use. Default: the first listener.'),
   define('controller.quorum.election.timeout.ms', 'INT', '300', 'Milliseconds without a leader before an election.', {
     check: atLeast(1),
   }),
-  define('controller.quorum.election.backoff.max.ms', 'INT', '1000', 'Longest milliseconds between two elections.', {
+  define('controller.quorum.election.backoff.max.ms', 'INT', '1000', 'Maximum backoff between two elections.', {
     check: atLeast(1),
   }),
-  define('controller.quorum.fetch.timeout.ms', 'INT', '1000', 'Milliseconds of a silent leader before an election.', {
-    check: atLeast(2),
-  }),
-  define('controller.quorum.request.timeout.ms', 'INT', '1000', 'Milliseconds before a voter is asked again.', {
+  define(
+    'controller.quorum.fetch.timeout.ms',
+    'INT',
+    '1000',
+    'Time without a response from the quorum leader before an election.',
+    {
+      check: atLeast(2),
+    },
+  ),
+  define('controller.quorum.request.timeout.ms', 'INT', '1000', 'Timeout of a request to a voter.', {
     check: atLeast(2),
   }),
   define(
     'controller.quorum.auto.join.enable',
     'BOOLEAN',
     'true',
-    'Whether a voter that comes back with a blank disk takes its place again by itself.',
+    'Whether a voter that returns with an empty disk rejoins the quorum automatically.',
   ),
-  define('controller.quorum.retry.backoff.ms', 'INT', '20', 'Milliseconds before a voter that failed is asked again.', {
+  define('controller.quorum.retry.backoff.ms', 'INT', '20', 'Backoff before a failed request to a voter is retried.', {
     check: atLeast(1),
   }),
 ];
@@ -51,7 +57,7 @@ const LIFE: readonly ConfigDefinition[] = [
     'initial.broker.registration.timeout.ms',
     'INT',
     '60000',
-    'Milliseconds a broker may take from its start until it is let in.',
+    'Time a starting broker may take to register and be unfenced.',
     { check: atLeast(1) },
   ),
   define(
@@ -61,16 +67,33 @@ const LIFE: readonly ConfigDefinition[] = [
     'Milliseconds that a broker’s clock may differ from the active controller’s when it starts.',
     { check: atLeast(1) },
   ),
-  define('controlled.shutdown.enable', 'BOOLEAN', 'true', 'Whether leaders move away before a broker ends.'),
-  define('controlled.shutdown.max.retries', 'INT', '3', 'How often the leaders’ move is waited for.', {
+  define(
+    'controlled.shutdown.enable',
+    'BOOLEAN',
+    'true',
+    'Whether leadership moves to other brokers before this one stops.',
+  ),
+  define('controlled.shutdown.max.retries', 'INT', '3', 'How many backoff periods a controlled shutdown may take.', {
     check: atLeast(1),
   }),
-  define('controlled.shutdown.retry.backoff.ms', 'LONG', '5000', 'Milliseconds of each of these waits.', {
-    check: atLeast(1),
-  }),
-  define('leader.imbalance.check.interval.seconds', 'LONG', '300', 'Seconds between two looks for preferred leaders.', {
-    check: atLeast(1),
-  }),
+  define(
+    'controlled.shutdown.retry.backoff.ms',
+    'LONG',
+    '5000',
+    'Length of one backoff period of a controlled shutdown.',
+    {
+      check: atLeast(1),
+    },
+  ),
+  define(
+    'leader.imbalance.check.interval.seconds',
+    'LONG',
+    '300',
+    'Interval between checks for partitions not led by their preferred replica.',
+    {
+      check: atLeast(1),
+    },
+  ),
 ];
 
 export const BROKER_CLUSTER_CONFIGS: readonly ConfigDefinition[] = [...QUORUM, ...LIFE];

@@ -5,17 +5,17 @@ const INT_MAX = '2147483647';
 
 /** Classic groups and their offsets. */
 const GROUPS: readonly ConfigDefinition[] = [
-  define('group.min.session.timeout.ms', 'INT', '6000', 'Milliseconds of the shortest session timeout of a member.'),
-  define('group.max.session.timeout.ms', 'INT', '1800000', 'Milliseconds of the longest session timeout of a member.'),
+  define('group.min.session.timeout.ms', 'INT', '6000', 'Shortest session timeout that a group member may request.'),
+  define('group.max.session.timeout.ms', 'INT', '1800000', 'Longest session timeout that a group member may request.'),
   define('group.initial.rebalance.delay.ms', 'INT', '0', 'Milliseconds an empty group waits for more members.', {
     check: atLeast(0),
   }),
   // Kafka's own is no limit; 200 is what it gives share groups. Whoever may join could fill the memory else.
-  define('group.max.size', 'INT', '200', 'Members of one group.', { check: atLeast(1) }),
+  define('group.max.size', 'INT', '200', 'Maximum number of members in a group.', { check: atLeast(1) }),
   define('group.coordinator.rebalance.protocols', 'LIST', 'classic', 'The group protocols this broker speaks.', {
     check: listFrom(['classic', 'consumer', 'streams', 'share'], 'not empty'),
   }),
-  define('offset.metadata.max.bytes', 'INT', '4096', 'Bytes of the text beside a committed offset.', {
+  define('offset.metadata.max.bytes', 'INT', '4096', 'Maximum size of the metadata of a committed offset.', {
     check: atLeast(0),
   }),
   define('offsets.commit.timeout.ms', 'INT', '5000', 'Milliseconds a commit may wait for its replicas.', {
@@ -24,18 +24,18 @@ const GROUPS: readonly ConfigDefinition[] = [
   define('offsets.retention.minutes', 'INT', '10080', 'Minutes an empty group’s offsets are kept.', {
     check: atLeast(1),
   }),
+  define('offsets.retention.check.interval.ms', 'LONG', '600000', 'Interval between checks for expired offsets.', {
+    check: atLeast(1),
+  }),
   define(
-    'offsets.retention.check.interval.ms',
-    'LONG',
-    '600000',
-    'Milliseconds between two searches for old offsets.',
+    'offsets.topic.num.partitions',
+    'INT',
+    '50',
+    'Partitions of __consumer_offsets; fixed once the topic is created.',
     {
-      check: atLeast(1),
+      check: between(1, 10_000),
     },
   ),
-  define('offsets.topic.num.partitions', 'INT', '50', 'Partitions of __consumer_offsets; fixed when it is made.', {
-    check: between(1, 10_000),
-  }),
   define('offsets.topic.replication.factor', 'SHORT', '1', 'Replicas of __consumer_offsets.', { check: atLeast(1) }),
   define('offsets.topic.segment.bytes', 'INT', '104857600', 'Bytes of a segment of __consumer_offsets.', {
     check: atLeast(1),
@@ -128,7 +128,7 @@ const THREADS: readonly ConfigDefinition[] = [
     check: atLeast(1),
     update: 'cluster-wide',
   }),
-  define('num.replica.fetchers', 'INT', '1', 'Fetches a follower keeps open to each leader.', {
+  define('num.replica.fetchers', 'INT', '1', 'Concurrent fetches that a follower keeps open to each leader.', {
     check: atLeast(1),
     update: 'cluster-wide',
   }),

@@ -6,22 +6,35 @@ const CLUSTER = 'cluster-wide';
 
 /** Defaults of topics: each may change at run time, and holds for topics that do not say otherwise. */
 const TOPIC_DEFAULTS: readonly ConfigDefinition[] = [
-  define('log.cleanup.policy', 'LIST', 'delete', 'Default of cleanup.policy.', {
-    check: listFrom(['compact', 'delete'], 'may be empty'),
-    update: CLUSTER,
-  }),
+  define(
+    'log.cleanup.policy',
+    'LIST',
+    'delete',
+    'Default of cleanup.policy. With compact, keys are required but logs are not compacted.',
+    {
+      check: listFrom(['compact', 'delete'], 'may be empty'),
+      update: CLUSTER,
+    },
+  ),
   define('log.retention.ms', 'LONG', null, 'Default of retention.ms; unset: log.retention.minutes, then hours.', {
     update: CLUSTER,
   }),
-  define('log.retention.minutes', 'INT', null, 'Minutes, where log.retention.ms is unset.'),
-  define('log.retention.hours', 'INT', '168', 'Hours, where log.retention.ms and log.retention.minutes are unset.'),
+  define('log.retention.minutes', 'INT', null, 'Retention time if log.retention.ms is unset.'),
+  define(
+    'log.retention.hours',
+    'INT',
+    '168',
+    'Retention time if log.retention.ms and log.retention.minutes are unset.',
+  ),
   define('log.retention.bytes', 'LONG', '-1', 'Default of retention.bytes.', { update: CLUSTER }),
   define('log.segment.bytes', 'INT', '1073741824', 'Default of segment.bytes.', {
     check: atLeast(1024 * 1024),
     update: CLUSTER,
   }),
   define('log.roll.ms', 'LONG', null, 'Default of segment.ms; unset: log.roll.hours.', { update: CLUSTER }),
-  define('log.roll.hours', 'INT', '168', 'Hours, where log.roll.ms is unset.', { check: atLeast(1) }),
+  define('log.roll.hours', 'INT', '168', 'Maximum age of the active segment if log.roll.ms is unset.', {
+    check: atLeast(1),
+  }),
   define('log.roll.jitter.ms', 'LONG', null, 'Default of segment.jitter.ms; unset: log.roll.jitter.hours.', {
     update: CLUSTER,
   }),
@@ -162,7 +175,7 @@ const CLEANER: readonly ConfigDefinition[] = [
 
 /** Files, checkpoints, rounds. */
 const FILES: readonly ConfigDefinition[] = [
-  define('log.dirs', 'LIST', './.trunkline', 'The directories that hold this broker’s partitions; one a disk.', {
+  define('log.dirs', 'LIST', './.trunkline', 'Directories that hold the partitions of this broker, one per disk.', {
     check: filledList,
   }),
   define('metadata.log.dir', 'STRING', null, 'The directory of the metadata log; unset: the first of log.dirs.'),
@@ -170,20 +183,20 @@ const FILES: readonly ConfigDefinition[] = [
     'trunkline.disk.reserve.bytes',
     'LONG',
     '67108864',
-    'Bytes left on a volume below which producers are refused; followers copy on down to half of it. 0: no reserve.',
+    'Free space below which produce requests are rejected; followers replicate down to half of it. 0: no reserve.',
     { check: atLeast(0) },
   ),
   define(
     'trunkline.stray.retention.ms',
     'LONG',
     '604800000',
-    'Milliseconds that data is kept which the metadata does not know: of topics deleted while the broker was away. -1: for ever.',
+    'How long partitions unknown to the metadata are kept, such as those of topics deleted while the broker was down. -1: indefinitely.',
     { check: atLeast(-1) },
   ),
-  define('log.retention.check.interval.ms', 'LONG', '300000', 'Milliseconds between two rounds of retention.', {
+  define('log.retention.check.interval.ms', 'LONG', '300000', 'Interval between retention checks.', {
     check: atLeast(1),
   }),
-  define('log.flush.scheduler.interval.ms', 'LONG', LONG_MAX, 'Where log.flush.interval.ms is unset.'),
+  define('log.flush.scheduler.interval.ms', 'LONG', LONG_MAX, 'Default of flush.ms if log.flush.interval.ms is unset.'),
   define('log.flush.offset.checkpoint.interval.ms', 'INT', '60000', 'Milliseconds between two recovery checkpoints.', {
     check: atLeast(0),
   }),
@@ -203,16 +216,10 @@ const FILES: readonly ConfigDefinition[] = [
     check: atLeast(1),
     update: CLUSTER,
   }),
-  define(
-    'producer.id.expiration.ms',
-    'INT',
-    '86400000',
-    'Milliseconds after which a silent producer’s state is forgotten.',
-    {
-      check: atLeast(1),
-      update: CLUSTER,
-    },
-  ),
+  define('producer.id.expiration.ms', 'INT', '86400000', 'Time after which the state of an idle producer expires.', {
+    check: atLeast(1),
+    update: CLUSTER,
+  }),
 ];
 
 export const BROKER_LOG_CONFIGS: readonly ConfigDefinition[] = [...TOPIC_DEFAULTS, ...FLUSH, ...CLEANER, ...FILES];

@@ -9,7 +9,7 @@ const IDENTITY: readonly ConfigDefinition[] = [
     check: atLeast(0),
   }),
   define('broker.id', 'INT', '-1', 'The id of this broker: the same as node.id.'),
-  define('broker.rack', 'STRING', null, 'The rack or zone this broker stands in; told in Metadata.'),
+  define('broker.rack', 'STRING', null, 'The rack or zone of this broker, reported in Metadata responses.'),
   define('process.roles', 'LIST', 'broker,controller', 'The roles of this node.', {
     check: listFrom(['broker', 'controller'], 'not empty'),
   }),
@@ -20,9 +20,15 @@ const LISTENERS: readonly ConfigDefinition[] = [
   define('listeners', 'LIST', 'PLAINTEXT://127.0.0.1:9092', 'The addresses this broker listens on, NAME://host:port.', {
     check: filledList,
   }),
-  define('advertised.listeners', 'LIST', null, 'The addresses clients are told, one a listener; unset: listeners.', {
-    check: filledList,
-  }),
+  define(
+    'advertised.listeners',
+    'LIST',
+    null,
+    'Addresses advertised to clients, one per listener. Default: listeners.',
+    {
+      check: filledList,
+    },
+  ),
   define(
     'listener.security.protocol.map',
     'STRING',
@@ -60,20 +66,26 @@ const LIMITS: readonly ConfigDefinition[] = [
     'trunkline.queued.max.response.bytes',
     'LONG',
     '268435456',
-    'Bytes of answers that clients have not taken before fetches are cut short; -1: no limit.',
+    'Bytes of unsent responses above which fetch responses are truncated; -1: no limit.',
     {
       check: atLeast(-1),
     },
   ),
   define('queued.max.requests', 'INT', '500', 'Requests in work before reading pauses.', { check: atLeast(1) }),
-  define('max.connections', 'INT', '10000', 'Open connections; one more is closed at once.', {
-    check: atLeast(0),
-  }),
-  define('max.connections.per.ip', 'INT', INT_MAX, 'Open connections from one address.', {
+  define(
+    'max.connections',
+    'INT',
+    '10000',
+    'Maximum number of open connections; further ones are closed immediately.',
+    {
+      check: atLeast(0),
+    },
+  ),
+  define('max.connections.per.ip', 'INT', INT_MAX, 'Maximum number of open connections from one address.', {
     check: atLeast(0),
   }),
   define('max.connections.per.ip.overrides', 'STRING', '', 'Other limits for single addresses: host:limit,host:limit.'),
-  define('max.connection.creation.rate', 'INT', INT_MAX, 'Connections accepted a second.', {
+  define('max.connection.creation.rate', 'INT', INT_MAX, 'Maximum number of connections accepted per second.', {
     check: atLeast(0),
   }),
   define('connections.max.idle.ms', 'LONG', '600000', 'Milliseconds after which a silent connection is closed.'),
@@ -87,40 +99,52 @@ const LIMITS: readonly ConfigDefinition[] = [
     },
   ),
   define('request.timeout.ms', 'INT', '30000', 'Milliseconds an inner request may take.', { check: atLeast(1) }),
-  define('fetch.max.bytes', 'INT', '57671680', 'Bytes of the largest fetch answer.', { check: atLeast(1024) }),
+  define('fetch.max.bytes', 'INT', '57671680', 'Maximum size of a fetch response.', { check: atLeast(1024) }),
   define('max.incremental.fetch.session.cache.slots', 'INT', '1000', 'Fetch sessions that are kept.', {
     check: atLeast(0),
   }),
-  define('max.request.partition.size.limit', 'INT', '2000', 'Partitions of one DescribeTopicPartitions answer.', {
-    check: atLeast(1),
-  }),
+  define(
+    'max.request.partition.size.limit',
+    'INT',
+    '2000',
+    'Maximum number of partitions in a DescribeTopicPartitions response.',
+    {
+      check: atLeast(1),
+    },
+  ),
 ];
 
 /** Topics: what is made, and how many. */
 const TOPICS: readonly ConfigDefinition[] = [
-  define('num.partitions', 'INT', '1', 'Partitions of a topic whose maker says -1, or that is made by itself.', {
-    check: atLeast(1),
-  }),
+  define(
+    'num.partitions',
+    'INT',
+    '1',
+    'Partitions of a topic that is auto-created or created with a partition count of -1.',
+    {
+      check: atLeast(1),
+    },
+  ),
   define(
     'default.replication.factor',
     'INT',
     '1',
-    'Replicas of a topic whose maker says -1, or that is made by itself.',
+    'Replicas of a topic that is auto-created or created with a replication factor of -1.',
     {
       check: atLeast(1),
     },
   ),
-  define('auto.create.topics.enable', 'BOOLEAN', 'true', 'Whether asking for a topic that is not there makes it.'),
+  define('auto.create.topics.enable', 'BOOLEAN', 'true', 'Whether a metadata request for an unknown topic creates it.'),
   define(
     'auto.create.topics.per.second',
     'INT',
     '100',
-    'Topics a second that may make themselves; bursts up to eleven times as many. Ours.',
+    'Topics that may be auto-created per second, with bursts of up to eleven times as many. Trunkline only.',
     {
       check: atLeast(1),
     },
   ),
-  define('max.partitions', 'INT', '20000', 'Partitions of all topics together; one more is refused. Ours.', {
+  define('max.partitions', 'INT', '20000', 'Maximum number of partitions across all topics. Trunkline only.', {
     check: between(1, 1_000_000),
   }),
   define('delete.topic.enable', 'BOOLEAN', 'true', 'Whether topics may be deleted.'),

@@ -13,10 +13,16 @@ const FOLLOWERS: readonly ConfigDefinition[] = [
     'Milliseconds a follower may be behind its leader’s end before it leaves the ISR.',
     { check: atLeast(1) },
   ),
-  define('replica.fetch.max.bytes', 'INT', '4194304', 'Bytes of a partition in a fetch; a quarter to catch up.', {
-    check: atLeast(0),
-  }),
-  define('replica.fetch.response.max.bytes', 'INT', '10485760', 'Bytes of one answer to a follower.', {
+  define(
+    'replica.fetch.max.bytes',
+    'INT',
+    '4194304',
+    'Maximum bytes per partition in a follower fetch; a quarter of it while catching up.',
+    {
+      check: atLeast(0),
+    },
+  ),
+  define('replica.fetch.response.max.bytes', 'INT', '10485760', 'Maximum size of a response to a follower fetch.', {
     check: atLeast(0),
   }),
   define('replica.fetch.min.bytes', 'INT', '1', 'Bytes for which a follower’s fetch waits at its leader.', {
@@ -25,13 +31,13 @@ const FOLLOWERS: readonly ConfigDefinition[] = [
   define('replica.fetch.wait.max.ms', 'INT', '500', 'Milliseconds a follower’s fetch waits at its leader.', {
     check: atLeast(0),
   }),
-  define('replica.fetch.backoff.ms', 'INT', '1000', 'Milliseconds a follower rests after a fetch that failed.', {
+  define('replica.fetch.backoff.ms', 'INT', '1000', 'Maximum backoff of a follower after a failed fetch.', {
     check: atLeast(0),
   }),
   define('replica.socket.timeout.ms', 'INT', '30000', 'Milliseconds a follower’s request may take.', {
     check: atLeast(1),
   }),
-  define('num.replica.fetchers', 'INT', '1', 'Fetches side by side from each leader’s broker.', {
+  define('num.replica.fetchers', 'INT', '1', 'Concurrent fetches that a follower keeps open to each leader.', {
     check: atLeast(1),
     update: CLUSTER,
   }),
@@ -70,7 +76,13 @@ const THROTTLES: readonly ConfigDefinition[] = [
       check: atLeast(1),
     },
   ),
-  define('replication.quota.window.size.seconds', 'INT', '1', 'Seconds of one such window.', { check: atLeast(1) }),
+  define(
+    'replication.quota.window.size.seconds',
+    'INT',
+    '1',
+    'Length of one window for measuring the rate of throttled replicas.',
+    { check: atLeast(1) },
+  ),
 ];
 
 /** When the controller elects leaders by itself. */
@@ -79,7 +91,7 @@ const ELECTIONS: readonly ConfigDefinition[] = [
     'unclean.leader.election.interval.ms',
     'LONG',
     '300000',
-    'Milliseconds between two looks for partitions without leader that may be led by any replica.',
+    'Interval between checks for leaderless partitions that allow an unclean election.',
     { check: atLeast(1) },
   ),
 ];
