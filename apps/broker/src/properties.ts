@@ -10,6 +10,8 @@ export interface Properties {
   readonly problems: readonly ConfigProblem[];
   /** Entries that are valid but unlikely to mean what their author intended. */
   readonly warnings: readonly string[];
+  /** By key: the likely cause, should the value turn out to be invalid. */
+  readonly hints: ReadonlyMap<string, string>;
 }
 
 /** Free-text settings: a mistake in any other value fails its validation. */
@@ -35,6 +37,7 @@ export function parseProperties(text: string, file: string): Properties {
   const lines = new Map<string, number>();
   const problems: ConfigProblem[] = [];
   const warnings: string[] = [];
+  const hints = new Map<string, string>();
   for (const { entry, line } of logicalLines(text)) {
     const [, rawKey = '', rawValue = ''] = /^((?:\\.|[^\s=:\\])*)\s*(?:[=:]\s*)?(.*)$/s.exec(entry) ?? [];
     const key = unescape(rawKey);
@@ -46,12 +49,15 @@ export function parseProperties(text: string, file: string): Properties {
     const value = unescape(rawValue).trimEnd();
     values.set(key, value);
     lines.set(key, line);
-    const pitfall = FREE_TEXT.test(key) ? pitfallOf(rawValue.trimEnd()) : undefined;
-    if (pitfall !== undefined) {
+    const pitfall = pitfallOf(rawValue.trimEnd());
+    if (pitfall === undefined) hints.delete(key);
+    else hints.set(key, pitfall);
+    if (pitfall !== undefined && FREE_TEXT.test(key)) {
       warnings.push(`${file}, line ${line}: ${key} is read as ${JSON.stringify(value)}: ${pitfall}`);
     }
   }
-  return { values, lines, problems, warnings };
+  if (values.size === 0) warnings.push(`${file} contains no settings`);
+  return { values, lines, problems, warnings, hints };
 }
 
 /** Joins lines that end in a backslash, and skips comments and blank lines. */

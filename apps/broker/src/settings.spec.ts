@@ -67,6 +67,18 @@ describe('settings', () => {
     );
   });
 
+  it.each([
+    ['listeners="PLAINTEXT://a:1"', '(quotes are part of the value)'],
+    ['num.partitions=4 # was 2', '(a comment must be on a line of its own)'],
+  ])('name the likely cause of the invalid line %s', (line, hint) => {
+    expect(() => read({ config: file(line) })).toThrow(hint);
+  });
+
+  it('warn about an empty file', () => {
+    const config = file('');
+    expect(read({ config }).warnings).toEqual([`${config} contains no settings`]);
+  });
+
   it('take the data directory from the flag, TRUNKLINE_LOG_DIRS, TRUNKLINE_DATA_DIR or the file, in that order', () => {
     const config = file('log.dirs=/file');
     const both = { TRUNKLINE_LOG_DIRS: '/dirs', TRUNKLINE_DATA_DIR: '/data' };

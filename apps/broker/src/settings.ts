@@ -13,7 +13,7 @@ import type { LogLevel } from '@trunkline/platform';
 import { APP_SETTINGS } from './app-settings.js';
 import { DATA_DIR_VARIABLE, dataDirFromEnvironment } from './data-dir.js';
 import type { FlagValues } from './flags.js';
-import { readProperties } from './properties.js';
+import { type Properties, readProperties } from './properties.js';
 
 /** The settings of the broker and of the program around it. */
 export interface Settings {
@@ -59,13 +59,16 @@ export function readSettings(flags: FlagValues, environment: NodeJS.ProcessEnv):
   const problems: ConfigProblem[] = [...(file?.problems ?? [])];
   const own = new Map<string, string>();
   const brokerSources = sources.map((source) => takeAppSettings(source, own, problems));
-  let broker: BrokerConfig;
+  let broker: BrokerConfig | undefined;
   try {
     broker = brokerConfig(brokerSources, hostname());
   } catch (error) {
-    throw error instanceof ConfigFault ? ConfigFault.of([...problems, ...error.problems]) : error;
+    if (!(error instanceof ConfigFault)) throw error;
+    problems.push(...error.problems);
   }
-  if (problems.length > 0) throw ConfigFault.of(problems);
+  if (broker === undefined || problems.length > 0) {
+    throw ConfigFault.of(file === undefined ? problems : problems.map((problem) => withHint(problem, file)));
+  }
 
   const value = (name: string): string =>
     own.get(name) ?? APP_SETTINGS.find((setting) => setting.name === name)?.default ?? '';
@@ -76,6 +79,11 @@ export function readSettings(flags: FlagValues, environment: NodeJS.ProcessEnv):
     logFormat: value('log.format') as 'plain' | 'json',
     warnings: [...(file?.warnings ?? []), ...warnings, ...dataDirWarnings(sources)],
   };
+}
+
+function withHint({ key, message }: ConfigProblem, file: Properties & SettingsSource): ConfigProblem {
+  const hint = message.startsWith(`${originOf(file, key)}:`) ? file.hints.get(key) : undefined;
+  return { key, message: hint === undefined ? message : `${message} (${hint})` };
 }
 
 /** Moves the program's own settings from `source` to `own`, and returns the rest. */
