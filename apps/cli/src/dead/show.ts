@@ -19,8 +19,7 @@ export function deadTable(groups: readonly ListedDead[]): TableView {
 }
 
 export function shownLetter(letter: DeadLetter): object {
-  const { offset, key, value, diedAtMs, origin, attempts, redrives, isRedriven } = letter;
-  const error = { ...letter.error, stack: stackOf(letter) };
+  const { offset, key, value, diedAtMs, error, origin, attempts, redrives, isRedriven } = letter;
   const texts = { key: payloadText(key), value: payloadText(value) };
   return { offset, time: showTime(diedAtMs), error, attempts, origin, ...texts, redrives, isRedriven };
 }
@@ -28,7 +27,7 @@ export function shownLetter(letter: DeadLetter): object {
 /** The error, the origin, the payload and the stack trace. */
 export function letterText(letter: DeadLetter): string {
   const { offset, key, value, diedAtMs, error, origin, attempts, isRedriven } = letter;
-  const stack = stackOf(letter)?.split(/\r?\n/) ?? [];
+  const stack = error.stack?.split(/\r?\n/) ?? [];
   const from = `${origin.channel} ${origin.partition}/${origin.offset}`;
   const said = key === null ? '' : `, key ${plainText(payloadText(key) ?? '')}`;
   return [
@@ -37,10 +36,6 @@ export function letterText(letter: DeadLetter): string {
     `  ${plainText(payloadText(value) ?? '(tombstone)')}`,
     ...stack.map((line) => `    ${plainText(line, true)}`),
   ].join('\n');
-}
-
-function stackOf({ headers }: DeadLetter): string | undefined {
-  return payloadText(headers.get('tl-error-stack') ?? null) ?? undefined;
 }
 
 export function redriveText({ matched, redriven, quarantined, isDryRun }: RedriveReport): string {

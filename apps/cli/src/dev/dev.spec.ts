@@ -32,6 +32,10 @@ describe('trunkline dev', () => {
     expect(await cli.json('dead', 'redrive', 'sample.jobs', '-w', 'key=bob', '--dry-run')).toMatchObject([
       { matched: 1 },
     ]);
+    expect(await cli.output('dead', 'show', 'sample.jobs')).toMatch(/\n {8}at .*sample\.ts:\d+/);
+    expect(await cli.json('dead', 'show', 'sample.jobs', '-w', 'key=bob')).toMatchObject([
+      { error: { stack: expect.stringContaining('sample.ts') } },
+    ]);
     expect(await cli.run(['dead', 'show', 'sample.ticks'])).toMatchObject({ code: 0, stdout: '' });
     expect(await cli.run(['dead', 'redrive', 'sample', '--yes'])).toMatchObject({ code: 1, stdout: '' });
   });

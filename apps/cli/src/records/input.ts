@@ -56,7 +56,8 @@ export async function* readMessages(
   if (input === undefined || input === 'lines') {
     const isChecked = input === undefined && keySeparator === undefined;
     for await (const { text, number } of isChecked ? checkedLines(lines, name, context.warn) : lines) {
-      if (text !== '') yield message(text, `${name}, line ${number}`);
+      const isBlank = text === '' || (keySeparator !== undefined && !text.includes(keySeparator) && text.trim() === '');
+      if (!isBlank) yield message(text, `${name}, line ${number}`);
     }
     return;
   }

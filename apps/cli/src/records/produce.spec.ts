@@ -101,6 +101,11 @@ describe('produce from a file', () => {
     expect(await stored()).toEqual(['base64://4ADQo=', '{"é":1}']);
   });
 
+  it('skips a line of spaces between lines with keys', async () => {
+    expect(await produceFile('a:1\r\n  \r\nb:2', ['-K', ':'])).toMatchObject({ code: 0, stderr: '' });
+    expect(await stored()).toEqual(['1', '2']);
+  });
+
   it('reports a missing or empty file', async () => {
     expect((await cli.run(['produce', topic, '-f', join(dir, 'none')])).stderr).toContain('none: no such file');
     expect((await produceFile('\ufeff')).stderr).toContain('contains no messages');
