@@ -80,7 +80,7 @@ describe('what a handler ends with', () => {
     return { errors, log() {}, warn() {}, debug() {}, error: (message: unknown) => void errors.push(message) };
   }
 
-  it('is logged by Nest when it is an error, and not when it is an answer', async () => {
+  it('is logged as an error once, by the bus, when the message is dead-lettered', async () => {
     const tried: number[] = [];
     @Injectable()
     class Worker {
@@ -98,8 +98,11 @@ describe('what a handler ends with', () => {
     await until('all attempts', () => tried.filter((id) => id === 3).length === 3);
     await until('the second attempt', () => tried.filter((id) => id === 2).length === 2);
     expect(tried.filter((id) => id === 1)).toEqual([1]);
-    const said = logger.errors.filter((each) => each instanceof Error).map(String);
-    expect(new Set(said)).toEqual(new Set(['TypeError: a mistake']));
+    await until('both dead letters', () => bus.health().lanes[0]?.deadLettered === 2);
+    expect(logger.errors.map(String).toSorted()).toEqual([
+      expect.stringContaining('dead-lettered after attempt 1 failed: Reject: never'),
+      expect.stringContaining('dead-lettered after attempt 3 failed: TypeError: a mistake'),
+    ]);
   });
 
   it('is what a filter makes of it; a filter that returns nothing has not handled it', async () => {
