@@ -109,7 +109,10 @@ it('import and require share one copy', async () => {
 });
 
 it.each([
-  ['trunkline', /libs\/(broker|client|protocol|engine-\w+)\/|class-validator|prom-client|opentelemetry|microservices/],
+  [
+    'trunkline',
+    /libs\/(broker|client|protocol|engine-\w+)\/|class-validator|prom-client|opentelemetry|@nestjs\/microservices/,
+  ],
   ['trunkline/bus', /libs\/(broker|client|nest|engine-\w+)\/|@nestjs/],
   ['trunkline/kafka', /libs\/(broker|log|nest)\/|@nestjs/],
   ['trunkline/client', /libs\/(broker|bus|nest)\/|@nestjs/],
@@ -166,9 +169,14 @@ describe('the programs', () => {
   });
 
   it('trunkline dev shows the three patterns', async () => {
-    const dev = project.start('trunkline', ['dev', '--port', String(await freePort())]);
-    await dev.printed(/^ready/m);
-    for (const pattern of [/topic/, /queue/, /call/]) await dev.printed(pattern);
+    const dev = project.start('trunkline', ['dev', '--port', '0']);
+    const [, brokers = ''] = await dev.printed(/^ready (\S+)\n/m);
+    const cli = (...args: string[]): Promise<string> => project.run('trunkline', ...args, '--brokers', brokers);
+    await cli('produce', 'sample.events', '{"order":1}');
+    await cli('produce', 'sample.jobs', '{"to":"ada"}');
+    expect(await cli('request', 'sample.hello', '{"name":"Ada"}')).toContain('hello Ada');
+    await dev.printed(/topic sample.events: received {"order":1}/);
+    await dev.printed(/queue sample.jobs: completed {"to":"ada"}/);
     await dev.stop();
     expect(dev.output()).not.toContain('npx');
   });
