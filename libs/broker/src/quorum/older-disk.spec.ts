@@ -1,4 +1,4 @@
-import { cp, rm, stat, truncate } from 'node:fs/promises';
+import { cp, rename, rm, stat, truncate } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, silentLogger } from '@trunkline/kernel';
 import { CreateTopics, Metadata } from '@trunkline/protocol';
@@ -19,9 +19,13 @@ const logger = (node: number): Logger => ({
   warn: (text) => void warnings.push(text),
 });
 
+// Only the leader knows how far a voter had come, and it resigns 1.5 fetch timeouts after it loses its majority. It has to
+// stay leader while both other voters are down and one of them restarts.
+const config = { 'controller.quorum.fetch.timeout.ms': '5000' };
+
 beforeEach(async () => {
   warnings = [];
-  cluster = await startTestCluster({ nodes: 3, voters: 3, logger });
+  cluster = await startTestCluster({ nodes: 3, voters: 3, logger, config });
 });
 afterEach(() => cluster.stop());
 
@@ -47,8 +51,8 @@ async function putOlderCopyBack(leader: number, id: number, third: number): Prom
   await cluster.crash(third);
   await create(leader, 'precious');
   await cluster.crash(id);
-  await rm(dataDir, { recursive: true });
-  await cp(`${dataDir}-backup`, dataDir, { recursive: true });
+  await rename(dataDir, `${dataDir}-replaced`);
+  await rename(`${dataDir}-backup`, dataDir);
   return dataDir;
 }
 
