@@ -1,0 +1,24 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from '@jest/globals';
+import { LAYERS } from './table.js';
+
+const read = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
+const root = read('package.json');
+const shipped = [
+  ...Object.keys(LAYERS)
+    .filter((lib) => lib !== 'streams')
+    .map((lib) => `libs/${lib}`),
+  'apps/cli',
+  'apps/broker',
+];
+
+// The build checks static imports. This also covers the packages that are loaded lazily.
+it.each(shipped)('the root package declares every third-party package of %s', (workspace) => {
+  const { dependencies, peerDependencies } = read(`${workspace}/package.json`);
+  const pinned = { ...root.dependencies, ...root.optionalDependencies };
+  const undeclared = Object.entries({ ...dependencies, ...peerDependencies }).filter(
+    ([name, version]) =>
+      !name.startsWith('@trunkline/') && !(name in root.peerDependencies) && pinned[name] !== version,
+  );
+  expect(undeclared).toEqual([]);
+});
