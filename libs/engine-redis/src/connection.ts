@@ -23,12 +23,10 @@ export class Connection {
     name: string,
   ) {
     this.client = clientOf(settings, `trunkline-${name}`);
-    this.client.on('ready', () => (this.#trouble = undefined));
-    this.client.on('error', (reason: unknown) => {
-      const text = saidBy(reason);
-      // After a failed login, ioredis 5 also reports that its ready check found the socket closed. Keep the cause.
-      if (this.#trouble === undefined || !text.startsWith("Stream isn't writeable")) this.#trouble = text;
+    this.client.on('ready', () => {
+      if (isReady(this.client)) this.#trouble = undefined;
     });
+    this.client.on('error', (reason: unknown) => (this.#trouble = saidBy(reason)));
     this.client.on('close', () => (this.#trouble ??= 'the connection was closed'));
   }
 
@@ -50,7 +48,7 @@ export class Connection {
     } finally {
       timer.cancel();
     }
-    if (this.client.status === 'ready') return;
+    if (isReady(this.client)) return;
     this.close();
     throw asTrunklineError(new Error(this.#trouble ?? `no answer within ${connectTimeoutMs} ms`), this.settings.where);
   }
@@ -81,6 +79,8 @@ export class Connection {
   }
 
   #call(command: string, args: readonly Argument[], asBytes: boolean): Promise<unknown> {
+    // ioredis would send a SUBSCRIBE ahead of its own handshake, which then fails in subscriber mode.
+    if (this.client.status === 'connect') return Promise.reject(new Error('the connection is not ready yet'));
     return asBytes ? this.client.callBuffer(command, [...args]) : this.client.call(command, [...args]);
   }
 
@@ -97,6 +97,11 @@ export class Connection {
 
 /** What a command may carry. Bytes are Buffers: ioredis makes a text of any other array. */
 export type Argument = string | number | Buffer;
+
+/** After a failed login, ioredis 5.4 still reports `ready` if the default user may run INFO, although it has closed the socket. */
+function isReady(client: Redis | Cluster): boolean {
+  return client.status === 'ready' && (!('stream' in client) || client.stream.writable);
+}
 
 function saidBy(reason: unknown): string {
   const error = asError(reason);

@@ -1,4 +1,4 @@
-import type { Cluster, Redis } from 'ioredis';
+import type { Redis } from 'ioredis';
 import { ioredis } from './ioredis.js';
 import { asTrunklineError } from './errors.js';
 import { leaseKey } from './keys.js';

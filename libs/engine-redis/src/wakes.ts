@@ -16,6 +16,7 @@ export class Wakes {
   readonly #connection: Connection;
   readonly #heard = new Map<string, Set<Heard>>();
   #timer: Timer | undefined;
+  #lastCommand: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly settings: RedisSettings) {
     this.#connection = new Connection(settings, 'wakes');
@@ -47,15 +48,26 @@ export class Wakes {
     const stop = (): void => {
       if (!all.delete(heard) || all.size > 0 || this.#heard.get(name) !== all) return;
       this.#heard.delete(name);
-      this.#connection.ask('unsubscribe', [name]).catch(() => {}); // A connection that went hears nothing any more.
+      this.#send('unsubscribe', name).catch(() => {}); // A connection that went hears nothing any more.
     };
     try {
-      await this.#connection.ask('subscribe', [name]);
+      await this.#send('subscribe', name);
     } catch (reason) {
       stop();
       throw reason;
     }
     return stop;
+  }
+
+  /**
+   * In a cluster, commands go out one at a time. ioredis opens the subscriber connection on the first one; in ioredis 5 a
+   * second one can overtake the handshake, which then fails in subscriber mode.
+   */
+  #send(command: 'subscribe' | 'unsubscribe', name: string): Promise<unknown> {
+    const send = (): Promise<unknown> => this.#connection.ask(command, [name]);
+    if (!this.#connection.client.isCluster) return send();
+    this.#lastCommand = this.#lastCommand.then(send, send);
+    return this.#lastCommand;
   }
 
   #tick(): void {
