@@ -26,7 +26,8 @@ import { MetadataEvents } from './figures/metadata-events.js';
 import { GroupCoordinator } from './groups/group-coordinator.js';
 import { HANDLERS } from './handlers/index.js';
 import { DataPath } from './data-path.js';
-import { holdDirectory, openDirectories } from './directories/open-directories.js';
+import { holdDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
+import { requireKnownPartitions, requireMetadataDirectory } from './directories/unknown-partitions.js';
 import { loggingMissingCodecs } from './missing-codecs.js';
 import { ActiveController } from './node/active-controller.js';
 import { ClusterLinks } from './node/cluster-links.js';
@@ -230,6 +231,7 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
   const identity = await identityOf({ config, disk, random, clusterId: options.clusterId, askVoters });
   const { clusterId, directoryId } = identity;
   const found = await openDirectories({ config, disk, random, logger, identity, opened });
+  await requireMetadataDirectory(options);
   const { log, quorum, close } = await metadataLogOf({ ...options, identity, peers });
   opened.add(async () => close());
   const metadata = await MetadataManager.open({
@@ -238,10 +240,12 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
     log,
     clusterId,
     isHeld: !cluster.isAlone,
+    ignoresCase: await ignoresCase(disk, found),
     bytesBetweenSnapshots: config.integer('metadata.log.max.record.bytes.between.snapshots'),
   });
   here.metadata = metadata;
   opened.add(() => metadata.close());
+  if (cluster.isAlone) await requireKnownPartitions(options, metadata); // A cluster node checks once it has caught up.
   const controllerChannel = new RoutedControllerChannel({
     nodeId,
     metadata,

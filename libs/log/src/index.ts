@@ -11,3 +11,4 @@ export { TailBudget } from './tail-cache.js';
 export { type KnownWatermark } from './watermark-file.js';
 export { readWhole, replaceFile } from './checkpoint-file.js';
 export { TEMPORARY } from './log-files.js';
+export { readOwnIdentity } from './log-identity.js';

@@ -28,3 +28,21 @@ export function offsetOfName(name: string, suffix: Suffix): Offset | undefined {
   if (!/^\d+$/.test(digits) || !Number.isSafeInteger(Number(digits))) return undefined;
   return offset(Number(digits));
 }
+
+const FIXED_NAMES = new Set([EPOCH_FILE, START_FILE, RECOVERY_FILE, IDENTITY_FILE, FUTURE_FILE, REPLACED_FILE]);
+
+/** Whether a log writes a file of this name, finished or temporary. */
+export function isLogFile(name: string): boolean {
+  const finished = name.endsWith(TEMPORARY) ? name.slice(0, -TEMPORARY.length) : name;
+  return FIXED_NAMES.has(finished) || Object.values(SUFFIX).some((each) => offsetOfName(finished, each) !== undefined);
+}
+
+/** Whether this is a half-written file of a log. */
+export function isUnfinished(name: string): boolean {
+  return name.endsWith(TEMPORARY) && isLogFile(name);
+}
+
+/** Whether a directory with these names holds at most what a crash during the creation of a log leaves. */
+export function isBlank(names: Iterable<string>): boolean {
+  return [...names].every((name) => name === FUTURE_FILE || isUnfinished(name));
+}

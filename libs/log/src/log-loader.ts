@@ -1,18 +1,19 @@
-import { ApiError, fromUtf8, type Offset, offset, utf8 } from '@trunkline/kernel';
+import { type Offset, offset } from '@trunkline/kernel';
 import { checkpointNumber, parseCheckpoint, readWhole, replaceFile } from './checkpoint-file.js';
 import { EpochCache } from './epoch-cache.js';
 import {
   EPOCH_FILE,
   fileName,
-  FUTURE_FILE,
   IDENTITY_FILE,
+  isBlank,
+  isUnfinished,
   offsetOfName,
   RECOVERY_FILE,
   START_FILE,
   SUFFIX,
-  TEMPORARY,
 } from './log-files.js';
-import type { LogIdentity, LogOptions } from './log-options.js';
+import { foreignDirectory, formatIdentity, identityMismatch, isSamePartition, parseIdentity } from './log-identity.js';
+import type { LogOptions } from './log-options.js';
 import { loadSnapshot, restoreProducers } from './producer-restore.js';
 import { encodeSnapshot } from './producer-snapshot.js';
 import { ProducerState } from './producer-state.js';
@@ -78,22 +79,21 @@ class Loader {
     const { disk, identity } = this.options;
     await disk.makeDir(this.#dir);
     this.#names = new Set(await disk.list(this.#dir));
-    for (const name of this.#names) {
-      if (!name.endsWith(TEMPORARY)) continue;
-      await disk.remove(`${this.#dir}/${name}`);
-      this.#names.delete(name);
+    const isNew = !this.#names.has(IDENTITY_FILE);
+    if (!isNew) await this.#checkIdentity();
+    else if (!isBlank(this.#names)) {
+      throw foreignDirectory(this.#dir, `it holds files, and no ${IDENTITY_FILE} that says of which topic`);
     }
-    if (this.#names.has(IDENTITY_FILE)) await this.#checkIdentity();
-    else if ([...this.#names].every((name) => name === FUTURE_FILE)) {
-      await replaceFile(disk, this.#dir, IDENTITY_FILE, formatIdentity(identity));
-      await disk.syncDir(parentOf(this.#dir));
-    } else throw foreign(this.#dir, `it holds files, and no ${IDENTITY_FILE} that says of which topic`);
+    for (const name of this.#names) if (isUnfinished(name)) await this.#removeFile(name);
+    if (!isNew) return;
+    await replaceFile(disk, this.#dir, IDENTITY_FILE, formatIdentity(identity));
+    await disk.syncDir(parentOf(this.#dir));
   }
 
   async #checkIdentity(): Promise<void> {
-    const { topicId } = this.options.identity;
+    const { identity } = this.options;
     const found = parseIdentity(await this.#read(IDENTITY_FILE), `${this.#dir}/${IDENTITY_FILE}`);
-    if (found !== topicId) throw foreign(this.#dir, `it holds topic id ${found}, and ${topicId} was expected`);
+    if (!isSamePartition(found, identity)) throw foreignDirectory(this.#dir, identityMismatch(found, identity));
   }
 
   async #readCheckpoints(): Promise<void> {
@@ -305,37 +305,6 @@ class Loader {
   }
 }
 
-/** Of `partition.metadata`, Kafka's. */
-const IDENTITY_VERSION = 0;
-
-function formatIdentity({ topicId, topic, partition }: LogIdentity): Uint8Array {
-  return utf8(`version: ${IDENTITY_VERSION}\ntopic_id: ${topicId}\ntopic: ${topic}\npartition: ${partition}\n`);
-}
-
-/**
- * The topic id in a `partition.metadata`. Throws ApiError UNSUPPORTED_VERSION for a form that only a newer version knows,
- * and KAFKA_STORAGE_ERROR for what cannot be understood: such data is not used, and not taken for another topic's.
- */
-export function parseIdentity(bytes: Uint8Array, path: string): string {
-  const text = fromUtf8(bytes);
-  const version = /^version: (\d{1,9})$/m.exec(text)?.[1];
-  const topicId = /^topic_id: ([\w-]{22})$/m.exec(text)?.[1];
-  if (version !== undefined && Number(version) > IDENTITY_VERSION) {
-    const why = `${path} says version: ${version}, and this broker knows version: ${IDENTITY_VERSION}`;
-    throw new ApiError('UNSUPPORTED_VERSION', `${why}; it was written by a newer version: start that one on it`);
-  }
-  if (version !== undefined && topicId !== undefined) return topicId;
-  const missing = version === undefined ? 'version' : 'topic_id';
-  throw new ApiError(
-    'KAFKA_STORAGE_ERROR',
-    `${path} is malformed: there is no line "${missing}: ..." as it was written`,
-  );
-}
-
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(1, path.lastIndexOf('/')));
-}
-
-function foreign(dir: string, why: string): ApiError {
-  return new ApiError('KAFKA_STORAGE_ERROR', `${dir} cannot be used: ${why}`);
 }

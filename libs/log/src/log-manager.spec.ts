@@ -52,7 +52,7 @@ describe('the log manager', () => {
     await manager.deleteLog(orders);
     await manager.deleteLog(orders);
     expect(readdirSync(dir).filter((name) => !name.endsWith('-delete'))).toEqual(['mails-3']);
-    await disk.makeDir(`${dir}/x-0.idididididididididididi-delete`);
+    await disk.makeDir(`${dir}/x-0.ididididididididididid-delete`);
     await manager.close();
     await (await open()).close();
     expect(readdirSync(dir)).toEqual(['.kafka_cleanshutdown', 'mails-3']);

@@ -1,15 +1,21 @@
-import { ApiError, asError, systemCode, type Offset, type Timer } from '@trunkline/kernel';
-import { readWhole } from './checkpoint-file.js';
+import { ApiError, asError, type Offset, type Timer } from '@trunkline/kernel';
 import { type CleanStop, takeCleanMarker, writeCleanMarker } from './clean-marker.js';
 import { DiskRoom } from './disk-room.js';
 import type { LogConfig } from './log.js';
-import { IDENTITY_FILE } from './log-files.js';
-import { parseIdentity } from './log-loader.js';
+import { IDENTITY_FILE, isBlank } from './log-files.js';
+import {
+  dirName,
+  foreignDirectory,
+  identityMismatch,
+  isSamePartition,
+  readIdentity,
+  readOwnIdentity,
+} from './log-identity.js';
 import { DEFAULT_LOG_MANAGER_CONFIG, type LogManagerConfig } from './log-manager-config.js';
 import type { LogIdentity, LogOptions, LogWorld } from './log-options.js';
 import { PartitionLog } from './partition-log.js';
 import { isThere, markIn, namesIn, type ReplicaMark, removeMark, writeMark } from './replica-marks.js';
-import { removeOldStrays, strayName } from './strays.js';
+import { deletedName, removeDeleted, removeOldStrays, strayName } from './strays.js';
 import { TailBudget } from './tail-cache.js';
 import { Turns } from './turns.js';
 import { type KnownWatermark, readWatermarks, watermarkKey, writeWatermarks } from './watermark-file.js';
@@ -21,10 +27,6 @@ export interface LogManagerOptions extends LogWorld, Pick<LogOptions, 'onLogFail
   /** Hears when the volume cannot even be asked for its room; left out: it is logged. */
   readonly onVolumeLost?: (reason: Error) => void;
 }
-
-const DELETED = '-delete';
-/** File names end at 255 bytes; a topic's may be 249 long. */
-const NAME_PART_MAX = 180;
 
 /**
  * All logs of a data directory: opens them, deletes them, and makes the rounds (retention, recovery points, room on the
@@ -69,9 +71,7 @@ export class LogManager {
       return new Map<string, Offset>();
     });
     const manager = new LogManager(options, await takeCleanMarker(disk, dir), watermarks);
-    for (const name of await options.disk.list(options.dir)) {
-      if (name.endsWith(DELETED)) await options.disk.remove(`${options.dir}/${name}`);
-    }
+    await removeDeleted(options, dir);
     await manager.#room.look();
     manager.#every('retention', manager.#config.retentionCheckMs, () => manager.#removeOld());
     manager.#every('checkpoint', manager.#config.checkpointMs, () => manager.checkpoint());
@@ -94,7 +94,7 @@ export class LogManager {
 
   /** Logs that are here, or are about to be. */
   get size(): number {
-    return new Set([...this.#logs.keys(), ...this.#turns.names]).size;
+    return new Set([...[...this.#logs.keys()].map(foldCase), ...this.#turns.names]).size;
   }
 
   /** Whether a log failed since it was opened: it takes nothing any more, and its directory is not to be trusted. */
@@ -125,8 +125,8 @@ export class LogManager {
 
   /**
    * The log of a partition: the one that is open, the one that is on disk, or a new one. A directory with data of
-   * another topic of that name is set aside, and never used (C49). Rejects with ApiError
-   * KAFKA_STORAGE_ERROR when the log is damaged; all others are not concerned.
+   * an earlier topic of that name is set aside, and never used. Rejects with ApiError KAFKA_STORAGE_ERROR if the log is
+   * damaged or its directory holds anything else; other logs are not affected.
    */
   async openLog(identity: LogIdentity, config: LogConfig): Promise<PartitionLog> {
     return this.#openOnce(identity, config, false);
@@ -144,7 +144,7 @@ export class LogManager {
     const { topicId } = identity;
     return (
       this.#logOf(name, topicId) ??
-      (await this.#turns.run(name, async () => {
+      (await this.#exclusively(name, async () => {
         const known = this.#logOf(name, topicId);
         if (known !== undefined) return known;
         const opening = this.#open(name, identity, config, isFuture);
@@ -167,7 +167,7 @@ export class LogManager {
   async replicaAt(identity: LogIdentity): Promise<ReplicaMark | undefined> {
     const name = dirName(identity);
     const names = await namesIn(this.options.disk, `${this.dir}/${name}`);
-    if (!names.includes(IDENTITY_FILE) || (await this.#topicIdIn(name)) !== identity.topicId) return undefined;
+    if (!names.includes(IDENTITY_FILE) || !isSamePartition(await this.#identityIn(name), identity)) return undefined;
     return markIn(names);
   }
 
@@ -185,24 +185,34 @@ export class LogManager {
   /** Sets a replica's data aside: it is another one's turn. Returns where it lies; nobody uses it there. */
   async leaveAside(identity: LogIdentity): Promise<string> {
     const name = dirName(identity);
-    return await this.#turns.run(name, async () => {
+    return await this.#exclusively(name, async () => {
       await this.#letGo(name, identity);
-      return this.#setAside(name, identity, 'stray');
+      return this.#setAside(identity, 'stray');
     });
   }
 
-  /** Forgets a partition's data. Once it resolves, a crash will not bring it back; the bytes go soon after. */
+  /**
+   * Deletes a partition's data. Once it resolves, a crash will not bring it back; the files are removed soon after. A
+   * directory of that name that holds anything else is left alone.
+   */
   async deleteLog(identity: LogIdentity): Promise<void> {
     const name = dirName(identity);
-    await this.#turns.run(name, async () => {
+    await this.#exclusively(name, async () => {
       await this.#letGo(name, identity);
+      if (!(await this.#isDeletable(identity))) return;
       const { disk } = this.options;
-      if (!(await isThere(disk, `${this.dir}/${name}`))) return;
-      const found = await this.#topicIdIn(name);
-      if (found !== undefined && found !== identity.topicId) return; // Made anew since.
-      const gone = await this.#setAside(name, identity, 'deleted');
+      const gone = await this.#setAside(identity, 'deleted');
       this.#inBackground(disk.remove(gone));
     });
+  }
+
+  async #isDeletable(identity: LogIdentity): Promise<boolean> {
+    const { disk } = this.options;
+    const name = dirName(identity);
+    const path = `${this.dir}/${name}`;
+    if (!(await isThere(disk, path))) return false;
+    const found = await this.#identityIn(name);
+    return found === undefined ? disk.list(path).then(isBlank, () => false) : isSamePartition(found, identity);
   }
 
   async #letGo(name: string, { topicId }: LogIdentity): Promise<void> {
@@ -220,9 +230,8 @@ export class LogManager {
   async setAsideStrays(isKnown: (topicId: string, partition: number) => boolean): Promise<readonly string[]> {
     const strays: string[] = [];
     for (const name of await this.options.disk.list(this.dir)) {
-      if (!/-\d+$/.test(name)) continue;
       try {
-        const stray = await this.#turns.run(name, () => this.#setAsideStray(name, isKnown));
+        const stray = await this.#exclusively(name, () => this.#setAsideStray(name, isKnown));
         if (stray !== undefined) strays.push(stray);
       } catch (reason) {
         const dir = `${this.dir}/${name}`;
@@ -234,10 +243,9 @@ export class LogManager {
 
   /** In a turn of its own: the log may just open, since the replica came back to this node meanwhile. */
   async #setAsideStray(name: string, isKnown: (topicId: string, partition: number) => boolean) {
-    const topicId = this.#logs.has(name) ? undefined : await this.#topicIdIn(name);
-    if (topicId === undefined) return undefined;
-    const identity = identityOf(name, topicId);
-    return isKnown(topicId, identity.partition) ? undefined : this.#setAside(name, identity, 'stray');
+    const identity = this.#logs.has(name) ? undefined : await readOwnIdentity(this.options.disk, this.dir, name);
+    if (identity === undefined || isKnown(identity.topicId, identity.partition)) return undefined;
+    return this.#setAside(identity, 'stray');
   }
 
   /** A round of retention over all logs. Returns the number of segments that went. */
@@ -282,10 +290,11 @@ export class LogManager {
   async #open(name: string, identity: LogIdentity, config: LogConfig, isFuture: boolean): Promise<PartitionLog> {
     const { disk, logger } = this.options;
     const wasThere = await isThere(disk, `${this.dir}/${name}`);
-    const found = wasThere ? await this.#topicIdIn(name) : undefined;
-    if (found !== undefined && found !== identity.topicId) {
-      const aside = await this.#setAside(name, { ...identity, topicId: found as LogIdentity['topicId'] }, 'stray');
-      logger.warn('set aside the data of a deleted topic of the same name', { dir: aside, topicId: found });
+    const found = wasThere ? await this.#identityIn(name) : undefined;
+    if (found !== undefined && !isSamePartition(found, identity)) {
+      if (dirName(found) !== name) throw foreignDirectory(`${this.dir}/${name}`, identityMismatch(found, identity));
+      const aside = await this.#setAside(found, 'stray');
+      logger.warn('set aside the data of a deleted topic of the same name', { dir: aside, topicId: found.topicId });
     }
     if (isFuture) {
       await disk.makeDir(`${this.dir}/${name}`);
@@ -307,22 +316,20 @@ export class LogManager {
     return log;
   }
 
-  async #topicIdIn(name: string): Promise<string | undefined> {
-    const { disk } = this.options;
-    const dir = `${this.dir}/${name}`;
-    const names = await disk.list(dir).catch((reason: unknown): readonly string[] => {
-      if (systemCode(reason) === 'ENOTDIR') return []; // A file of somebody else's.
-      throw new ApiError('KAFKA_STORAGE_ERROR', `${dir} cannot be read: ${asError(reason).message}`);
-    });
-    const path = `${dir}/${IDENTITY_FILE}`;
-    return names.includes(IDENTITY_FILE) ? parseIdentity(await readWhole(disk, path), path) : undefined;
+  #identityIn(name: string): Promise<LogIdentity | undefined> {
+    return readIdentity(this.options.disk, `${this.dir}/${name}`);
   }
 
-  async #setAside(name: string, { topic, partition, topicId }: LogIdentity, as: 'stray' | 'deleted') {
+  /** Runs `task` after earlier work on the directory. Names that differ only in case may be the same directory. */
+  #exclusively<T>(name: string, task: () => Promise<T>): Promise<T> {
+    return this.#turns.run(foldCase(name), task);
+  }
+
+  async #setAside(identity: LogIdentity, as: 'stray' | 'deleted'): Promise<string> {
     const { disk, clock } = this.options;
+    const name = dirName(identity);
     this.#damaged.delete(name);
-    const unique = `${this.dir}/${topic.slice(0, NAME_PART_MAX)}-${partition}.${topicId}`;
-    const aside = as === 'stray' ? strayName(unique, clock.nowMs()) : `${unique}${DELETED}`;
+    const aside = `${this.dir}/${as === 'stray' ? strayName(identity, clock.nowMs()) : deletedName(identity)}`;
     if (as === 'deleted') await disk.remove(aside); // Of a former try that did not come to its end.
     await disk.rename(`${this.dir}/${name}`, aside);
     await disk.syncDir(this.dir);
@@ -372,16 +379,6 @@ export class LogManager {
   }
 }
 
-/** The directory of a partition, Kafka's own name. */
-function dirName({ topic, partition }: LogIdentity): string {
-  return `${topic}-${partition}`;
-}
-
-function identityOf(name: string, topicId: string): LogIdentity {
-  const at = name.lastIndexOf('-');
-  return {
-    topic: name.slice(0, at),
-    partition: Number(name.slice(at + 1)),
-    topicId: topicId as LogIdentity['topicId'],
-  };
+function foldCase(name: string): string {
+  return name.toLowerCase();
 }

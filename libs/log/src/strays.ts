@@ -1,32 +1,57 @@
 import { asError } from '@trunkline/kernel';
-import type { LogWorld } from './log-options.js';
+import { isLogFile } from './log-files.js';
+import { readIdentity } from './log-identity.js';
+import type { LogIdentity, LogWorld } from './log-options.js';
 
-/** Topic, partition and topic id, then since when; that was left out once. Nothing else is touched. */
+type StrayContext = Pick<LogWorld, 'disk' | 'clock' | 'logger'>;
+
+/** Topic, partition and topic id, then the time it was set aside. Early versions left the time out. */
 const STRAY = /^(.+-\d+\.[\w-]{22})(?:\.(\d{1,16}))?-stray$/;
+const DELETED = /^(.+-\d+\.[\w-]{22})-delete$/;
+/** File names are limited to 255 bytes, and a topic name may have 249. */
+const TOPIC_PART_LENGTH_MAX = 180;
 
-/** The name under which data lies that the metadata does not know, from `sinceMs` (since 1970) on. Nobody uses it there. */
-export function strayName(name: string, sinceMs: number): string {
-  return `${name}.${sinceMs}-stray`;
+/** The name of a log directory that the metadata does not know, set aside at `sinceMs` (since 1970). */
+export function strayName(identity: LogIdentity, sinceMs: number): string {
+  return `${uniqueName(identity)}.${sinceMs}-stray`;
+}
+
+/** The name of a log directory between its deletion and the removal of its files. */
+export function deletedName(identity: LogIdentity): string {
+  return `${uniqueName(identity)}-delete`;
+}
+
+/** Removes the directories of deletions that a crash interrupted. */
+export async function removeDeleted(context: StrayContext, dir: string): Promise<void> {
+  for (const name of await context.disk.list(dir)) {
+    const unique = DELETED.exec(name)?.[1];
+    if (unique === undefined) continue;
+    const path = `${dir}/${name}`;
+    try {
+      if (await isNamedByBroker(context, path, unique)) await context.disk.remove(path);
+    } catch (reason) {
+      context.logger.warn('a deleted partition could not be removed', { dir: path, why: asError(reason).message });
+    }
+  }
 }
 
 /**
  * Removes what was set aside `keptMs` ago or earlier. One that does not say since when, or was set aside by a clock that was
  * ahead, counts from now on. One that cannot be removed is logged; rejects only when `dir` cannot be read.
  */
-export async function removeOldStrays(
-  { disk, clock, logger }: Pick<LogWorld, 'disk' | 'clock' | 'logger'>,
-  dir: string,
-  keptMs: number,
-): Promise<void> {
+export async function removeOldStrays(context: StrayContext, dir: string, keptMs: number): Promise<void> {
+  const { disk, clock, logger } = context;
   for (const name of await disk.list(dir)) {
-    const found = STRAY.exec(name);
-    if (found === null) continue;
+    const [, unique, since] = STRAY.exec(name) ?? [];
+    if (unique === undefined) continue;
     const path = `${dir}/${name}`;
     const nowMs = clock.nowMs();
-    const sinceMs = Number(found[2] ?? Number.POSITIVE_INFINITY);
+    const sinceMs = Number(since ?? Number.POSITIVE_INFINITY);
+    if (sinceMs <= nowMs && nowMs - sinceMs < keptMs) continue;
     try {
-      if (sinceMs > nowMs) await disk.rename(path, `${dir}/${strayName(found[1]!, nowMs)}`);
-      else if (nowMs - sinceMs >= keptMs) {
+      if (!(await isNamedByBroker(context, path, unique))) continue;
+      if (sinceMs > nowMs) await disk.rename(path, `${dir}/${unique}.${nowMs}-stray`);
+      else {
         await disk.remove(path);
         logger.info('removed data that was set aside and not missed', { dir: path, keptMs });
       }
@@ -34,4 +59,14 @@ export async function removeOldStrays(
       logger.warn('data that was set aside could not be removed', { dir: path, why: asError(reason).message });
     }
   }
+}
+
+function uniqueName({ topic, partition, topicId }: LogIdentity): string {
+  return `${topic.slice(0, TOPIC_PART_LENGTH_MAX)}-${partition}.${topicId}`;
+}
+
+/** Whether the directory's content leads to its name. An interrupted removal may have left only some of the log's files. */
+async function isNamedByBroker({ disk }: StrayContext, path: string, unique: string): Promise<boolean> {
+  const identity = await readIdentity(disk, path);
+  return identity === undefined ? (await disk.list(path)).every(isLogFile) : uniqueName(identity) === unique;
 }

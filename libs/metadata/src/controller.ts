@@ -44,6 +44,8 @@ export interface ControllerOptions {
   readonly random: Random;
   /** What the controller's own node was started with: defaults of new topics, limits. */
   readonly statics: StaticBrokerConfig;
+  /** The node's file system ignores case, so topic names that differ only in case are rejected. Default: false. */
+  readonly ignoresCase?: boolean;
 }
 
 /** Groups, brokers and subscriptions to client metrics that may carry configs. */
@@ -81,8 +83,8 @@ export class Controller implements ReplicatedState<MetadataRecord> {
   #nextOffset = 0;
 
   constructor(private readonly options: ControllerOptions) {
-    const { statics, random } = options;
-    this.#topicControl = new TopicControl(this.#topics, this.#brokers, this.#configs, statics, random);
+    const { statics, random, ignoresCase } = options;
+    this.#topicControl = new TopicControl(this.#topics, this.#brokers, this.#configs, statics, random, ignoresCase);
     this.#replication = { topics: this.#topics, brokers: this.#brokers, configs: this.#configs, statics };
     this.#brokerControl = new BrokerControl(this.#replication, this.#features);
   }

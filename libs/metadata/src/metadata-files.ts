@@ -62,9 +62,13 @@ export async function noteTorn(disk: Disk, dir: string, endOffset: number): Prom
   await disk.syncDir(dir);
 }
 
-/** Removes what a crash left unfinished (C68). */
+/** Removes half-written snapshots and markers. Other temporary files are overwritten by their next use, or are not ours. */
 export async function removeUnfinished(disk: Disk, dir: string): Promise<void> {
-  for (const name of await disk.list(dir)) if (name.endsWith(TEMPORARY)) await disk.remove(`${dir}/${name}`);
+  for (const name of await disk.list(dir)) {
+    if (!name.endsWith(TEMPORARY)) continue;
+    const finished = name.slice(0, -TEMPORARY.length);
+    if (SNAPSHOT.test(finished) || finished === CLEAN_MARKER) await disk.remove(`${dir}/${name}`);
+  }
 }
 
 export async function removeCleanEnd(disk: Disk, dir: string): Promise<void> {

@@ -1,4 +1,13 @@
-import { ApiError, InvariantViolated, Lane, asError, invariant, type Decision, type Offset } from '@trunkline/kernel';
+import {
+  ApiError,
+  InvariantViolated,
+  Lane,
+  asError,
+  invariant,
+  type Decision,
+  type Offset,
+  type Uuid,
+} from '@trunkline/kernel';
 import { Controller, type ControllerOptions } from './controller.js';
 import type { MetadataDelta } from './delta.js';
 import { imageDifference } from './image-difference.js';
@@ -7,6 +16,7 @@ import type { MetadataImage } from './image.js';
 import type { ControllerRole, MetadataLog } from './metadata-log.js';
 import type { MetadataRecord } from './records.js';
 import { recordsOf } from './snapshot.js';
+import { TopicHistory } from './topic-history.js';
 
 /** Hears of each new image before anybody is answered for what is in it. Must not reject: see {@link MetadataManager}. */
 export type MetadataListener = (delta: MetadataDelta, image: MetadataImage) => Promise<void> | void;
@@ -67,6 +77,7 @@ export class MetadataManager {
   readonly #lane = new Lane('metadata', LANE_MAX);
   /** New images, and listeners that come. A round waits for its own image here, so this is a lane of its own. */
   readonly #imageLane = new Lane('metadata image', LANE_MAX);
+  readonly #topicHistory = new TopicHistory();
   #controller: Controller;
   #image: LoadedImage;
   #waiting: Waiting[] = [];
@@ -104,6 +115,11 @@ export class MetadataManager {
   /** The newest image that every listener has taken in. */
   get image(): MetadataImage {
     return this.#image;
+  }
+
+  /** True only if the log is known to have never created the topic. A log that begins with a snapshot cannot know. */
+  wasNeverCreated(topicId: Uuid): boolean {
+    return this.#topicHistory.wasNeverCreated(topicId);
   }
 
   /** Who leads the metadata log. With one voter that is this node, always. */
@@ -260,6 +276,7 @@ export class MetadataManager {
 
   #restored(records: readonly MetadataRecord[], endOffset: Offset): Promise<void> {
     return this.#imageLane.run(async () => {
+      if (endOffset > 0) this.#topicHistory.markIncomplete();
       const { image } = stepImage(emptyImage(this.#options.clusterId), records, endOffset);
       this.#controller = this.#controllerOf(image);
       await this.#publish(imageDifference(this.#image, image), image);
@@ -268,6 +285,7 @@ export class MetadataManager {
 
   #committed(records: readonly MetadataRecord[], endOffset: Offset): Promise<void> {
     return this.#imageLane.run(async () => {
+      this.#topicHistory.replay(records);
       const isOurs = this.#inFlight && this.#role.isActive;
       if (!isOurs) for (const record of records) this.#controller.replay(record);
       this.#controller.continueAt(endOffset); // The log has records of its own, too.

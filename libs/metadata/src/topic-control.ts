@@ -17,7 +17,7 @@ import {
   topicRecords,
   type NewTopic,
 } from './topic-decisions.js';
-import { INTERNAL_TOPICS, METADATA_TOPIC, collisionKey, topicNameFault } from './topic-name.js';
+import { INTERNAL_TOPICS, METADATA_TOPIC, collisionBetween, similarityKey, topicNameFault } from './topic-name.js';
 import type { Topics } from './topics.js';
 
 /** What became of one thing of a request: `error` says why nothing did. */
@@ -60,19 +60,21 @@ export class TopicControl {
     private readonly configs: Configs,
     private readonly statics: StaticBrokerConfig,
     private readonly random: Random,
+    private readonly ignoresCase: boolean = false,
   ) {}
 
   /** Makes topics, each for itself: one that cannot be made does not hinder the others. Names must differ. */
   create(wanted: readonly NewTopic[]): Decision<MetadataRecord, readonly CreateTopicOutcome[]> {
     const records: MetadataRecord[] = [];
-    const taken = new Map<string, string>();
+    const taken = new Map<string, readonly string[]>();
     const load = this.topics.load.copy();
     let partitionsLeft = this.#partitionsLeft();
     const response = wanted.map((topic): CreateTopicOutcome => {
       try {
         const made = this.#createOne(topic, taken, partitionsLeft, load);
         partitionsLeft -= made.outcome.partitionCount;
-        taken.set(collisionKey(topic.name), topic.name);
+        const key = similarityKey(topic.name);
+        taken.set(key, [...(taken.get(key) ?? []), topic.name]);
         records.push(...made.records);
         return made.outcome;
       } catch (reason) {
@@ -127,7 +129,7 @@ export class TopicControl {
 
   #createOne(
     topic: NewTopic,
-    taken: ReadonlyMap<string, string>,
+    taken: ReadonlyMap<string, readonly string[]>,
     partitionsLeft: number,
     load: Load,
   ): { readonly records: readonly MetadataRecord[]; readonly outcome: CreateTopicOutcome } {
@@ -138,13 +140,7 @@ export class TopicControl {
     if (this.topics.byName(name) !== undefined) {
       throw new ApiError('TOPIC_ALREADY_EXISTS', `Topic ${name} exists already`);
     }
-    const colliding = this.topics.collidingWith(name) ?? taken.get(collisionKey(name));
-    if (colliding !== undefined) {
-      throw new ApiError(
-        'INVALID_TOPIC_EXCEPTION',
-        `Topic ${name} collides with ${colliding}: they differ in . and _ only`,
-      );
-    }
+    this.#rejectCollision(name, taken.get(similarityKey(name)) ?? []);
     const configs = this.#configsOf(topic);
     const defaults = {
       partitionCount: brokerNumber(this.configs, this.statics, 'num.partitions'),
@@ -166,6 +162,16 @@ export class TopicControl {
       replicationFactor: placement[0]?.length ?? 0,
     };
     return { records: [...topicRecords(name, topicId, placement, this.brokers), ...configs], outcome };
+  }
+
+  #rejectCollision(name: string, inRequest: readonly string[]): void {
+    // An internal topic may not exist yet, and must still find its directory free.
+    const reserved = [METADATA_TOPIC, ...INTERNAL_TOPICS].filter((each) => each === name.toLowerCase());
+    for (const other of [...this.topics.similarTo(name), ...inRequest, ...reserved]) {
+      const why = collisionBetween(name, other, this.ignoresCase);
+      if (why !== undefined)
+        throw new ApiError('INVALID_TOPIC_EXCEPTION', `Topic ${name} collides with ${other}: ${why}`);
+    }
   }
 
   #configsOf({ name, configs }: NewTopic): readonly ConfigRecord[] {

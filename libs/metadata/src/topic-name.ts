@@ -22,6 +22,19 @@ export function topicNameFault(name: string): string | undefined {
   return 'The topic name may hold only the characters a-z, A-Z, 0-9, dot, underscore and hyphen';
 }
 
+/** Equal for all names that may collide: in metrics, or as directories on a case-insensitive file system. */
+export function similarityKey(name: string): string {
+  return collisionKey(name).toLowerCase();
+}
+
+/** Why two different topic names cannot both exist; undefined if they can. */
+export function collisionBetween(name: string, other: string, ignoresCase: boolean): string | undefined {
+  if (name === other) return undefined;
+  if (collisionKey(name) === collisionKey(other)) return 'they differ in . and _ only';
+  if (!ignoresCase || name.toLowerCase() !== other.toLowerCase()) return undefined;
+  return "they differ only in case, which the broker's file system ignores";
+}
+
 /** Names that differ only in `.` and `_` give metrics the same name, so only one of them may exist. */
 export function collisionKey(name: string): string {
   return name.replaceAll('.', '_');

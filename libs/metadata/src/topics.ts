@@ -3,7 +3,7 @@ import type { PartitionImage, TopicImage } from './image.js';
 import { changedPartition, partitionOf, withoutElr } from './image-parts.js';
 import { Load } from './placement.js';
 import type { MetadataRecord } from './records.js';
-import { collisionKey } from './topic-name.js';
+import { similarityKey } from './topic-name.js';
 
 interface TopicState extends TopicImage {
   readonly partitions: PartitionImage[];
@@ -13,7 +13,7 @@ interface TopicState extends TopicImage {
 export class Topics implements ReplicatedState<MetadataRecord> {
   readonly #byId = new Map<Uuid, TopicState>();
   readonly #idByName = new Map<string, Uuid>();
-  /** Names by what `.` and `_` have in common. */
+  /** Names by their {@link similarityKey}. */
   readonly #namesByKey = new Map<string, Set<string>>();
   /** What each broker has been given. */
   readonly load = new Load();
@@ -37,9 +37,9 @@ export class Topics implements ReplicatedState<MetadataRecord> {
     return id === undefined ? undefined : this.#byId.get(id);
   }
 
-  /** A topic, not `name` itself, whose name differs from it only in `.` and `_`. */
-  collidingWith(name: string): string | undefined {
-    return [...(this.#namesByKey.get(collisionKey(name)) ?? [])].find((other) => other !== name);
+  /** The topics whose names differ from `name` at most in case and in `.` and `_`. */
+  similarTo(name: string): Iterable<string> {
+    return this.#namesByKey.get(similarityKey(name)) ?? [];
   }
 
   replay(record: MetadataRecord): void {
@@ -99,14 +99,14 @@ export class Topics implements ReplicatedState<MetadataRecord> {
     invariant(!this.#idByName.has(name), 'a name belongs to one topic');
     this.#byId.set(id, { name, id, partitions: [] });
     this.#idByName.set(name, id);
-    const key = collisionKey(name);
+    const key = similarityKey(name);
     this.#namesByKey.set(key, (this.#namesByKey.get(key) ?? new Set()).add(name));
   }
 
   #remove({ id, name, partitions }: TopicState): void {
     this.#byId.delete(id);
     this.#idByName.delete(name);
-    const key = collisionKey(name);
+    const key = similarityKey(name);
     const names = this.#namesByKey.get(key);
     names?.delete(name);
     if (names?.size === 0) this.#namesByKey.delete(key);

@@ -24,5 +24,6 @@ export * from './until.js';
 export * from './sim-disk.js';
 export * from './sim-network.js';
 export * from './sim-random.js';
+export * from './case-insensitive-disk.js';
 export * from './gated-disk.js';
 export * from './log-fixture.js';

@@ -53,6 +53,16 @@ export async function openDirectories(options: OpenDirectoriesOptions): Promise<
   return found;
 }
 
+/** Whether the file system of any usable data directory ignores case, as is the default on macOS and Windows. */
+export async function ignoresCase(disk: Disk, directories: readonly FoundDirectory[]): Promise<boolean> {
+  for (const { path, id } of directories) {
+    if (id === undefined) continue;
+    // Every such directory has a file meta.properties: ENOTDIR means that it was found under the other spelling.
+    if ((await disk.list(`${path}/META.PROPERTIES`).catch(systemCode)) === 'ENOTDIR') return true;
+  }
+  return false;
+}
+
 async function openOne({ config, disk, random, identity, opened }: OpenDirectoriesOptions, path: string) {
   await holdDirectory(disk, path, opened);
   if ((await disk.list(path)).includes(METADATA_DIR)) {

@@ -1,7 +1,8 @@
-import { type Clock, type Logger, asError } from '@trunkline/kernel';
+import { type Clock, type Disk, type Logger, asError } from '@trunkline/kernel';
 import type { Endpoint, MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
 import type { DataPath } from '../data-path.js';
+import { requireKnownPartitions } from '../directories/unknown-partitions.js';
 import type { Opened } from '../opened.js';
 import type { Parts } from '../parts.js';
 import { StartFault } from '../start-fault.js';
@@ -13,6 +14,7 @@ import { ControllerRounds } from './controller-rounds.js';
 
 export interface JoinClusterOptions {
   readonly parts: Parts;
+  readonly disk: Disk;
   readonly dataPath: DataPath;
   readonly links: ClusterLinks;
   readonly opened: Opened;
@@ -103,6 +105,7 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
   await life.register(endPoints);
   // Not before: who is refused because its id lives already must not take that one's place as a controller.
   await Promise.all([joinControllers(options), life.caughtUp()]);
+  await requireKnownPartitions({ config, disk: options.disk }, metadata);
   await metadata.release();
   await dataPath.replicate({ brokerEpoch: () => life.epoch, peers: links.peers, controller: controllerChannel });
   dataPath.tellDirectories();
