@@ -27,7 +27,7 @@ import { GroupCoordinator } from './groups/group-coordinator.js';
 import { HANDLERS } from './handlers/index.js';
 import { DataPath } from './data-path.js';
 import { holdDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
-import { requireKnownPartitions, requireMetadataDirectory } from './directories/unknown-partitions.js';
+import { checkPartitions, requireMetadataDirectory } from './directories/partition-check.js';
 import { loggingMissingCodecs } from './missing-codecs.js';
 import { ActiveController } from './node/active-controller.js';
 import { ClusterLinks } from './node/cluster-links.js';
@@ -245,7 +245,7 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
   });
   here.metadata = metadata;
   opened.add(() => metadata.close());
-  if (cluster.isAlone) await requireKnownPartitions(options, metadata); // A cluster node checks once it has caught up.
+  if (cluster.isAlone) await checkPartitions(options, metadata); // A cluster node checks once it has caught up.
   const controllerChannel = new RoutedControllerChannel({
     nodeId,
     metadata,

@@ -37,6 +37,15 @@ export class EpochCache {
     return this.#reigns.findLast(({ startOffset }) => startOffset <= at)?.epoch;
   }
 
+  /**
+   * The highest leader epoch that a batch at `at` can have. The next entry's epoch is allowed too: after a crash during a
+   * truncation, an entry may start later than its first batch.
+   */
+  upperBoundAt(at: Offset): number {
+    const index = this.#reigns.findLastIndex(({ startOffset }) => startOffset <= at);
+    return index === -1 ? Number.POSITIVE_INFINITY : (this.#reigns[index + 1] ?? this.#reigns[index]!).epoch;
+  }
+
   /** The log ends at `end`: reigns that would begin there or later are forgotten. */
   truncateEnd(end: Offset): boolean {
     const before = this.#reigns.length;

@@ -1,4 +1,5 @@
 import { type Offset, offset } from '@trunkline/kernel';
+import { SegmentDamage } from './batch-check.js';
 import type { EpochCache } from './epoch-cache.js';
 import type { LogCheckpoints } from './log-checkpoints.js';
 import type { LogWorld } from './log-options.js';
@@ -8,6 +9,7 @@ import { encodeSnapshot } from './producer-snapshot.js';
 import type { ProducerState } from './producer-state.js';
 import { scanSegment } from './recovery.js';
 import { cutPoint, type SegmentChain } from './segment-chain.js';
+import { type ReadRules, spanAt } from './segment-read.js';
 import type { TailCache } from './tail-cache.js';
 
 /** Where a log starts and ends. */
@@ -26,7 +28,7 @@ export interface LogInside extends LogEnds {
   readonly producers: ProducerState;
   readonly writer: LogWriter;
   readonly tail: TailCache;
-  readonly indexIntervalBytes: number;
+  readonly rules: ReadRules;
 }
 
 /**
@@ -34,25 +36,26 @@ export interface LogInside extends LogEnds {
  * cut (KAFKA-10706). The steps stand in an order in which a crash after any of them leaves a log that opens.
  */
 export async function cutAt(log: LogInside, to: Offset): Promise<LogEnds> {
-  const { chain, checkpoints, epochs, producers, writer, world, indexIntervalBytes } = log;
+  const { chain, checkpoints, epochs, producers, writer, world, rules } = log;
   await writer.flush(log.endOffset);
   const last = chain.indexFor(to);
-  const cut = to >= log.endOffset ? undefined : await cutPoint(chain.all[last]!, to);
+  const cut = to >= log.endOffset ? undefined : await cutPoint(spanAt(chain.all, last, log.endOffset), to, rules);
   const end = cut?.end ?? log.endOffset;
   if (epochs.truncateEnd(end)) checkpoints.epochsChanged();
   await checkpoints.writeEpochs();
   if (cut === undefined) return log;
   if (checkpoints.recoveryPoint > end) await checkpoints.writeRecoveryPoint(end);
   if (log.startOffset > end) await checkpoints.writeStart(end); // The cut batch holds the start.
-  await restoreProducers(world, log.dir, chain.all, last, producers);
+  await restoreProducers(world, log.dir, chain.all, last, producers, rules);
   await chain.removeBehind(last);
   await chain.truncateActive(cut.position);
   const { active } = chain;
   active.sealed = false;
   const nowMs = world.clock.nowMs();
-  await scanSegment(active, world.crc32c, indexIntervalBytes, (batch) => {
+  const scan = await scanSegment(active, rules, (batch) => {
     if (batch.hasProducerId) producers.apply(batch, nowMs);
   });
+  if (scan.broken !== undefined) throw new SegmentDamage(active.path, scan.position, scan.nextOffset, scan.broken);
   await active.resume();
   log.tail.truncateTo(end);
   writer.truncated(end);

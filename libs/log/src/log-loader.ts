@@ -1,4 +1,5 @@
 import { type Offset, offset } from '@trunkline/kernel';
+import { allowsGaps, SegmentDamage } from './batch-check.js';
 import { checkpointNumber, parseCheckpoint, readWhole, replaceFile } from './checkpoint-file.js';
 import { EpochCache } from './epoch-cache.js';
 import {
@@ -19,6 +20,7 @@ import { encodeSnapshot } from './producer-snapshot.js';
 import { ProducerState } from './producer-state.js';
 import { DamagedLog, corruptLog, isTorn, type Scan, scanSegment } from './recovery.js';
 import { Segment } from './segment.js';
+import type { ReadRules } from './segment-read.js';
 
 /** A log as it was found on disk, whole and consistent. */
 export interface LoadedLog {
@@ -176,7 +178,8 @@ class Loader {
       const next = segments[index + 1];
       if (next === undefined || next.baseOffset > this.#recoveryPoint) return index;
       const end = (await segment.loadIndexes(this.#names)) ? await segment.endByIndex(this.options.crc32c) : undefined;
-      if (end === undefined || !this.#leadsTo(end, next.baseOffset)) await this.#rescanSealed(segment, next.baseOffset);
+      // A log rolls at its end offset, so even a compacted one has no gap between segments.
+      if (end !== next.baseOffset) await this.#rescanSealed(segment, next.baseOffset);
       segment.sealed = true;
       await segment.rest();
       await segment.rest();
@@ -187,15 +190,10 @@ class Loader {
   async #rescanSealed(segment: Segment, nextBase: Offset): Promise<void> {
     const scan = await this.#scan(segment, () => {});
     if (scan.broken !== undefined) throw corruptLog(segment, scan.position, scan.nextOffset, scan.broken);
-    if (!this.#leadsTo(scan.nextOffset, nextBase)) {
+    if (scan.nextOffset !== nextBase) {
       throw corruptLog(segment, scan.position, scan.nextOffset, `the next segment begins at offset ${nextBase}`);
     }
     await this.#seal(segment);
-  }
-
-  /** Only compaction leaves gaps between segments. */
-  #leadsTo(end: number, nextBase: number): boolean {
-    return this.options.config.compacts ? end <= nextBase : end === nextBase;
   }
 
   /** After a clean stop: indexes and snapshot are there, and the last batches lead to the end. undefined: they do not. */
@@ -210,7 +208,7 @@ class Loader {
 
   /** Reads everything from segment `first` on, cuts a torn tail, refuses corruption, and makes the rest durable. */
   async #recover(segments: Segment[], first: number): Promise<number> {
-    await restoreProducers(this.options, this.#dir, segments, first, this.#producers);
+    await this.#restoreProducers(segments, first);
     if (first > 0) await this.#writeSnapshot(segments[first]!.baseOffset);
     const nowMs = this.options.clock.nowMs();
     let end: number = segments[first]!.baseOffset;
@@ -243,12 +241,23 @@ class Loader {
     return end;
   }
 
+  async #restoreProducers(segments: readonly Segment[], first: number): Promise<void> {
+    try {
+      await restoreProducers(this.options, this.#dir, segments, first, this.#producers, this.#rules);
+    } catch (reason) {
+      if (!(reason instanceof SegmentDamage)) throw reason;
+      throw corruptLog({ path: reason.file }, reason.position, reason.offset, reason.why);
+    }
+  }
+
   async #judge(segments: readonly Segment[], index: number, scan: Scan | undefined, end: number): Promise<void> {
     const segment = scan === undefined ? segments[index - 1]! : segments[index]!;
     const position = scan?.position ?? segment.sizeBytes;
     const why = scan?.broken ?? `the next segment begins at offset ${segments[index]!.baseOffset}`;
     const torn =
-      end >= this.#recoveryPoint && (scan === undefined || (await isTorn(segment, position, end, this.options.crc32c)));
+      end >= this.#recoveryPoint &&
+      scan?.isComplete !== true &&
+      (scan === undefined || (await isTorn(segment, position, end, this.options.crc32c)));
     if (!torn) throw corruptLog(segment, position, end, why);
     this.options.logger.warn('cut a torn tail', {
       file: segment.path,
@@ -269,8 +278,14 @@ class Loader {
     if (scan !== undefined) await segments.at(-1)!.truncate(scan.position);
   }
 
-  #scan(segment: Segment, found: Parameters<typeof scanSegment>[3]): Promise<Scan> {
-    return scanSegment(segment, this.options.crc32c, this.options.config.indexIntervalBytes, found);
+  get #rules(): ReadRules {
+    const { crc32c, config } = this.options;
+    const { indexIntervalBytes } = config;
+    return { crc32c, epochs: this.#epochs, allowsGaps: allowsGaps(config), indexIntervalBytes };
+  }
+
+  #scan(segment: Segment, found: Parameters<typeof scanSegment>[2]): Promise<Scan> {
+    return scanSegment(segment, this.#rules, found);
   }
 
   async #seal(segment: Segment): Promise<void> {

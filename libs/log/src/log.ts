@@ -37,6 +37,8 @@ export interface Log {
   readonly durableEnd: Offset;
   /** Bytes of all segments. */
   readonly sizeBytes: number;
+  /** A read has found damaged records that are still in the log. */
+  readonly isDamaged?: boolean;
   /** Called synchronously after each move of `durableEnd`. One listener. */
   onDurable: ((durableEnd: Offset) => void) | undefined;
   /** Called once, when a write or sync failed: the log takes no more appends (KAFKA_STORAGE_ERROR) and reads are refused. */
@@ -52,9 +54,9 @@ export interface Log {
    */
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo;
   /**
-   * Appends the leader's batches byte for byte; they begin at `endOffset` or, after a gap that compaction left, behind
-   * it. Nothing is judged again: sequences and sizes were the leader's to judge (KAFKA-6003). Throws ApiError
-   * KAFKA_STORAGE_ERROR.
+   * Appends the leader's batches byte for byte. They begin at `endOffset` or, in a compacted log, after it. Sequences and
+   * sizes are not checked again: that was the leader's job (KAFKA-6003). Throws ApiError KAFKA_STORAGE_ERROR, and
+   * CORRUPT_MESSAGE for a gap in a log that is not compacted.
    *
    * Their memory is only lent: the caller may write to it again once `durableEnd` has passed them.
    */
@@ -63,7 +65,8 @@ export interface Log {
    * Whole batches as chunks of bytes, from the one that contains `from` up to, not including, the one that contains
    * `until`; at most `bytesMax`, but at least one batch if there is one and `atLeastOne`. Synchronous when the tail
    * cache holds them. `bytes` may hold several batches a chunk. What is not durable yet is read, too: it is for `until` to
-   * say who may see it. Throws ApiError OFFSET_OUT_OF_RANGE.
+   * say who may see it. The result ends before a damaged batch. Throws ApiError OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE if the
+   * first batch is damaged, and KAFKA_STORAGE_ERROR if the disk cannot be read.
    */
   read(from: Offset, until: Offset, bytesMax: number, atLeastOne: boolean): LogRead | Promise<LogRead>;
   /** The first record at or after `timestampMs` below `until`, looked up inside (compressed) batches. */

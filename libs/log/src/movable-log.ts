@@ -69,6 +69,9 @@ export class MovableLog implements Log {
     if (this.#twin?.isJoined !== true) return durableEnd;
     return offset(Math.max(this.#floor, Math.min(durableEnd, this.#twin.log.durableEnd)));
   }
+  get isDamaged(): boolean {
+    return this.current.isDamaged;
+  }
   get sizeBytes(): number {
     return this.#current.sizeBytes;
   }

@@ -3,6 +3,12 @@ import { invariant } from '@trunkline/kernel';
 const ENTRY_BYTES = 8;
 const INITIAL_ENTRIES = 16;
 
+/** The base offset of a batch, and its byte position in the segment. */
+export interface IndexEntry {
+  readonly offset: number;
+  readonly position: number;
+}
+
 /**
  * A segment's sparse map from offsets to byte positions: an entry for the first batch behind every
  * `index.interval.bytes`. Kafka's file format: int32 relative offset, int32 position.
@@ -18,7 +24,7 @@ export class OffsetIndex {
     return this.#count * ENTRY_BYTES;
   }
 
-  get last(): { readonly offset: number; readonly position: number } | undefined {
+  get last(): IndexEntry | undefined {
     if (this.#count === 0) return undefined;
     return { offset: this.baseOffset + this.#offset(this.#count - 1), position: this.#position(this.#count - 1) };
   }
@@ -36,8 +42,26 @@ export class OffsetIndex {
     this.#count += 1;
   }
 
-  /** Where to begin to look for `offset`: the position of the last entry that is not behind it, else 0. */
-  positionFor(offset: number): number {
+  /** Where to start looking for `offset`: the last entry at or before it, or else the start of the segment. */
+  entryFor(offset: number): IndexEntry {
+    const entry = this.#countUpTo(offset) - 1;
+    if (entry < 0) return { offset: this.baseOffset, position: 0 };
+    return { offset: this.baseOffset + this.#offset(entry), position: this.#position(entry) };
+  }
+
+  /** The position of an entry in the index file. */
+  byteOf({ offset }: IndexEntry): number {
+    return (this.#countUpTo(offset) - 1) * ENTRY_BYTES;
+  }
+
+  /** The position of the first indexed batch after `position`; undefined if there is none. */
+  positionAfter(position: number): number | undefined {
+    for (let entry = 0; entry < this.#count; entry++)
+      if (this.#position(entry) > position) return this.#position(entry);
+    return undefined;
+  }
+
+  #countUpTo(offset: number): number {
     const relative = offset - this.baseOffset;
     let low = 0;
     let high = this.#count;
@@ -46,7 +70,7 @@ export class OffsetIndex {
       if (this.#offset(middle) <= relative) low = middle + 1;
       else high = middle;
     }
-    return low === 0 ? 0 : this.#position(low - 1);
+    return low;
   }
 
   /** Drops the entries that point at `position` or behind it. */

@@ -1,20 +1,22 @@
 import { ApiError, asError, type Epoch, invariant, Lane, type Offset, offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
+import { allowsGaps, SegmentDamage } from './batch-check.js';
 import type { EpochCache } from './epoch-cache.js';
 import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from './log.js';
 import { LogCheckpoints } from './log-checkpoints.js';
 import { cutAt, emptyAt, type LogEnds, type LogInside } from './log-cut.js';
 import { type LoadedLog, loadLog } from './log-loader.js';
 import type { LogIdentity, LogOptions } from './log-options.js';
+import { LogReader } from './log-reader.js';
 import { LogWriter, PENDING_BYTES_MAX, storageError } from './log-writer.js';
 import { encodeSnapshot } from './producer-snapshot.js';
 import type { BatchMark, ProducerState } from './producer-state.js';
 import { activeHasExpired, segmentsToDelete } from './retention.js';
 import type { Segment } from './segment.js';
 import { SegmentChain } from './segment-chain.js';
-import { nothing, readSegment } from './segment-read.js';
+import { nothing } from './segment-read.js';
 import { TailCache } from './tail-cache.js';
-import { findByTime, findLargestTime, fromStart } from './time-lookup.js';
+import { fromStart } from './time-lookup.js';
 
 const LANE_WAITING_MAX = 4096;
 
@@ -36,6 +38,7 @@ export class PartitionLog implements Log {
   readonly #epochs: EpochCache;
   readonly #producers: ProducerState;
   readonly #writer: LogWriter;
+  readonly #reader: LogReader;
   readonly #tail: TailCache;
   /** Maintenance, one after the other. Appends and reads do not go through it. */
   readonly #lane: Lane;
@@ -61,6 +64,12 @@ export class PartitionLog implements Log {
       end: loaded.endOffset,
       onDurable: (end) => this.onDurable?.(end),
       onFailed: (reason) => this.#hasFailed(reason),
+    });
+    this.#reader = new LogReader(options, {
+      chain: this.#chain,
+      epochs: this.#epochs,
+      config: () => this.#config,
+      writtenEnd: () => this.#writer.writtenEnd,
     });
   }
 
@@ -100,6 +109,9 @@ export class PartitionLog implements Log {
   get failed(): Error | undefined {
     return this.#writer.failed;
   }
+  get isDamaged(): boolean {
+    return this.#reader.foundDamageFrom(this.#startOffset);
+  }
   /** Below it everything is known to be on disk for good: damage there is never taken for a torn tail. */
   get recoveryPoint(): Offset {
     return this.#checkpoints.recoveryPoint;
@@ -126,6 +138,10 @@ export class PartitionLog implements Log {
     for (const batch of batches) {
       this.#checkAppend(batch);
       invariant(batch.baseOffset >= this.#endOffset, 'a follower appends where its log ends');
+      if (batch.baseOffset > this.#endOffset && !allowsGaps(this.#config)) {
+        const why = `${this.dir} ends at offset ${this.#endOffset}, and the next batch starts at ${batch.baseOffset}`;
+        throw new ApiError('CORRUPT_MESSAGE', `${why}: the source is missing records`);
+      }
       info = { ...this.#append(batch, 'lent'), ...(info && { baseOffset: info.baseOffset }) };
     }
     invariant(info !== undefined, 'a follower appends at least one batch');
@@ -146,12 +162,12 @@ export class PartitionLog implements Log {
   async offsetForTime(timestampMs: number, until: Offset): Promise<TimedOffset | undefined> {
     this.#checkWell();
     const end = offset(Math.min(until, this.durableEnd));
-    return fromStart(this, (start) => findByTime(this.#chain.all, timestampMs, start, end, this.options.compression));
+    return fromStart(this, (start) => this.#reader.findByTime(timestampMs, start, end));
   }
 
   async offsetForMaxTimestamp(): Promise<TimedOffset | undefined> {
     this.#checkWell();
-    return fromStart(this, (at) => findLargestTime(this.#chain.all, at, this.durableEnd, this.options.compression));
+    return fromStart(this, (start) => this.#reader.findLargestTime(start, this.durableEnd));
   }
 
   endOffsetForEpoch(epoch: Epoch): { readonly epoch: Epoch; readonly endOffset: Offset } | undefined {
@@ -324,14 +340,8 @@ export class PartitionLog implements Log {
 
   async #readFiles(from: number, until: number, bytesMax: number, atLeastOne: boolean): Promise<LogRead> {
     if (from >= this.#writer.writtenEnd) await this.#writer.flush((from + 1) as Offset); // Memory gave it up.
-    const range = { from, until: Math.min(until, this.#writer.writtenEnd), bytesMax, atLeastOne };
-    const segments = this.#chain.all;
-    for (let at = this.#chain.indexFor(from); ; at++) {
-      const segment = segments[at];
-      if (segment === undefined || segment.baseOffset >= range.until) return nothing(from);
-      const found = await readSegment(segment, range, this.#config.indexIntervalBytes, this.options.crc32c);
-      if (found !== undefined) return found;
-    }
+    if (from < this.#chain.first.baseOffset) throw new ApiError('OFFSET_OUT_OF_RANGE', `offset ${from} was removed`);
+    return this.#reader.read({ from, until, bytesMax, atLeastOne });
   }
 
   async #moveStart(to: Offset): Promise<void> {
@@ -347,12 +357,18 @@ export class PartitionLog implements Log {
     this.#stopped ??= 'it is being truncated';
     await this.#inLane(async () => {
       const { options: world, dir } = this;
-      const { indexIntervalBytes } = this.#config;
+      const { rules } = this.#reader;
       const ends = { startOffset: this.#startOffset, endOffset: this.#endOffset };
       const [chain, checkpoints, epochs] = [this.#chain, this.#checkpoints, this.#epochs];
       const [producers, writer, tail] = [this.#producers, this.#writer, this.#tail];
-      const inside = { world, dir, chain, checkpoints, epochs, producers, writer, tail, indexIntervalBytes, ...ends };
-      ({ startOffset: this.#startOffset, endOffset: this.#endOffset } = await cut(inside));
+      const inside = { world, dir, chain, checkpoints, epochs, producers, writer, tail, rules, ...ends };
+      try {
+        const after = await this.#reader.whileTruncating(() => cut(inside));
+        ({ startOffset: this.#startOffset, endOffset: this.#endOffset } = after);
+      } catch (reason) {
+        if (reason instanceof SegmentDamage) this.#writer.fail(reason); // The truncation cannot be completed.
+        throw reason;
+      }
     });
     if (this.#stopped === 'it is being truncated') this.#stopped = undefined;
   }

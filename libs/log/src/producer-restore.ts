@@ -5,8 +5,7 @@ import type { LogWorld } from './log-options.js';
 import { decodeSnapshot } from './producer-snapshot.js';
 import type { ProducerState } from './producer-state.js';
 import type { Segment } from './segment.js';
-
-const PIECE_BYTES = 1024 * 1024;
+import { type ReadRules, spanAt, verifiedBatches } from './segment-read.js';
 
 /** Loads the snapshot as of `at`, if it is there and whole. */
 export async function loadSnapshot(
@@ -35,6 +34,7 @@ export async function restoreProducers(
   segments: readonly Segment[],
   last: number,
   producers: ProducerState,
+  rules: ReadRules,
 ): Promise<void> {
   const base = segments[last]!.baseOffset;
   const names = new Set(await world.disk.list(dir));
@@ -51,8 +51,7 @@ export async function restoreProducers(
   for (let index = 0; index < last; index++) {
     const segment = segments[index]!;
     if (segments[index + 1]!.baseOffset <= from) continue;
-    const position = (await segment.offsets()).positionFor(from);
-    for await (const { batch } of segment.batches(position, segment.sizeBytes, PIECE_BYTES)) {
+    for await (const { batch } of verifiedBatches(spanAt(segments, index, base), from, rules)) {
       if (batch.baseOffset >= from && batch.hasProducerId) producers.apply(batch, nowMs);
     }
     segment.unloadIndexes();

@@ -269,7 +269,8 @@ describe('after a clean stop a log', () => {
     const read = async (from: number, until: number): Promise<number> =>
       (await log.read(from as Offset, until as Offset, 1 << 20, true)).nextOffset;
     expect(await read(0, 4)).toBe(4);
-    await expect(read(2, 8)).rejects.toThrow(/CORRUPT_MESSAGE: .*the checksum of the batch at offset 4 does not hold/);
+    expect(await read(2, 8)).toBe(4);
+    await expect(read(4, 8)).rejects.toThrow(/CORRUPT_MESSAGE: .*the checksum of the batch at offset 4 does not hold/);
     expect(await read(5, 20)).toBe(20);
     append(log, 20, 1);
     expect(await log.flush()).toBe(21);

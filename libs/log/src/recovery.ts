@@ -1,6 +1,7 @@
 import { ApiError, type Crc32c, type Offset } from '@trunkline/kernel';
 import { BATCH_HEADER_BYTES, batchBaseOffsetAt, batchSizeAt, MAGIC, RecordBatch } from '@trunkline/records';
 import type { Segment } from './segment.js';
+import type { ReadRules } from './segment-read.js';
 
 const PIECE_BYTES = 1024 * 1024;
 const SECTOR_BYTES = 512;
@@ -15,13 +16,14 @@ export interface Scan {
   readonly position: number;
   readonly nextOffset: Offset;
   readonly broken?: string;
+  /** The broken batch was written completely, so it is not the torn end of an interrupted write. */
+  readonly isComplete?: boolean;
 }
 
 /** Reads a segment from its first byte, checks every batch, and hands each over. Makes the segment's indexes anew. */
 export async function scanSegment(
   segment: Segment,
-  crc32c: Crc32c,
-  indexIntervalBytes: number,
+  { crc32c, indexIntervalBytes, allowsGaps }: ReadRules,
   found: (batch: RecordBatch) => void,
 ): Promise<Scan> {
   segment.resetIndexes();
@@ -29,8 +31,11 @@ export async function scanSegment(
   let nextOffset: number = segment.baseOffset;
   let position = 0;
   let length = PIECE_BYTES;
+  let previous: ScannedBatch | undefined;
   while (position < fileBytes) {
-    const bytes = await segment.readAt(position, Math.min(length, fileBytes - position));
+    const wanted = Math.min(length, fileBytes - position);
+    const bytes = await segment.readAt(position, wanted);
+    if (bytes.byteLength < wanted) return { position, nextOffset: nextOffset as Offset, broken: 'the file ends early' };
     let at = 0;
     while (at < bytes.byteLength) {
       const left = fileBytes - position - at;
@@ -38,18 +43,52 @@ export async function scanSegment(
       const size = left < BATCH_HEADER_BYTES ? left : batchSizeAt(bytes, at);
       const whole = size >= BATCH_HEADER_BYTES && size <= left;
       if (whole && size > bytes.byteLength - at) break;
-      const broken = whole ? judgeBatch(bytes, at, nextOffset, crc32c) : `a batch of ${size} bytes, ${left} are left`;
-      if (typeof broken === 'string') return { position: position + at, nextOffset: nextOffset as Offset, broken };
-      segment.note(broken, position + at, indexIntervalBytes);
-      found(broken);
-      nextOffset = broken.nextOffset;
+      const here = { position: position + at, nextOffset: nextOffset as Offset };
+      const batch = whole ? judgeBatch(bytes, at, 0, crc32c) : `a batch of ${size} bytes, ${left} are left`;
+      if (typeof batch === 'string') return { ...here, broken: batch };
+      const misplaced = sequenceError(batch, here, previous, allowsGaps);
+      if (misplaced !== undefined) return misplaced;
+      previous = { before: here, gap: batch.baseOffset - nextOffset, leaderEpoch: batch.leaderEpoch };
+      segment.note(batch, here.position, indexIntervalBytes);
+      found(batch);
+      nextOffset = batch.nextOffset;
       at += size;
     }
     position += at;
     length = at === 0 ? length * 4 : PIECE_BYTES; // A batch larger than the piece.
   }
-  segment.noteChecked(0, Number.POSITIVE_INFINITY); // What comes later is checked on its way.
   return { position, nextOffset: nextOffset as Offset };
+}
+
+/** What a scan remembers of the last batch. */
+interface ScannedBatch {
+  /** Where the scan was before it. */
+  readonly before: Scan;
+  /** Offsets that it skipped. */
+  readonly gap: number;
+  readonly leaderEpoch: number;
+}
+
+/** Checks the fields that no checksum covers against the previous batch. The scan ends before whichever may be wrong. */
+function sequenceError(
+  batch: RecordBatch,
+  here: Scan,
+  previous: ScannedBatch | undefined,
+  allowsGaps: boolean,
+): Scan | undefined {
+  const { baseOffset, leaderEpoch } = batch;
+  if (baseOffset > here.nextOffset && !allowsGaps) {
+    return { ...here, broken: `base offset ${baseOffset} instead of ${here.nextOffset}`, isComplete: true };
+  }
+  if (previous !== undefined && previous.gap > 0 && baseOffset === here.nextOffset - previous.gap) {
+    return { ...previous.before, broken: 'its base offset overlaps the next batch', isComplete: true };
+  }
+  // A sector that never reached the disk may hold just the first bytes of a batch, so this one can be torn.
+  if (baseOffset < here.nextOffset)
+    return { ...here, broken: `base offset ${baseOffset} instead of ${here.nextOffset}` };
+  if (previous === undefined || leaderEpoch >= previous.leaderEpoch) return undefined;
+  const broken = `leader epoch ${previous.leaderEpoch} is followed by leader epoch ${leaderEpoch}`;
+  return { ...previous.before, broken, isComplete: true };
 }
 
 /** The batch at `at`, or what is wrong with it. */
@@ -124,7 +163,7 @@ export class DamagedLog extends ApiError<'KAFKA_STORAGE_ERROR'> {
 }
 
 /** The error that takes a log, and only it, out of service until it is copied anew or somebody has looked. */
-export function corruptLog(segment: Segment, position: number, offset: number, why: string): DamagedLog {
+export function corruptLog(segment: Pick<Segment, 'path'>, position: number, offset: number, why: string): DamagedLog {
   return new DamagedLog(
     `${segment.path} is damaged at byte ${position} (offset ${offset}): ${why}. It is no torn tail: records behind it ` +
       `were on disk`,

@@ -1,9 +1,10 @@
-import { type Clock, invariant, type Offset, offset } from '@trunkline/kernel';
+import { type Clock, invariant, type Offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
 import type { LogConfig } from './log.js';
 import { fileName, SUFFIX } from './log-files.js';
 import type { LogWorld } from './log-options.js';
 import { Segment } from './segment.js';
+import { type ReadRules, type SegmentSpan, verifiedBatches } from './segment-read.js';
 
 const RELATIVE_OFFSET_MAX = 0x7fff_ffff;
 
@@ -149,12 +150,18 @@ function waitedMs({ firstTimestamp, createdAtMs }: Segment, timestampMs: number,
 }
 
 /** The end of the whole batches before the one that holds `at`: where a log that is cut there ends. */
-export async function cutPoint(segment: Segment, at: number): Promise<{ position: number; end: Offset }> {
-  const from = (await segment.offsets()).positionFor(at);
-  let cut = { position: 0, end: segment.baseOffset };
-  for await (const { batch, position } of segment.batches(from, segment.sizeBytes, 1024 * 1024)) {
+export async function cutPoint(
+  span: SegmentSpan,
+  at: number,
+  rules: ReadRules,
+): Promise<{ position: number; end: Offset }> {
+  const { segment, endOffset } = span;
+  // The batch before the cut says where the log ends; the one that holds `at` is given up, and may itself be damaged.
+  const from = at - 1;
+  if (from < segment.baseOffset) return { position: 0, end: segment.baseOffset };
+  for await (const { batch, position } of verifiedBatches(span, from, rules)) {
     if (batch.nextOffset > at) return { position, end: batch.baseOffset };
-    cut = { position: position + batch.sizeBytes, end: offset(batch.nextOffset) };
+    return { position: position + batch.sizeBytes, end: batch.nextOffset };
   }
-  return cut;
+  return { position: segment.sizeBytes, end: endOffset as Offset };
 }

@@ -1,10 +1,22 @@
-import { ApiError, type Crc32c, EMPTY_BYTES, type Offset } from '@trunkline/kernel';
-import { BATCH_HEADER_BYTES, batchBaseOffsetAt, batchesIn, batchNextOffsetAt, batchSizeAt } from '@trunkline/records';
+import { type Crc32c, EMPTY_BYTES, type Offset } from '@trunkline/kernel';
+import {
+  BATCH_HEADER_BYTES,
+  batchBaseOffsetAt,
+  batchesIn,
+  batchNextOffsetAt,
+  batchSizeAt,
+  RecordBatch,
+} from '@trunkline/records';
+import { headerError, SegmentDamage } from './batch-check.js';
+import type { EpochCache } from './epoch-cache.js';
 import type { LogRead } from './log.js';
+import type { IndexEntry } from './offset-index.js';
 import type { Segment } from './segment.js';
 
 /** One read of the disk at most, unless one batch is larger; a fetch that may have more comes again. */
 const READ_BYTES_MAX = 8 * 1024 * 1024;
+const PIECE_BYTES = 256 * 1024;
+const NO_EPOCH = -1;
 
 export interface ReadRange {
   readonly from: number;
@@ -13,102 +25,195 @@ export interface ReadRange {
   readonly atLeastOne: boolean;
 }
 
-/** Whole batches in what was read, from byte `at` on. */
-interface Cut {
-  readonly at: number;
+/** How the segments of one log are read and checked. */
+export interface ReadRules {
+  readonly crc32c: Crc32c;
+  readonly epochs: EpochCache;
+  readonly allowsGaps: boolean;
+  readonly indexIntervalBytes: number;
+  /** Called if a read succeeds although an index entry is wrong. */
+  readonly onIndexDamage?: (damage: SegmentDamage) => void;
+}
+
+/** A segment, and the offset up to which its file must hold batches. */
+export interface SegmentSpan {
+  readonly segment: Segment;
+  readonly endOffset: number;
+}
+
+/** Verified batches that start at byte `position` of their segment. */
+export interface SegmentRead {
+  readonly position: number;
   readonly chunk: Uint8Array;
   readonly nextOffset: number;
 }
 
-/** What was read does not hold a batch of the range yet: `skipBytes` on, `needBytes` must be there. */
-interface More {
-  readonly skipBytes: number;
-  readonly needBytes: number;
+/** The segment at `index`, in a log whose files end at `logEnd`. */
+export function spanAt(segments: readonly Segment[], index: number, logEnd: number): SegmentSpan {
+  return { segment: segments[index]!, endOffset: Math.min(segments[index + 1]?.baseOffset ?? logEnd, logEnd) };
 }
 
 /**
- * Whole batches out of a segment's file: see `Log.read`. Mostly one read of the disk. undefined: the segment ends before
- * the range does begin.
+ * Reads whole, verified batches from a segment's file: see `Log.read`. The range must start before the end of the span.
+ * The result ends before a damaged batch; a read that starts at one rejects with {@link SegmentDamage}.
  */
-export async function readSegment(
-  segment: Segment,
-  range: ReadRange,
-  slackBytes: number,
-  crc32c: Crc32c,
-): Promise<LogRead | undefined> {
-  let position = (await segment.offsets()).positionFor(range.from);
-  let wanted = range.bytesMax + slackBytes;
-  for (;;) {
-    const left = segment.sizeBytes - position;
-    if (left < BATCH_HEADER_BYTES) return undefined;
-    const length = Math.min(left, Math.max(BATCH_HEADER_BYTES, Math.min(wanted, READ_BYTES_MAX)));
-    const bytes = await segment.readAt(position, length);
-    const found = cut(bytes, range);
-    if ('chunk' in found) return checked(segment, position + found.at, found, crc32c);
-    position += found.skipBytes;
-    if (found.needBytes > segment.sizeBytes - position || bytes.byteLength < length) return undefined;
-    wanted = Math.max(found.needBytes, Math.min(range.bytesMax, READ_BYTES_MAX));
-    if (wanted > READ_BYTES_MAX) {
-      const chunk = await segment.readAt(position, wanted); // A single batch beyond the size of a read.
-      return checked(segment, position, { at: 0, chunk, nextOffset: batchNextOffsetAt(chunk, 0) }, crc32c);
+export async function readSegment(span: SegmentSpan, range: ReadRange, rules: ReadRules): Promise<SegmentRead> {
+  const index = await span.segment.offsets();
+  const entry = index.entryFor(range.from);
+  try {
+    // Where gaps are legal, only its checksum proves that a batch really ends before the range.
+    return await new SegmentWalk(span, range, rules, entry, rules.allowsGaps).read();
+  } catch (reason) {
+    if (!(reason instanceof SegmentDamage)) throw reason;
+    // The cause may be earlier than the symptom: a skipped batch, or the index entry, which has no checksum.
+    const suspectsIndex = entry.position > 0 && reason.position === entry.position;
+    const start = suspectsIndex ? index.entryFor(entry.offset - 1) : entry;
+    const found = await new SegmentWalk(span, range, rules, start, true).read();
+    if (suspectsIndex) {
+      const why = 'the entry does not point to its batch; remove this file and restart the broker to rebuild it';
+      rules.onIndexDamage?.(new SegmentDamage(span.segment.indexPath, index.byteOf(entry), entry.offset, why));
     }
+    return found;
   }
 }
 
-/** Checksums of what was not read before in this life of the log (C59). Later reads of the same cost nothing more. */
-function checked(segment: Segment, position: number, { chunk, nextOffset }: Cut, crc32c: Crc32c): LogRead {
-  const end = position + chunk.byteLength;
-  if (!segment.isChecked(position, end)) {
-    for (const batch of batchesIn(chunk)) {
-      if (batch.checksumHolds(crc32c)) continue;
-      throw damaged(segment, `the checksum of the batch at offset ${batch.baseOffset} does not hold`);
+/** The verified batches of a segment, from the one that holds `from`. Throws {@link SegmentDamage} at a damaged one. */
+export async function* verifiedBatches(
+  span: SegmentSpan,
+  from: number,
+  rules: ReadRules,
+): AsyncGenerator<{ readonly batch: RecordBatch; readonly position: number }> {
+  for (let at = Math.max(from, span.segment.baseOffset); at < span.endOffset;) {
+    const range = { from: at, until: span.endOffset, bytesMax: PIECE_BYTES, atLeastOne: true };
+    const found = await readSegment(span, range, rules);
+    let { position } = found;
+    for (const batch of batchesIn(found.chunk)) {
+      yield { batch, position };
+      position += batch.sizeBytes;
     }
-    segment.noteChecked(position, end);
+    at = found.nextOffset;
   }
-  return {
-    chunks: chunk.byteLength === 0 ? [] : [chunk],
-    sizeBytes: chunk.byteLength,
-    nextOffset: nextOffset as Offset,
-  };
-}
-
-function damaged(segment: Segment, why: string): ApiError {
-  return new ApiError('CORRUPT_MESSAGE', `${segment.path} is damaged: ${why}`);
-}
-
-function cut(bytes: Uint8Array, { from, until, bytesMax, atLeastOne }: ReadRange): Cut | More {
-  let at = 0;
-  let start = -1;
-  let nextOffset = from;
-  while (nextOffset < until) {
-    const left = bytes.byteLength - at;
-    if (left < BATCH_HEADER_BYTES) {
-      if (start < 0) return { skipBytes: at, needBytes: BATCH_HEADER_BYTES };
-      break;
-    }
-    const size = batchSizeAt(bytes, at);
-    const next = batchNextOffsetAt(bytes, at);
-    if (size < BATCH_HEADER_BYTES || next <= batchBaseOffsetAt(bytes, at))
-      throw new ApiError('CORRUPT_MESSAGE', 'a batch in a log has no valid header');
-    if (next <= from) {
-      at += size;
-      continue;
-    }
-    if (batchBaseOffsetAt(bytes, at) >= until) break;
-    const first = start < 0;
-    if ((first ? 0 : at - start) + size > bytesMax && !(first && atLeastOne)) break;
-    if (size > left) {
-      if (first) return { skipBytes: at, needBytes: size };
-      break;
-    }
-    if (first) start = at;
-    nextOffset = next;
-    at += size;
-  }
-  if (start < 0) return { at: 0, chunk: EMPTY_BYTES, nextOffset: from };
-  return { at: start, chunk: bytes.subarray(start, at), nextOffset };
 }
 
 export function nothing(from: number): LogRead {
   return { chunks: [], sizeBytes: 0, nextOffset: from as Offset };
+}
+
+/** One pass from an index entry to the batches of a range. It usually takes one read of the disk. */
+class SegmentWalk {
+  /** The position of the next batch, and its expected offset. */
+  #position: number;
+  #offset: number;
+  #checkedEpoch: number = NO_EPOCH;
+
+  constructor(
+    private readonly span: SegmentSpan,
+    private readonly range: ReadRange,
+    private readonly rules: ReadRules,
+    private readonly start: IndexEntry,
+    private readonly verifiesSkipped: boolean,
+  ) {
+    this.#position = start.position;
+    this.#offset = start.offset;
+  }
+
+  async read(): Promise<SegmentRead> {
+    const { segment } = this.span;
+    const wanted = Math.min(this.range.bytesMax + this.rules.indexIntervalBytes, READ_BYTES_MAX);
+    for (let needed = BATCH_HEADER_BYTES; ;) {
+      const left = Math.max(0, segment.sizeBytes - this.#position);
+      const bytes = await segment.readAt(this.#position, Math.min(left, Math.max(needed, wanted)));
+      if (bytes.byteLength < needed) throw this.#damage(`the file ends before offset ${this.span.endOffset}`);
+      const found = this.#take(bytes);
+      if (typeof found !== 'number') return found;
+      needed = found;
+      if (needed > READ_BYTES_MAX) await this.#checkLargeBatch(needed);
+    }
+  }
+
+  /** The batches of the range in `bytes`, or the number of bytes that are needed at the new position to find one. */
+  #take(bytes: Uint8Array): SegmentRead | number {
+    const { from, bytesMax, atLeastOne } = this.range;
+    const until = Math.min(this.range.until, this.span.endOffset);
+    const origin = this.#position;
+    let first = -1;
+    while (this.#offset < until) {
+      const at = this.#position - origin;
+      const left = bytes.byteLength - at;
+      const isFirst = first < 0;
+      if (left < BATCH_HEADER_BYTES) {
+        if (isFirst) return BATCH_HEADER_BYTES;
+        break;
+      }
+      let error = this.#headerError(bytes, at);
+      const size = batchSizeAt(bytes, at);
+      const next = batchNextOffsetAt(bytes, at);
+      const isSkipped = next <= from;
+      if (error === undefined && (!isSkipped || this.verifiesSkipped)) {
+        const base = batchBaseOffsetAt(bytes, at);
+        const fits = isSkipped || (isFirst ? atLeastOne || size <= bytesMax : at - first + size <= bytesMax);
+        if (!fits || (base >= until && !isFirst)) break;
+        // A base offset that damage has raised looks like a gap, but makes the batch overlap the next one.
+        const looksAhead = base > this.#offset && next < this.span.endOffset;
+        const needed = size + (looksAhead ? BATCH_HEADER_BYTES : 0);
+        if (needed > left) {
+          if (isFirst) return needed;
+          break;
+        }
+        error = this.#contentError(bytes, at, looksAhead);
+        if (error === undefined && base >= until) break;
+      }
+      if (error !== undefined) {
+        if (isFirst) throw this.#damage(error);
+        break;
+      }
+      if (isFirst && !isSkipped) first = at;
+      this.#position += size;
+      this.#offset = next;
+    }
+    if (first < 0) return { position: this.#position, chunk: EMPTY_BYTES, nextOffset: from };
+    return {
+      position: origin + first,
+      chunk: bytes.subarray(first, this.#position - origin),
+      nextOffset: this.#offset,
+    };
+  }
+
+  #headerError(bytes: Uint8Array, at: number): string | undefined {
+    const isIndexed = this.#position > 0 && this.#position === this.start.position;
+    return headerError(bytes, at, {
+      offset: this.#offset,
+      mayFollowGap: this.rules.allowsGaps && !isIndexed,
+      bytesLeft: this.span.segment.sizeBytes - this.#position,
+      endOffset: this.span.endOffset,
+    });
+  }
+
+  #contentError(bytes: Uint8Array, at: number, looksAhead: boolean): string | undefined {
+    const batch = RecordBatch.parse(bytes, at);
+    if (!batch.checksumHolds(this.rules.crc32c)) {
+      return `the checksum of the batch at offset ${batch.baseOffset} does not hold`;
+    }
+    if (looksAhead && batchBaseOffsetAt(bytes, at + batch.sizeBytes) < batch.nextOffset) {
+      return `base offset ${batch.baseOffset} overlaps the next batch`;
+    }
+    const epoch = batch.leaderEpoch;
+    if (epoch === this.#checkedEpoch) return undefined;
+    if (epoch < NO_EPOCH || epoch > this.rules.epochs.upperBoundAt(batch.baseOffset)) {
+      return `leader epoch ${epoch} does not match the epoch checkpoint`;
+    }
+    this.#checkedEpoch = epoch;
+    return undefined;
+  }
+
+  /** A damaged length must not make every retry allocate and read the rest of the segment. */
+  async #checkLargeBatch(neededBytes: number): Promise<void> {
+    const limit = (await this.span.segment.offsets()).positionAfter(this.#position);
+    if (limit === undefined || this.#position + neededBytes <= limit + BATCH_HEADER_BYTES) return;
+    throw this.#damage(`the batch's length reaches beyond the batch at byte ${limit}`);
+  }
+
+  #damage(why: string): SegmentDamage {
+    return new SegmentDamage(this.span.segment.path, this.#position, this.#offset, why);
+  }
 }

@@ -1,11 +1,10 @@
 import { ApiError, type Crc32c, type Disk, type DiskFile, type Offset } from '@trunkline/kernel';
-import { batchesIn, type RecordBatch } from '@trunkline/records';
+import { BATCH_HEADER_BYTES, batchesIn, batchMaxTimestampAt, type RecordBatch } from '@trunkline/records';
 import { readWhole, replaceFile } from './checkpoint-file.js';
 import { fileName, SUFFIX } from './log-files.js';
 import { OffsetIndex } from './offset-index.js';
 import { TimeIndex } from './time-index.js';
 
-const FIRST_PIECE_BYTES = 4096;
 const PIECE_BYTES = 1024 * 1024;
 
 /** One file of batches with its two indexes. The active one, the last of a log, is written; the others only read. */
@@ -28,9 +27,6 @@ export class Segment {
   #opening: Promise<DiskFile> | undefined;
   readonly #indexReads = new Set<Promise<Uint8Array>>();
   #users = 0;
-  /** Bytes whose checksums were seen to hold since this segment was opened, or that were written since. */
-  #checkedFrom = 0;
-  #checkedUntil = 0;
   #usedSinceRest = false;
   /** Its name may not be on disk yet. */
   #isNew = false;
@@ -52,7 +48,6 @@ export class Segment {
   static create(disk: Disk, dir: string, baseOffset: Offset, nowMs: number): Segment {
     const segment = new Segment(disk, dir, baseOffset, nowMs);
     segment.resetIndexes();
-    segment.#checkedUntil = Number.POSITIVE_INFINITY;
     segment.#opening = segment.#make();
     segment.#opening.catch(() => {}); // The writer waits for it and hears of the failure.
     return segment;
@@ -67,6 +62,9 @@ export class Segment {
 
   get path(): string {
     return `${this.dir}/${fileName(this.baseOffset, SUFFIX.log)}`;
+  }
+  get indexPath(): string {
+    return `${this.dir}/${fileName(this.baseOffset, SUFFIX.offsets)}`;
   }
   /** The open file, for writes in this very turn; undefined while it is being made. */
   get openFile(): DiskFile | undefined {
@@ -147,9 +145,10 @@ export class Segment {
     let next: number = last.offset;
     let end = last.position;
     try {
-      for await (const { batch, position } of this.batches(last.position, this.sizeBytes, PIECE_BYTES)) {
+      for await (const { batch, position } of this.#batchesFrom(last.position)) {
         const fits = end > last.position || last.position === 0 ? batch.baseOffset >= next : batch.baseOffset === next;
         if (!fits || !batch.checksumHolds(crc32c)) return undefined;
+        if (batch.maxTimestamp > this.maxTimestamp) return undefined; // Retention would delete the segment early.
         next = batch.nextOffset;
         end = position + batch.sizeBytes;
       }
@@ -158,29 +157,14 @@ export class Segment {
       throw reason;
     }
     if (end !== this.sizeBytes) return undefined;
-    this.noteChecked(last.position, end);
     return next as Offset;
   }
 
   /** Takes up appending, after the indexes were loaded and `endByIndex` found the end. */
   async resume(): Promise<void> {
     this.#indexedUpTo = this.sizeBytes;
-    this.#checkedUntil = Number.POSITIVE_INFINITY; // What is appended was checked on its way.
-    for await (const { batch } of this.batches(0, this.sizeBytes, FIRST_PIECE_BYTES)) {
-      this.firstTimestamp = batch.maxTimestamp;
-      return;
-    }
-  }
-
-  /** Whether all checksums between two positions were seen to hold in this life of the log. */
-  isChecked(from: number, until: number): boolean {
-    return from >= this.#checkedFrom && until <= this.#checkedUntil;
-  }
-
-  noteChecked(from: number, until: number): void {
-    const apart = from > this.#checkedUntil || until < this.#checkedFrom;
-    this.#checkedFrom = apart ? from : Math.min(from, this.#checkedFrom);
-    this.#checkedUntil = apart ? until : Math.max(until, this.#checkedUntil);
+    const header = await this.readAt(0, BATCH_HEADER_BYTES);
+    if (header.byteLength === BATCH_HEADER_BYTES) this.firstTimestamp = batchMaxTimestampAt(header, 0);
   }
 
   /** Gives back the memory of the indexes of a sealed segment; they are read again when they are needed. */
@@ -212,25 +196,19 @@ export class Segment {
     return this.#using((file) => file.read(position, length));
   }
 
-  /** Walks the batches between two positions, in pieces of memory. Positions must be those of batches. */
-  async *batches(
-    from: number,
-    until: number,
-    pieceBytes: number,
-  ): AsyncGenerator<{ batch: RecordBatch; position: number }> {
+  /** The unverified batches from the one at `from` to the last whole one in the file. */
+  async *#batchesFrom(from: number): AsyncGenerator<{ batch: RecordBatch; position: number }> {
     let position = from;
-    let length = pieceBytes;
-    while (position < until) {
-      const bytes = await this.readAt(position, Math.min(length, until - position));
+    let length = PIECE_BYTES;
+    while (position < this.sizeBytes) {
+      const bytes = await this.readAt(position, Math.min(length, this.sizeBytes - position));
       const start = position;
       for (const batch of batchesIn(bytes)) {
         yield { batch, position };
         position += batch.sizeBytes;
       }
-      if (position === start) {
-        if (bytes.byteLength === until - position) return; // The rest is no whole batch.
-        length *= 4;
-      } else length = pieceBytes;
+      if (position === start && bytes.byteLength < length) return;
+      length = position === start ? length * 4 : PIECE_BYTES;
     }
   }
 
@@ -310,8 +288,13 @@ export class Segment {
   }
 
   async #open(): Promise<DiskFile> {
-    this.#file = await this.disk.open(this.path);
-    return this.#file;
+    try {
+      this.#file = await this.disk.open(this.path);
+      return this.#file;
+    } catch (reason) {
+      this.#opening = undefined; // The next use tries again: the process may only have been out of descriptors.
+      throw reason;
+    }
   }
 
   async #make(): Promise<DiskFile> {

@@ -1,9 +1,17 @@
 import type { Compression, Offset } from '@trunkline/kernel';
 import type { TimedOffset } from './log.js';
-import type { Segment } from './segment.js';
+import { type ReadRules, type SegmentSpan, verifiedBatches } from './segment-read.js';
 
-const PIECE_BYTES = 256 * 1024;
 const SEARCHES_MAX = 5;
+
+/** The records to search: those of `spans` from offset `from` up to `until`. */
+export interface TimeSearch {
+  readonly spans: readonly SegmentSpan[];
+  readonly from: Offset;
+  readonly until: Offset;
+  readonly rules: ReadRules;
+  readonly codecs: Compression;
+}
 
 /** Searches a log from its start, and again when that fails while the start moves: a segment was removed on the way. */
 export async function fromStart<T>(
@@ -24,19 +32,14 @@ export async function fromStart<T>(
  * The first record at or after `timestampMs` below `until`. Segments and batches that are too old are passed over by
  * their largest timestamps; the one batch that remains is opened, also when it is compressed.
  */
-export async function findByTime(
-  segments: readonly Segment[],
-  timestampMs: number,
-  from: Offset,
-  until: Offset,
-  codecs: Compression,
-): Promise<TimedOffset | undefined> {
-  for (const segment of segments) {
+export async function findByTime(search: TimeSearch, timestampMs: number): Promise<TimedOffset | undefined> {
+  const { spans, from, until, rules, codecs } = search;
+  for (const span of spans) {
+    const { segment } = span;
     if (segment.baseOffset >= until) return undefined;
     if (segment.maxTimestamp < timestampMs) continue;
     const near = (await segment.times()).offsetFor(timestampMs);
-    const position = (await segment.offsets()).positionFor(Math.max(near, from));
-    for await (const { batch } of segment.batches(position, segment.sizeBytes, PIECE_BYTES)) {
+    for await (const { batch } of verifiedBatches(span, Math.max(near, from), rules)) {
       if (batch.baseOffset >= until) return undefined;
       if (batch.lastOffset < from || batch.maxTimestamp < timestampMs) continue;
       for (const record of batch.records(codecs)) {
@@ -50,36 +53,21 @@ export async function findByTime(
 }
 
 /** The first record with the largest timestamp below `until` (KIP-734). */
-export async function findLargestTime(
-  segments: readonly Segment[],
-  from: Offset,
-  until: Offset,
-  codecs: Compression,
-): Promise<TimedOffset | undefined> {
+export async function findLargestTime(search: TimeSearch): Promise<TimedOffset | undefined> {
   let largest = -1;
-  for (const segment of segments) {
-    if (segment.baseOffset < until) largest = Math.max(largest, segment.maxTimestamp);
+  for (const { segment } of search.spans) {
+    if (segment.baseOffset < search.until) largest = Math.max(largest, segment.maxTimestamp);
   }
-  while (largest >= 0) {
-    const found = await findByTime(segments, largest, from, until, codecs);
-    if (found !== undefined) return found;
-    // The record with it lies outside of [from, until), or compaction took it: look through what is left.
-    return scanLargest(segments, from, until, codecs);
-  }
-  return undefined;
+  if (largest < 0) return undefined;
+  // The record with it may lie outside of [from, until), or compaction took it: then look through what is left.
+  return (await findByTime(search, largest)) ?? scanLargest(search);
 }
 
-async function scanLargest(
-  segments: readonly Segment[],
-  from: Offset,
-  until: Offset,
-  codecs: Compression,
-): Promise<TimedOffset | undefined> {
+async function scanLargest({ spans, from, until, rules, codecs }: TimeSearch): Promise<TimedOffset | undefined> {
   let best: TimedOffset | undefined;
-  for (const segment of segments) {
-    if (segment.baseOffset >= until) break;
-    const position = (await segment.offsets()).positionFor(from);
-    for await (const { batch } of segment.batches(position, segment.sizeBytes, PIECE_BYTES)) {
+  for (const span of spans) {
+    if (span.segment.baseOffset >= until) break;
+    for await (const { batch } of verifiedBatches(span, from, rules)) {
       if (batch.baseOffset >= until) break;
       if (batch.lastOffset < from || batch.maxTimestamp <= (best?.timestampMs ?? -1)) continue;
       for (const { offset, timestampMs } of batch.records(codecs)) {

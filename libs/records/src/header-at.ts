@@ -21,3 +21,8 @@ export function isTransactionalAt(bytes: Uint8Array, at: number): boolean {
   if (bytes.byteLength - at < BATCH_HEADER_BYTES || bytes[at + BATCH.magic] !== MAGIC) return false;
   return (bytes[at + BATCH.attributes + 1]! & ATTRIBUTES.transactional) !== 0;
 }
+
+/** The largest timestamp of the batch that begins at `at`; its whole header must be there. */
+export function batchMaxTimestampAt(bytes: Uint8Array, at: number): number {
+  return readInt64(bytes, at + BATCH.maxTimestamp);
+}

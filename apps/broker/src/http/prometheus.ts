@@ -118,6 +118,7 @@ export class Prometheus {
       ['atminisrpartitioncount', 'Led here, one loss from that', ({ partitions }) => partitions.atMinIsr],
       ['reassigningpartitions', 'Led here, on their way', ({ partitions }) => partitions.reassigning],
       ['offlinereplicacount', 'Replicas here whose log cannot be used', (now) => now.offlineReplicas],
+      ['damagedreplicacount', 'Replicas here in which a read found damage', (now) => now.damagedReplicas],
     ]);
     this.#counter(`${manager}_isrshrinks_total`, 'Replicas fell out of sync, led here', () => events.isrShrinks);
     this.#counter(`${manager}_isrexpands_total`, 'Replicas came into sync, led here', () => events.isrExpands);

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ZERO_UUID } from '@trunkline/kernel';
+import { silentLogger, ZERO_UUID } from '@trunkline/kernel';
 import { CreatePartitions, DeleteTopics } from '@trunkline/protocol';
 import {
   CaseInsensitiveDisk,
@@ -92,6 +92,16 @@ describe('a single node', () => {
     expect(readdirSync(dataDir).filter((name) => name.startsWith('orders'))).toEqual([
       expect.stringMatching(/-stray$/),
     ]);
+  });
+
+  it('logs a partition whose directory is missing', async () => {
+    await broker.stop();
+    rmSync(join(dataDir, 'orders-0'), { recursive: true });
+    const errors: string[] = [];
+    const logger = { ...silentLogger, error: (message: string) => void errors.push(message) };
+    broker = await startTestBroker({ dataDir, logger });
+    await broker.restart();
+    expect(errors).toEqual([expect.stringContaining('no directory was found for 1 partition (orders-0)')]);
   });
 
   it('keeps .tmp files in its metadata directory that it did not write', async () => {

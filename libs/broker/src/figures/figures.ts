@@ -18,6 +18,8 @@ export interface Figures {
   readonly partitions: PartitionFigures;
   /** Replicas of this node whose log cannot be used. */
   readonly offlineReplicas: number;
+  /** Replicas of this node in which a read has found damaged records. */
+  readonly damagedReplicas: number;
   /** Records by which the furthest behind of this node's followers lacks what its leader has committed. */
   readonly followerLagMax: number;
   readonly isActiveController: boolean;
@@ -47,7 +49,10 @@ export function figuresOf(parts: Parts): Figures {
   };
 }
 
-function replicaFigures({ replicas, metadata }: Parts): Pick<Figures, 'offlineReplicas' | 'followerLagMax'> {
+function replicaFigures({
+  replicas,
+  metadata,
+}: Parts): Pick<Figures, 'offlineReplicas' | 'damagedReplicas' | 'followerLagMax'> {
   let [offlineReplicas, followerLagMax] = [0, 0];
   for (const { name, partitions } of metadata.image.topics) {
     for (const { index } of partitions) {
@@ -57,7 +62,8 @@ function replicaFigures({ replicas, metadata }: Parts): Pick<Figures, 'offlineRe
       else if (typeof found !== 'string') followerLagMax = Math.max(followerLagMax, found.follower?.lag ?? 0);
     }
   }
-  return { offlineReplicas, followerLagMax };
+  const damagedReplicas = [...replicas.partitions()].filter(({ log }) => log.isDamaged === true).length;
+  return { offlineReplicas, damagedReplicas, followerLagMax };
 }
 
 /** A cluster of one has no quorum, and tells of its log. */

@@ -2,7 +2,7 @@ import { type Clock, type Disk, type Logger, asError } from '@trunkline/kernel';
 import type { Endpoint, MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
 import type { DataPath } from '../data-path.js';
-import { requireKnownPartitions } from '../directories/unknown-partitions.js';
+import { checkPartitions } from '../directories/partition-check.js';
 import type { Opened } from '../opened.js';
 import type { Parts } from '../parts.js';
 import { StartFault } from '../start-fault.js';
@@ -105,7 +105,7 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
   await life.register(endPoints);
   // Not before: who is refused because its id lives already must not take that one's place as a controller.
   await Promise.all([joinControllers(options), life.caughtUp()]);
-  await requireKnownPartitions({ config, disk: options.disk }, metadata);
+  await checkPartitions({ config, disk: options.disk, logger }, metadata);
   await metadata.release();
   await dataPath.replicate({ brokerEpoch: () => life.epoch, peers: links.peers, controller: controllerChannel });
   dataPath.tellDirectories();

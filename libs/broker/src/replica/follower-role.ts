@@ -139,6 +139,7 @@ export class FollowerRole {
       for (const batch of batchesIn(chunk)) {
         if (!batch.checksumHolds(crc32c)) throw corrupt(this.partition, batch);
         if (batch.baseOffset < log.endOffset) throw outOfOrder(this.partition, batch);
+        if (batch.leaderEpoch > this.leaderEpoch) throw futureEpoch(this.partition, batch);
         const { nextOffset, sizeBytes } = batch;
         log.appendAsFollower([batch]);
         this.partition.appended(nextOffset, sizeBytes);
@@ -190,6 +191,12 @@ function firstOf(chunks: readonly Uint8Array[]): RecordBatch | undefined {
 
 function corrupt({ name }: FollowingPartition, { baseOffset }: RecordBatch): ApiError {
   return new ApiError('CORRUPT_MESSAGE', `${name}: the leader sent a wrong checksum at offset ${baseOffset}`);
+}
+
+/** No checksum covers the leader epoch, and a wrong one would mislead every later truncation. */
+function futureEpoch({ name }: FollowingPartition, { baseOffset, leaderEpoch }: RecordBatch): ApiError {
+  const why = `the batch at offset ${baseOffset} has leader epoch ${leaderEpoch}, which is later than the leader's`;
+  return new ApiError('CORRUPT_MESSAGE', `${name}: ${why}`);
 }
 
 function outOfOrder({ name, log }: FollowingPartition, { baseOffset }: RecordBatch): ApiError {

@@ -138,7 +138,7 @@ export class LogSegments {
       const entry = this.#entries[at]!;
       if (entry.baseOffset >= until || (batches.length > 0 && bytes + entry.sizeBytes > bytesMax)) break;
       bytes += entry.sizeBytes;
-      const content = entry.bytes ?? (await entry.segment.file.read(entry.at, entry.sizeBytes));
+      const content = entry.bytes ?? (await this.#readVerified(entry));
       batches.push({
         baseOffset: offset(entry.baseOffset),
         epoch: epoch(entry.epoch),
@@ -192,6 +192,18 @@ export class LogSegments {
 
   async close(): Promise<void> {
     for (const { file } of this.#segments.splice(0)) await file.close();
+  }
+
+  async #readVerified(entry: Entry): Promise<Uint8Array> {
+    const { segment, at, sizeBytes, baseOffset } = entry;
+    const bytes = await segment.file.read(at, sizeBytes);
+    const [batch] = soundPrefix(bytes, baseOffset, this.options.crc32c).batches;
+    if (batch?.sizeBytes === sizeBytes && batch.leaderEpoch === entry.epoch) return bytes;
+    if (!this.#entries.includes(entry)) return bytes; // Truncated during the read: this is not damage.
+    const path = `${this.options.dir}/${logName(segment.baseOffset)}`;
+    const why = `${path} is damaged at byte ${at} (offset ${baseOffset}): the batch is not the one that was written`;
+    this.options.logger.error(why);
+    throw new ApiError('KAFKA_STORAGE_ERROR', why);
   }
 
   async #openSegment(baseOffset: number, isLast: boolean): Promise<void> {

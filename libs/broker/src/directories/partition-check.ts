@@ -1,16 +1,17 @@
-import type { Disk } from '@trunkline/kernel';
+import type { Disk, Logger } from '@trunkline/kernel';
 import { type LogIdentity, readOwnIdentity } from '@trunkline/log';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
 import { METADATA_DIR, metadataDirOf } from '../node/metadata-log-of.js';
 import { StartFault } from '../start-fault.js';
 
 const CONCURRENT_READS = 16;
-const PATHS_SHOWN_MAX = 5;
+const NAMES_SHOWN_MAX = 5;
 
 export interface PartitionCheckOptions {
   readonly config: BrokerConfig;
   readonly disk: Disk;
+  readonly logger: Logger;
 }
 
 /**
@@ -23,16 +24,43 @@ export async function requireMetadataDirectory(options: PartitionCheckOptions): 
   await rejectPartitions(options, () => true);
 }
 
+/** Compares the partition directories with the metadata, which must be up to date. No log may be open yet. */
+export async function checkPartitions(options: PartitionCheckOptions, metadata: MetadataManager): Promise<void> {
+  await requireKnownPartitions(options, metadata);
+  await reportMissingPartitions(options, metadata.image);
+}
+
 /**
  * Rejects with a {@link StartFault} if a partition on disk was never created according to the metadata. A partition is
  * committed to the metadata before its directory is created, so the metadata was lost or replaced by an older copy, and
- * the partition would be taken for a deleted one. The metadata must be up to date, and no log may be open yet.
+ * the partition would be taken for a deleted one.
  */
-export async function requireKnownPartitions(options: PartitionCheckOptions, metadata: MetadataManager): Promise<void> {
+async function requireKnownPartitions(options: PartitionCheckOptions, metadata: MetadataManager): Promise<void> {
   await rejectPartitions(options, ({ topicId, partition }) => {
     const topic = metadata.image.topics.byId(topicId);
     return topic === undefined ? metadata.wasNeverCreated(topicId) : partition >= topic.partitions.length;
   });
+}
+
+/** Logs the partitions that this node should have every record of, and that have no directory. They start empty. */
+async function reportMissingPartitions(options: PartitionCheckOptions, image: MetadataImage): Promise<void> {
+  const { config, disk, logger } = options;
+  const listings = await Promise.all(config.logDirs.map((dir) => disk.list(dir).catch(() => undefined)));
+  if (listings.includes(undefined)) return; // They may be in the offline directory, which is reported by itself.
+  const present = new Set(listings.flat().map((name) => name?.toLowerCase()));
+  const missing: string[] = [];
+  for (const topic of image.topics) {
+    for (const { index, isr, elr, lastKnownElr } of topic.partitions) {
+      const name = `${topic.name}-${index}`;
+      const isCountedOn = [isr, elr, lastKnownElr].some((ids) => ids.includes(config.nodeId));
+      if (isCountedOn && !present.has(name.toLowerCase())) missing.push(name);
+    }
+  }
+  if (missing.length === 0) return;
+  logger.error(
+    `no directory was found for ${counted(missing)} (${abridged(missing)}) in ${config.logDirs.join(', ')}; ` +
+      'an empty log is created for each, and any records that only this node had are missing',
+  );
 }
 
 async function rejectPartitions(
@@ -52,11 +80,17 @@ async function rejectPartitions(
     }
   }
   if (paths.length === 0) return;
-  const count = paths.length === 1 ? '1 partition' : `${paths.length} partitions`;
-  const shown = paths.toSorted().slice(0, PATHS_SHOWN_MAX).join(', ') + (paths.length > PATHS_SHOWN_MAX ? ', ...' : '');
   throw new StartFault(
-    `the metadata in ${metadataDirOf(config)} has no record of ${count} on disk (${shown}): it is missing, or older ` +
+    `the metadata in ${metadataDirOf(config)} has no record of ${counted(paths)} on disk (${abridged(paths)}): it is missing, or older ` +
       'than the data. Restore the current metadata, or move these directories out of the data directory to start ' +
       'without them. Nothing was deleted',
   );
+}
+
+function counted({ length }: readonly string[]): string {
+  return length === 1 ? '1 partition' : `${length} partitions`;
+}
+
+function abridged(names: readonly string[]): string {
+  return names.toSorted().slice(0, NAMES_SHOWN_MAX).join(', ') + (names.length > NAMES_SHOWN_MAX ? ', ...' : '');
 }

@@ -1,0 +1,40 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { silentLogger } from '@trunkline/kernel';
+import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
+import { batchSizeAt } from '@trunkline/records';
+import { startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { type Asking, produce, valuesOf } from '../../test/log-dirs-world.js';
+
+let cluster: TestCluster;
+afterEach(() => cluster.stop());
+
+describe('a leader with a flipped bit in an old batch', () => {
+  it('gives a new replica the batches before it and nothing after it, and reports the damage', async () => {
+    const lines: string[] = [];
+    const note = (message: string, fields?: object): void => void lines.push(`${message} ${JSON.stringify(fields)}`);
+    cluster = await startTestCluster({ nodes: 2, logger: () => ({ ...silentLogger, warn: note, error: note }) });
+    const ask: Asking = (...request) => cluster.send(2, ...request);
+    const assignments = [{ partitionIndex: 0, brokerIds: [2] }];
+    const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
+    await ask(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
+    for (let count = 0; count < 8; count++) expect(await produce(ask, 't', 0, 'x'.repeat(5000))).toBe('NONE');
+    const path = join(cluster.node(2).dataDir, 't-0', '00000000000000000000.log');
+    await cluster.stopNode(2);
+    const bytes = await readFile(path);
+    const position = 3 * batchSizeAt(bytes, 0);
+    bytes[position + 7]! ^= 4; // The base offset: 7 instead of 3.
+    await writeFile(path, bytes);
+    await cluster.restart(2);
+
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2, 1] }] }];
+    await cluster.send(1, AlterPartitionReassignments, 0, { timeoutMs: 10_000, topics });
+    await until('the follower gives a reason', () => lines.some((line) => line.includes('t-0 cannot be copied')));
+
+    expect(cluster.node(1).broker.parts.replicas.partition('t', 0)?.log.endOffset).toBe(3);
+    await expect(valuesOf(ask, 't', 0)).rejects.toThrow('CORRUPT_MESSAGE');
+    expect(lines.filter((line) => line.includes(path))).toEqual([expect.stringContaining(`"position":${position}`)]);
+    expect([1, 2].map((id) => cluster.node(id).broker.figures().damagedReplicas)).toEqual([0, 1]);
+  });
+});
