@@ -27,6 +27,8 @@ export interface Disk {
 /** An open file. Reads and writes may overlap in time; the caller orders those that touch the same bytes. */
 export interface DiskFile {
   size(): Promise<number>;
+  /** When the content last changed, in milliseconds since 1970. A disk that does not record it omits the method. */
+  modifiedAtMs?(): Promise<number>;
   /** Bytes from `at`, fewer than `length` only at the end of the file. The result belongs to the caller. */
   read(at: number, length: number): Promise<Uint8Array>;
   /** Writes the chunks one behind the other from `at`. Rejects when not every byte was written. */

@@ -30,6 +30,8 @@ export interface LoadedLog {
   readonly startOffset: Offset;
   readonly endOffset: Offset;
   readonly recoveryPoint: Offset;
+  /** The indexes, the producer snapshot and the recovery point on disk describe the log up to its end. */
+  readonly isCheckpointed: boolean;
 }
 
 /** Opens a directory, or makes it, and repairs what a crash may leave: see the README, "How a log comes back". */
@@ -44,6 +46,7 @@ class Loader {
   #producers = new ProducerState();
   #startOffset: number;
   #recoveryPoint = 0;
+  #hasCleanTail = false;
 
   constructor(private readonly options: LogOptions) {
     this.#dir = options.dir;
@@ -74,6 +77,7 @@ class Loader {
       startOffset,
       endOffset: end,
       recoveryPoint: offset(this.#recoveryPoint),
+      isCheckpointed: this.#hasCleanTail && end === endOffset,
     };
   }
 
@@ -156,6 +160,7 @@ class Loader {
     const first = await this.#loadSealed(segments);
     const tail =
       this.options.clean && first === segments.length - 1 ? await this.#loadCleanTail(segments[first]!) : undefined;
+    this.#hasCleanTail = tail !== undefined;
     const end = tail ?? (await this.#recover(segments, first));
     if (end < this.#recoveryPoint) {
       const last = segments.at(-1)!;

@@ -33,6 +33,8 @@ export class PartitionLog implements Log {
   #config: LogConfig;
   /** Set: no append is taken, and why. */
   #stopped: string | undefined;
+  /** Where the log ended when it was opened, as long as the files of its last clean close still describe it. */
+  #checkpointedEnd: Offset | undefined;
   readonly #chain: SegmentChain;
   readonly #checkpoints: LogCheckpoints;
   readonly #epochs: EpochCache;
@@ -51,6 +53,7 @@ export class PartitionLog implements Log {
     this.#chain = new SegmentChain(options, options.dir, loaded.segments);
     this.#startOffset = loaded.startOffset;
     this.#endOffset = loaded.endOffset;
+    this.#checkpointedEnd = loaded.isCheckpointed ? loaded.endOffset : undefined;
     this.#checkpoints = new LogCheckpoints(options.disk, options.dir, loaded.epochs, loaded.recoveryPoint);
     this.#epochs = loaded.epochs;
     this.#producers = loaded.producers;
@@ -322,6 +325,7 @@ export class PartitionLog implements Log {
 
   #roll(): void {
     const at = this.#endOffset;
+    this.#checkpointedEnd = undefined;
     const snapshot = encodeSnapshot(this.#producers.entries(), this.options.crc32c);
     const before = this.#chain.roll(at);
     this.#inLane(() => this.#seal(before, at, snapshot)).catch(() => {}); // The log has failed, and said so.
@@ -355,6 +359,7 @@ export class PartitionLog implements Log {
   /** Nothing is appended meanwhile. */
   async #cut(cut: (log: LogInside) => Promise<LogEnds>): Promise<void> {
     this.#stopped ??= 'it is being truncated';
+    this.#checkpointedEnd = undefined;
     await this.#inLane(async () => {
       const { options: world, dir } = this;
       const { rules } = this.#reader;
@@ -374,6 +379,7 @@ export class PartitionLog implements Log {
   }
 
   async #leaveClean(): Promise<void> {
+    if (this.#checkpointedEnd === this.#endOffset) return this.#checkpoints.writeEpochs();
     await this.#writer.flush(this.#endOffset);
     await this.#chain.active.writeIndexes();
     const snapshot = encodeSnapshot(this.#producers.entries(), this.options.crc32c);

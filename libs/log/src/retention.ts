@@ -38,6 +38,6 @@ export function activeHasExpired(active: Segment, config: LogConfig, nowMs: numb
   );
 }
 
-function ageOf({ maxTimestamp, createdAtMs }: Segment): number {
-  return maxTimestamp >= 0 ? maxTimestamp : createdAtMs;
+function ageOf({ maxTimestamp, modifiedAtMs }: Segment): number {
+  return maxTimestamp >= 0 ? maxTimestamp : modifiedAtMs;
 }

@@ -61,6 +61,7 @@ export class SegmentChain {
     const { active } = this;
     const position = active.sizeBytes;
     active.note(batch, position, indexIntervalBytes);
+    if (active.maxTimestamp < 0) active.modifiedAtMs = this.world.clock.nowMs();
     active.sizeBytes += batch.sizeBytes;
     this.#sizeBytes += batch.sizeBytes;
     return position;

@@ -16,8 +16,9 @@ export class Segment {
   maxTimestampOffset = -1;
   /** The largest timestamp of the first batch, which `segment.ms` counts from; -1: none yet, or it has none. */
   firstTimestamp = -1;
-  /** By the broker's clock, for records without timestamps. */
+  /** For records without timestamps: `segment.ms` counts from the first of these times, `retention.ms` from the second. */
   createdAtMs: number;
+  modifiedAtMs: number;
   /** Its indexes are on disk for good: a restart need not scan it. */
   sealed = false;
   #offsets: OffsetIndex | undefined;
@@ -39,6 +40,7 @@ export class Segment {
     nowMs: number,
   ) {
     this.createdAtMs = nowMs;
+    this.modifiedAtMs = nowMs;
   }
 
   /**
@@ -53,10 +55,13 @@ export class Segment {
     return segment;
   }
 
-  /** A segment that was found on disk. Its size is read, nothing else. */
+  /** A segment that was found on disk. Only its size and modification time are read. */
   static async find(disk: Disk, dir: string, baseOffset: Offset, nowMs: number): Promise<Segment> {
     const segment = new Segment(disk, dir, baseOffset, nowMs);
-    segment.sizeBytes = await (await segment.ready()).size();
+    const file = await segment.ready();
+    segment.sizeBytes = await file.size();
+    segment.modifiedAtMs = Math.min(nowMs, (await file.modifiedAtMs?.()) ?? nowMs);
+    if (segment.sizeBytes > 0) segment.createdAtMs = segment.modifiedAtMs; // The closest that is known.
     return segment;
   }
 

@@ -34,6 +34,12 @@ class NodeDiskFile implements DiskFile {
     });
   }
 
+  modifiedAtMs(): Promise<number> {
+    return new Promise((resolve, reject) => {
+      fs.fstat(this.#fd, (error, stats) => (error ? reject(error) : resolve(Math.floor(stats.mtimeMs))));
+    });
+  }
+
   async read(at: number, length: number): Promise<Uint8Array> {
     const bytes = Buffer.allocUnsafeSlow(length);
     let done = 0;

@@ -68,6 +68,7 @@ export class NodeLife {
   #file(file: DiskFile): DiskFile {
     return {
       size: () => this.#do(() => file.size()),
+      ...(file.modifiedAtMs !== undefined && { modifiedAtMs: () => this.#do(() => file.modifiedAtMs!()) }),
       read: (at, length) => this.#do(() => file.read(at, length)),
       write: (at, chunks) => this.#do(() => file.write(at, chunks)),
       writeNow: (at, chunks) => {
