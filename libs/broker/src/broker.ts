@@ -25,7 +25,9 @@ import { type Figures, figuresOf } from './figures/figures.js';
 import { MetadataEvents } from './figures/metadata-events.js';
 import { GroupCoordinator } from './groups/group-coordinator.js';
 import { HANDLERS } from './handlers/index.js';
+import { type BrokerProblem, problemsOf } from './health.js';
 import { DataPath } from './data-path.js';
+import { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import { holdDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
 import { checkPartitions, requireMetadataDirectory } from './directories/partition-check.js';
 import { loggingMissingCodecs } from './missing-codecs.js';
@@ -98,13 +100,22 @@ export class Broker {
   readonly #server: Server;
   readonly #opened: Opened;
   readonly #defer: Defer;
+  readonly #disk: DescriptorRetryDisk;
 
-  private constructor(parts: Parts, server: Server, addresses: readonly BoundListener[], opened: Opened, defer: Defer) {
+  private constructor(
+    disk: DescriptorRetryDisk,
+    parts: Parts,
+    server: Server,
+    addresses: readonly BoundListener[],
+    opened: Opened,
+    defer: Defer,
+  ) {
     this.parts = parts;
     this.#server = server;
     this.addresses = addresses;
     this.#opened = opened;
     this.#defer = defer;
+    this.#disk = disk;
   }
 
   /**
@@ -115,9 +126,12 @@ export class Broker {
    */
   static async start(options: BrokerOptions): Promise<Broker> {
     const opened = new Opened();
+    const disk = new DescriptorRetryDisk(options.disk, options.clock, options.logger);
     try {
       const compression = loggingMissingCodecs(options.compression, options.logger);
-      return await start({ ...options, compression }, opened, (...parts) => new Broker(...parts));
+      const broker = await start({ ...options, disk, compression }, opened, (...parts) => new Broker(disk, ...parts));
+      disk.retries = true;
+      return broker;
     } catch (error) {
       await opened.close();
       if (!(error instanceof ForgottenDisk)) throw error;
@@ -136,10 +150,14 @@ export class Broker {
   /** Bytes of requests that all connections hold. */
   readonly requestMemoryBytes = (): number => this.#server.budget.takenBytes;
 
-  /** Whether requests are served. */
+  /** Whether requests are served, and no problem keeps the broker from writing. */
   get ready(): boolean {
-    return !this.#opened.isClosing && this.#server.serving;
+    if (this.#opened.isClosing || !this.#server.serving) return false;
+    return this.problems().every(({ severity }) => severity === 'degraded');
   }
+
+  /** What keeps this broker from storing or serving records; empty if it is healthy. For probes. */
+  readonly problems = (): readonly BrokerProblem[] => problemsOf(this.parts, this.#disk);
 
   /** A connection inside the process, as a client's end of it: the same bytes as over a socket. */
   link(listenerName?: string): Link {

@@ -35,3 +35,4 @@ export { replicationSettings, type ReplicationSettings } from './replica/replica
 export { MemoryBudget } from './server/memory-budget.js';
 // What makes a directory one of a cluster's, for whoever starts brokers.
 export { type MetaProperties, firstDirectoryId, formatDirectory, readMetaProperties } from '@trunkline/metadata';
+export type { BrokerProblem } from './health.js';

@@ -117,6 +117,11 @@ export class MetadataManager {
     return this.#image;
   }
 
+  /** Why the metadata cannot change until the next start; undefined while it can. */
+  get failure(): Error | undefined {
+    return this.#failed;
+  }
+
   /** True only if the log is known to have never created the topic. A log that begins with a snapshot cannot know. */
   wasNeverCreated(topicId: Uuid): boolean {
     return this.#topicHistory.wasNeverCreated(topicId);

@@ -2,11 +2,13 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import type { Broker } from '@trunkline/broker';
+import type { Broker, BrokerProblem } from '@trunkline/broker';
 import { httpRoutes } from './routes.js';
 
+let problems: BrokerProblem[];
 const broker = {
   ready: true,
+  problems: () => problems,
   addresses: [{ name: 'PLAINTEXT', advertised: { host: 'a', port: 1 } }],
   figures: () => {
     throw new Error('no metrics');
@@ -16,7 +18,10 @@ const logger = { debug: jest.fn(), info: jest.fn(), warn: jest.fn(), error: jest
 const server = createServer(httpRoutes(broker as unknown as Broker, logger));
 
 beforeAll(() => once(server.listen(0, '127.0.0.1'), 'listening'));
-beforeEach(() => void (broker.ready = true));
+beforeEach(() => {
+  broker.ready = true;
+  problems = [];
+});
 afterAll(() => {
   server.close();
   server.closeAllConnections();
@@ -47,6 +52,18 @@ describe('the HTTP routes', () => {
     broker.ready = false;
     const response = await request('/health/ready');
     expect([response.status, await response.json()]).toEqual([503, { status: 'not ready' }]);
+  });
+
+  it.each([
+    ['degraded', 200, 200, 'degraded'],
+    ['unavailable', 200, 503, 'not ready'],
+    ['fatal', 503, 503, 'not ready'],
+  ] as const)('report a problem of severity %s with %d and %d', async (severity, liveStatus, readyStatus, status) => {
+    problems = [{ severity, message: 'the reason' }];
+    broker.ready = severity === 'degraded';
+    const [live, ready] = [await request('/health/live'), await request('/health/ready')];
+    expect([live.status, ready.status]).toEqual([liveStatus, readyStatus]);
+    expect(await ready.json()).toMatchObject({ status, problems });
   });
 
   it('log a failed scrape and respond with 500', async () => {

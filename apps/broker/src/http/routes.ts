@@ -27,7 +27,7 @@ export function httpRoutes(broker: Broker, logger: Logger): HttpHandler {
       return json(400, { statusCode: 400, error: 'Bad Request', message: `'${url}' is not a valid url component` });
     }
     if (method === 'GET' || method === 'HEAD') {
-      if (path === '/health/live') return json(200, { status: 'live' });
+      if (path === '/health/live') return liveness(broker);
       if (path === '/health/ready') return readiness(broker);
       if (path === '/metrics') return metrics();
     }
@@ -49,10 +49,17 @@ export function httpRoutes(broker: Broker, logger: Logger): HttpHandler {
   };
 }
 
+function liveness(broker: Broker): Reply {
+  const problems = broker.problems().filter(({ severity }) => severity === 'fatal');
+  return problems.length > 0 ? json(503, { status: 'restart required', problems }) : json(200, { status: 'live' });
+}
+
 function readiness(broker: Broker): Reply {
-  if (!broker.ready) return json(503, { status: 'not ready' });
+  const problems = broker.problems();
+  const details = problems.length > 0 && { problems };
+  if (!broker.ready) return json(503, { status: 'not ready', ...details });
   const listeners = broker.addresses.map(({ name, advertised }) => `${name}://${advertised.host}:${advertised.port}`);
-  return json(200, { status: 'ready', listeners });
+  return json(200, { status: problems.length > 0 ? 'degraded' : 'ready', listeners, ...details });
 }
 
 /** The decoded path of a request target, which a proxy may send as an absolute URL. Undefined if it is malformed. */

@@ -138,6 +138,16 @@ export class ReplicaManager {
     }
   }
 
+  /** The replicas of this node whose logs did not open. */
+  *offline(): Generator<{ readonly name: string; readonly reason: string }, void, void> {
+    for (const { name, partitions } of this.#byName.values()) {
+      for (const [index, found] of partitions.entries()) {
+        if (found === undefined || found instanceof Partition) continue;
+        yield { name: `${name}-${index}`, reason: found.offline.detail };
+      }
+    }
+  }
+
   /** The partition, or the error that a request for it gets. */
   find(topic: string, index: number): Partition | ErrorName {
     const found = this.#byName.get(topic)?.partitions[index];

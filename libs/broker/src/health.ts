@@ -1,0 +1,39 @@
+import type { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
+import type { Parts } from './parts.js';
+
+/** Something that keeps a broker from storing or serving records. */
+export interface BrokerProblem {
+  /**
+   * `fatal`: writes fail until the broker is restarted. `unavailable`: writes wait, and the broker may recover by itself.
+   * `degraded`: some partitions or requests are affected, and a restart would not help.
+   */
+  readonly severity: 'fatal' | 'unavailable' | 'degraded';
+  readonly message: string;
+}
+
+const PARTITIONS_SHOWN_MAX = 5;
+
+/** The current problems of a broker. Visits every partition, so it is meant for probes and not for requests. */
+export function problemsOf(parts: Parts, disk: Pick<DescriptorRetryDisk, 'isWaiting'>): readonly BrokerProblem[] {
+  const { metadata, directories, replicas } = parts;
+  const problems: BrokerProblem[] = [];
+  const add = (severity: BrokerProblem['severity'], message: string): void => void problems.push({ severity, message });
+  if (metadata.failure !== undefined) add('fatal', `the metadata cannot be changed: ${metadata.failure.message}`);
+  if (disk.isWaiting) add('unavailable', 'out of file descriptors; disk operations wait');
+  for (const { path, logs, failure } of directories.all) {
+    // With several data directories, a failed one is taken offline and the node continues on the others.
+    if (logs === undefined || failure !== undefined) add('degraded', `the data directory ${path} is offline`);
+    else if (logs.isFull) add('degraded', `the volume of ${path} is almost full; producers are rejected`);
+    const failed =
+      failure === undefined ? [...(logs?.logs() ?? [])].find((log) => log.failed !== undefined) : undefined;
+    if (failed !== undefined) add('fatal', `${failed.dir} is closed until the next start: ${failed.failed?.message}`);
+  }
+  const offline = [...replicas.offline()];
+  for (const { name, reason } of offline.slice(0, PARTITIONS_SHOWN_MAX))
+    add('degraded', `${name} is offline: ${reason}`);
+  const damaged = [...replicas.partitions()].filter(({ log }) => log.isDamaged === true);
+  for (const { name } of damaged.slice(0, PARTITIONS_SHOWN_MAX)) {
+    add('degraded', `${name} has damaged records; the broker's log names the file and position`);
+  }
+  return problems;
+}
