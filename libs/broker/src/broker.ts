@@ -28,6 +28,7 @@ import { HANDLERS } from './handlers/index.js';
 import { type BrokerProblem, problemsOf } from './health.js';
 import { DataPath } from './data-path.js';
 import { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
+import type { FoundDirectory } from './directories/log-directory.js';
 import { holdDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
 import { checkPartitions, requireMetadataDirectory } from './directories/partition-check.js';
 import { loggingMissingCodecs } from './missing-codecs.js';
@@ -37,7 +38,7 @@ import { createTopicsAnywhere } from './node/create-topics-anywhere.js';
 import { EnvelopeForwarding } from './node/envelope-forwarding.js';
 import { joinCluster, joinMsMax, openRounds } from './node/join-cluster.js';
 import { identityOf } from './node/identity.js';
-import { metadataLogOf } from './node/metadata-log-of.js';
+import { type MetadataLogOptions, metadataLogOf, type NodeMetadataLog } from './node/metadata-log-of.js';
 import { Opened } from './opened.js';
 import type { Parts } from './parts.js';
 import { RoutedControllerChannel } from './peers/routed-controller-channel.js';
@@ -247,23 +248,10 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
   opened.add(async () => peers.close());
   const askVoters = (): Promise<string> => links.clusterId(joinMsMax(config));
   const identity = await identityOf({ config, disk, random, clusterId: options.clusterId, askVoters });
-  const { clusterId, directoryId } = identity;
+  const { directoryId } = identity;
   const found = await openDirectories({ config, disk, random, logger, identity, opened });
-  await requireMetadataDirectory(options);
-  const { log, quorum, close } = await metadataLogOf({ ...options, identity, peers });
-  opened.add(async () => close());
-  const metadata = await MetadataManager.open({
-    random,
-    statics: config.statics,
-    log,
-    clusterId,
-    isHeld: !cluster.isAlone,
-    ignoresCase: await ignoresCase(disk, found),
-    bytesBetweenSnapshots: config.integer('metadata.log.max.record.bytes.between.snapshots'),
-  });
+  const { metadata, quorum } = await openMetadata({ ...options, identity, peers }, found, opened);
   here.metadata = metadata;
-  opened.add(() => metadata.close());
-  if (cluster.isAlone) await checkPartitions(options, metadata); // A cluster node checks once it has caught up.
   const controllerChannel = new RoutedControllerChannel({
     nodeId,
     metadata,
@@ -306,6 +294,29 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
   await metadata.subscribe((delta) => events.apply(delta));
   here.parts = { ...world, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...node, ...data };
   return { parts: here.parts, dataPath, links };
+}
+
+async function openMetadata(
+  options: MetadataLogOptions,
+  found: readonly FoundDirectory[],
+  opened: Opened,
+): Promise<{ readonly metadata: MetadataManager; readonly quorum: NodeMetadataLog['quorum'] }> {
+  const { config, disk, random, identity } = options;
+  await requireMetadataDirectory(options);
+  const { log, quorum, close } = await metadataLogOf(options);
+  opened.add(async () => close());
+  const metadata = await MetadataManager.open({
+    random,
+    statics: config.statics,
+    log,
+    clusterId: identity.clusterId,
+    isHeld: !config.cluster.isAlone,
+    ignoresCase: await ignoresCase(disk, found),
+    bytesBetweenSnapshots: config.integer('metadata.log.max.record.bytes.between.snapshots'),
+  });
+  opened.add(() => metadata.close());
+  if (config.cluster.isAlone) await checkPartitions(options, metadata); // A cluster node checks once it has caught up.
+  return { metadata, quorum };
 }
 
 async function bind(server: Server, { name, address, advertised }: ListenerConfig): Promise<BoundListener> {

@@ -71,7 +71,10 @@ describe('a broker that runs out of file descriptors while a segment rolls', () 
     const warnings: string[] = [];
     await start({ ...silentLogger, warn: (message) => void warnings.push(message) });
     const configs = [{ name: 'segment.bytes', configOperation: 0, value: '1048576' }];
-    await ask(IncrementalAlterConfigs, 1, { resources: [{ resourceType: 2, resourceName: 't', configs }] });
+    await ask(IncrementalAlterConfigs, 1, {
+      resources: [{ resourceType: 2, resourceName: 't', configs }],
+      validateOnly: false,
+    });
     const value = 'x'.repeat(600_000);
     await produce(ask, 't', 0, value);
     disk.isOutOfDescriptors = true;
