@@ -8,11 +8,11 @@ import { cutAt, emptyAt, type LogEnds, type LogInside } from './log-cut.js';
 import { type LoadedLog, loadLog } from './log-loader.js';
 import type { LogIdentity, LogOptions } from './log-options.js';
 import { LogReader } from './log-reader.js';
+import { LogSealer } from './log-sealer.js';
 import { LogWriter, PENDING_BYTES_MAX, storageError } from './log-writer.js';
 import { encodeSnapshot } from './producer-snapshot.js';
 import type { BatchMark, ProducerState } from './producer-state.js';
 import { activeHasExpired, segmentsToDelete } from './retention.js';
-import type { Segment } from './segment.js';
 import { SegmentChain } from './segment-chain.js';
 import { nothing } from './segment-read.js';
 import { TailCache } from './tail-cache.js';
@@ -33,14 +33,13 @@ export class PartitionLog implements Log {
   #config: LogConfig;
   /** Set: no append is taken, and why. */
   #stopped: string | undefined;
-  /** Where the log ended when it was opened, as long as the files of its last clean close still describe it. */
-  #checkpointedEnd: Offset | undefined;
   readonly #chain: SegmentChain;
   readonly #checkpoints: LogCheckpoints;
   readonly #epochs: EpochCache;
   readonly #producers: ProducerState;
   readonly #writer: LogWriter;
   readonly #reader: LogReader;
+  readonly #sealer: LogSealer;
   readonly #tail: TailCache;
   /** Maintenance, one after the other. Appends and reads do not go through it. */
   readonly #lane: Lane;
@@ -53,7 +52,6 @@ export class PartitionLog implements Log {
     this.#chain = new SegmentChain(options, options.dir, loaded.segments);
     this.#startOffset = loaded.startOffset;
     this.#endOffset = loaded.endOffset;
-    this.#checkpointedEnd = loaded.isCheckpointed ? loaded.endOffset : undefined;
     this.#checkpoints = new LogCheckpoints(options.disk, options.dir, loaded.epochs, loaded.recoveryPoint);
     this.#epochs = loaded.epochs;
     this.#producers = loaded.producers;
@@ -68,6 +66,8 @@ export class PartitionLog implements Log {
       onDurable: (end) => this.onDurable?.(end),
       onFailed: (reason) => this.#hasFailed(reason),
     });
+    const checkpointedEnd = loaded.isCheckpointed ? loaded.endOffset : undefined;
+    this.#sealer = new LogSealer(this.#chain, this.#writer, this.#checkpoints, checkpointedEnd);
     this.#reader = new LogReader(options, {
       chain: this.#chain,
       epochs: this.#epochs,
@@ -251,7 +251,7 @@ export class PartitionLog implements Log {
   async checkpoint(): Promise<void> {
     this.#checkWell();
     await this.#inLane(async () => {
-      await this.#writeRecoveryPoint();
+      await this.#sealer.advanceRecoveryPoint();
       for (const segment of this.#chain.all) await segment.rest();
     });
   }
@@ -266,7 +266,8 @@ export class PartitionLog implements Log {
     if (this.#stopped === 'it is closed') return;
     this.#stopped = 'it is closed';
     try {
-      if (this.failed === undefined) await this.#lane.run(() => this.#leaveClean());
+      const seal = (): Promise<void> => this.#sealer.close(this.#endOffset, () => this.#producerSnapshot());
+      if (this.failed === undefined) await this.#lane.run(seal);
     } finally {
       await this.#lane.idle();
       this.#writer.stop();
@@ -325,21 +326,14 @@ export class PartitionLog implements Log {
 
   #roll(): void {
     const at = this.#endOffset;
-    this.#checkpointedEnd = undefined;
-    const snapshot = encodeSnapshot(this.#producers.entries(), this.options.crc32c);
+    this.#sealer.invalidate();
+    const snapshot = this.#producerSnapshot();
     const before = this.#chain.roll(at);
-    this.#inLane(() => this.#seal(before, at, snapshot)).catch(() => {}); // The log has failed, and said so.
+    this.#inLane(() => this.#sealer.seal(before, at, snapshot)).catch(() => {}); // The log has failed, and said so.
   }
 
-  /** A segment takes no more batches: brings it, its indexes and the state behind it to disk, then says so. */
-  async #seal(segment: Segment, end: Offset, snapshot: Uint8Array): Promise<void> {
-    await this.#writer.flush(end);
-    if (!this.#chain.all.includes(segment)) return;
-    await segment.writeIndexes();
-    await this.#checkpoints.writeSnapshot(end, snapshot);
-    segment.sealed = true;
-    await this.#writeRecoveryPoint();
-    segment.unloadIndexes();
+  #producerSnapshot(): Uint8Array {
+    return encodeSnapshot(this.#producers.entries(), this.options.crc32c);
   }
 
   async #readFiles(from: number, until: number, bytesMax: number, atLeastOne: boolean): Promise<LogRead> {
@@ -359,7 +353,7 @@ export class PartitionLog implements Log {
   /** Nothing is appended meanwhile. */
   async #cut(cut: (log: LogInside) => Promise<LogEnds>): Promise<void> {
     this.#stopped ??= 'it is being truncated';
-    this.#checkpointedEnd = undefined;
+    this.#sealer.invalidate();
     await this.#inLane(async () => {
       const { options: world, dir } = this;
       const { rules } = this.#reader;
@@ -376,24 +370,6 @@ export class PartitionLog implements Log {
       }
     });
     if (this.#stopped === 'it is being truncated') this.#stopped = undefined;
-  }
-
-  async #leaveClean(): Promise<void> {
-    if (this.#checkpointedEnd === this.#endOffset) return this.#checkpoints.writeEpochs();
-    await this.#writer.flush(this.#endOffset);
-    await this.#chain.active.writeIndexes();
-    const snapshot = encodeSnapshot(this.#producers.entries(), this.options.crc32c);
-    await this.#checkpoints.writeSnapshot(this.#endOffset, snapshot);
-    await this.#checkpoints.writeEpochs();
-    await this.#checkpoints.writeRecoveryPoint(this.#endOffset);
-  }
-
-  async #writeRecoveryPoint(): Promise<void> {
-    const { sealedEnd, active } = this.#chain;
-    const end = sealedEnd === active.baseOffset ? this.#writer.syncedEnd : sealedEnd;
-    if (end <= this.recoveryPoint) return;
-    await this.#checkpoints.writeEpochs(); // What lies below the recovery point may never be read for them again.
-    await this.#checkpoints.writeRecoveryPoint(end);
   }
 
   /** Runs maintenance. A failure of the disk in it is a failure of the log. */
