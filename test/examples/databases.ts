@@ -3,6 +3,7 @@
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';
 import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';
+import { handleConnectionErrors } from 'trunkline/postgres';
 import { sql } from 'drizzle-orm';
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
@@ -107,7 +108,8 @@ const ofDrizzle = (tx: Tx) => ({
   },
 });
 
-export function onDrizzle(db: NodePgDatabase) {
+export function onDrizzle(db: NodePgDatabase & { $client: Pool }) {
+  handleConnectionErrors(db.$client); // or a dropped connection crashes the process
   const transaction: Transaction<ReturnType<typeof ofDrizzle>> = (run) => db.transaction((tx) => run(ofDrizzle(tx)));
   return transaction;
 }

@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
-import { type Message, TrunklineError } from '@trunkline/bus';
+import { type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
 import { type Clock, type Logger, asError, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { type Sql, type Transaction, rowsOf, tableName } from './sql.js';
+import { driverError, isOutage, sqlState } from './database-errors.js';
+import { SWALLOWED_ERROR_ADVICE, type Sql, type Transaction, rowsOf, tableName } from './sql.js';
 
 /** What an inbox is made of. */
 export interface InboxOptions<S extends Sql> {
@@ -20,6 +21,11 @@ export interface InboxOptions<S extends Sql> {
 const REMOVE_EVERY_MS = 600_000;
 const REMOVED_MAX = 10_000;
 const TEXT_LENGTH_MAX = 200;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 30_000;
+const IN_FAILED_TRANSACTION = '25P02';
+/** SQLSTATEs that concern one call, not the database: invalid data (22), a conflict (40), an oversized value (54). */
+const STATES_OF_CALL = /^(22|40|54)/;
 
 /** Makes the effects of a handler once, by the transaction that has them: a message that comes again has none. */
 export class PostgresInbox<S extends Sql = Sql> {
@@ -56,15 +62,37 @@ export class PostgresInbox<S extends Sql = Sql> {
   /**
    * Runs `run` in a transaction unless `handler` has handled the message before. Resolves with whether it ran. When it
    * rejects nothing of it is kept, and the message may be handled again. Two handlers of one topic need two names.
+   *
+   * @throws {RetryLater} if the database is unavailable or the inbox table is not usable, so the message loses no attempt.
+   * @throws {TrunklineError} `HANDLER_FAILED` if `run` resolved although its transaction had been aborted or rolled back.
    */
   async once(handler: string, message: Message, run: (sql: S) => Promise<void>): Promise<boolean> {
-    const isFirst = await this.#transaction(async (sql) => {
-      if (!(await this.claim(sql, handler, message))) return false;
-      await run(sql);
-      return true;
-    });
+    let isClaimed = false;
+    let handlerFailure: { readonly reason: unknown; readonly isOutage: boolean } | undefined;
+    let isCommittable = false;
+    try {
+      await this.#transaction(async (sql) => {
+        isClaimed = await this.claim(sql, handler, message);
+        if (!isClaimed) return;
+        try {
+          await run(sql);
+        } catch (reason) {
+          handlerFailure = { reason, isOutage: await isCausedByOutage(sql, reason) };
+          throw reason;
+        }
+        isCommittable = await this.#isCommittable(sql, handler, message);
+        if (!isCommittable) throw rolledBack(handler);
+      });
+    } catch (reason) {
+      // Some libraries replace the handler's error with that of a failed ROLLBACK.
+      const cause = handlerFailure === undefined ? reason : handlerFailure.reason;
+      const isEnvironment = handlerFailure?.isOutage ?? (isClaimed ? isOutage(reason) : isInboxUnusable(reason));
+      throw isEnvironment ? this.#retryLater(handler, message, cause) : cause;
+    }
+    // Knex resolves, without waiting for the callback, when the handler calls `trx.rollback()`.
+    if (isClaimed && !isCommittable) throw rolledBack(handler);
     if (this.#clock.monotonicMs() >= this.#removeAtMs) void this.#removeOld();
-    return isFirst;
+    return isClaimed;
   }
 
   /**
@@ -72,13 +100,30 @@ export class PostgresInbox<S extends Sql = Sql> {
    * for another transaction that has the message right now.
    */
   async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
-    const id = message.header('tl-dedupe-id') ?? message.id;
     const rows = await rowsOf(
       sql,
       `INSERT INTO ${this.#table} (handler, id) VALUES ($1, $2) ON CONFLICT DO NOTHING RETURNING id`,
-      [handler, bounded(id)],
+      [handler, entryId(message)],
     );
     return rows.length > 0;
+  }
+
+  /** PostgreSQL responds to the COMMIT of an aborted transaction with ROLLBACK, and SQL libraries take that for success. */
+  async #isCommittable(sql: Sql, handler: string, message: Message): Promise<boolean> {
+    try {
+      const text = `SELECT 1 FROM ${this.#table} WHERE handler = $1 AND id = $2`;
+      return (await rowsOf(sql, text, [handler, entryId(message)])).length > 0;
+    } catch (reason) {
+      if (sqlState(reason) === IN_FAILED_TRANSACTION) return false;
+      throw reason;
+    }
+  }
+
+  #retryLater(handler: string, { attempt }: Message, cause: unknown): RetryLater {
+    const error = driverError(cause).message;
+    this.#logger.error('the inbox is unavailable; the message will be retried', { handler, error });
+    const delayMs = Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** (attempt || 1));
+    return new RetryLater(delayMs, `inbox ${this.#table} is unavailable: ${error}`, { cause });
   }
 
   async #removeOld(): Promise<void> {
@@ -92,6 +137,32 @@ export class PostgresInbox<S extends Sql = Sql> {
       this.#logger.warn('old entries of the inbox stay for now', { error: asError(reason).message });
     }
   }
+}
+
+function rolledBack(handler: string): TrunklineError {
+  const detail = `handler "${handler}" resolved, but its transaction was rolled back: ${SWALLOWED_ERROR_ADVICE}`;
+  return new TrunklineError('HANDLER_FAILED', detail);
+}
+
+/** Before the handler runs, nearly every failure is the environment's: a connection, a permission, a missing table. */
+function isInboxUnusable(reason: unknown): boolean {
+  return !(reason instanceof TrunklineError) && !STATES_OF_CALL.test(sqlState(reason) ?? '');
+}
+
+/** A handler's socket error may come from any service, so the transaction's own connection is tested. */
+async function isCausedByOutage(sql: Sql, reason: unknown): Promise<boolean> {
+  if (reason instanceof Reject || reason instanceof RetryLater) return false;
+  if (sqlState(reason) !== undefined) return isOutage(reason);
+  try {
+    await sql.query('SELECT 1', []);
+    return false;
+  } catch (probeError) {
+    return isOutage(probeError);
+  }
+}
+
+function entryId(message: Message): string {
+  return bounded(message.header('tl-dedupe-id') ?? message.id);
 }
 
 /** An id comes from outside: PostgreSQL refuses keys that are too long, and texts with a zero in them. */

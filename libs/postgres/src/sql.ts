@@ -26,37 +26,9 @@ export async function rowsOf(sql: Sql, text: string, parameters: unknown[]): Pro
   throw new TrunklineError('MISUSE', 'query(text, parameters) resolves with neither rows nor { rows }');
 }
 
-/** A pool of `pg`, as far as it is needed. */
-export interface PgPool<Client extends PgClient> {
-  connect(): Promise<Client>;
-}
-export interface PgClient extends Sql {
-  /** With an error the connection is thrown away. */
-  release(error?: Error | boolean): void;
-}
-
-/** Transactions on a pool of `pg`. */
-export function pgTransactions<Client extends PgClient>(pool: PgPool<Client>): Transaction<Client> {
-  return async (run) => {
-    const client = await pool.connect();
-    let isClean = false;
-    try {
-      await client.query('BEGIN', []);
-      try {
-        const result = await run(client);
-        await client.query('COMMIT', []);
-        isClean = true;
-        return result;
-      } catch (reason) {
-        await client.query('ROLLBACK', []);
-        isClean = true;
-        throw reason;
-      }
-    } finally {
-      client.release(!isClean);
-    }
-  };
-}
+/** Explains the usual cause of a transaction that was rolled back although its callback resolved. */
+export const SWALLOWED_ERROR_ADVICE =
+  'PostgreSQL aborts a transaction when a statement fails; rethrow the error, or use a SAVEPOINT or ON CONFLICT';
 
 /** Checks the name of a table, with or without its schema. Returns it. */
 export function tableName(name: string): string {
