@@ -322,11 +322,11 @@ export class Bus implements BusVerbs {
   }
 
   health(): BusHealth {
-    const { late: lateReplies } = this.#inbox;
     const openStreams = this.#streams.open + this.#answering.slots.taken;
-    const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies };
+    const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#inbox.late };
     const { state, reason } = this.#lifecycle;
-    const health = healthOf(state, [...this.#lanes.values()], [this.#control, this.#pauses], this.#inbox, counts);
+    const own = [this.#control, this.#pauses];
+    const health = healthOf(state, [...this.#lanes.values()], own, this.#inbox, counts, this.prepared.stalled);
     return reason === undefined ? health : { ...health, reason };
   }
 

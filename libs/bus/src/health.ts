@@ -11,12 +11,14 @@ export function healthOf(
   own: readonly { status(): Pick<SubscriptionStatus, 'state' | 'reason'> }[],
   opened: Inbox,
   counts: Counts,
+  stalledRelays: ReadonlyMap<object, string>,
 ): BusHealth {
   const lanes = handlers.map((lane) => lane.health());
   const inbox = opened.isOpened ? { ...opened.status(), partition: opened.partition } : undefined;
   const silent = own.map((part) => part.status()).find(isSilent);
-  const reason = silent && `the bus's own channels are ${silent.state}: ${silent.reason ?? 'no reason known'}`;
-  const isDeaf = silent !== undefined || lanes.some(isSilent) || (inbox !== undefined && isSilent(inbox));
+  const [stalled] = stalledRelays.values();
+  const reason = silent ? `the bus's own channels are ${silent.state}: ${silent.reason ?? 'no reason known'}` : stalled;
+  const isDeaf = reason !== undefined || lanes.some(isSilent) || (inbox !== undefined && isSilent(inbox));
   const said = { ...(inbox !== undefined && { inbox }), ...(reason !== undefined && { reason }) };
   return { status: state === 'running' && !isDeaf ? 'up' : 'down', state, lanes, ...said, ...counts };
 }

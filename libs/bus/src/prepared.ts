@@ -18,6 +18,9 @@ export interface PreparedMessage {
 
 /** Messages that are made now and sent later, perhaps by another process: what an outbox in a database is made of. */
 export class PreparedMessages {
+  /** Why a relay cannot send its messages, by relay. The bus's health is `down` while there is an entry. */
+  readonly stalled = new Map<object, string>();
+
   constructor(
     private readonly parts: BusParts,
     private readonly pubSub: PubSub,
