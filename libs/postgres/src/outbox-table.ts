@@ -50,15 +50,24 @@ export class OutboxTable {
     return row?.['taken'] === true;
   }
 
-  /** The first ones that wait, in their order. */
-  async first(sql: Sql, limit: number): Promise<readonly WaitingMessage[]> {
+  /** The oldest waiting messages, in order, except those of the `skipped` channels. */
+  first(sql: Sql, limit: number, skipped: readonly string[]): Promise<readonly WaitingMessage[]> {
+    return this.#select(sql, `channel <> ALL(string_to_array($1, ','))`, skipped.join(','), limit);
+  }
+
+  /** The oldest waiting message of one channel. */
+  async firstOf(sql: Sql, channel: string): Promise<WaitingMessage | undefined> {
+    return (await this.#select(sql, 'channel = $1', channel, 1))[0];
+  }
+
+  async #select(sql: Sql, condition: string, parameter: string, limit: number): Promise<readonly WaitingMessage[]> {
     const rows = await rowsOf(
       sql,
       `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due_at_ms, dedupe FROM (
   SELECT *, sum(coalesce(octet_length(value), 0)) OVER (ORDER BY position) - coalesce(octet_length(value), 0) AS before
-  FROM (SELECT * FROM ${this.name} WHERE refused IS NULL ORDER BY position LIMIT $1) AS next
-) AS sized WHERE before < $2 ORDER BY sized.position`,
-      [limit, BATCH_BYTES_MAX],
+  FROM (SELECT * FROM ${this.name} WHERE refused IS NULL AND ${condition} ORDER BY position LIMIT $2) AS next
+) AS sized WHERE before < $3 ORDER BY sized.position`,
+      [parameter, limit, BATCH_BYTES_MAX],
     );
     return rows.map(waiting);
   }

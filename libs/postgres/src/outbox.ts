@@ -1,7 +1,10 @@
 import { type Bus, type EnqueueOptions, GrowingPause, type Queue, type Topic, TrunklineError } from '@trunkline/bus';
-import { type Clock, type Logger, asError, silentLogger } from '@trunkline/kernel';
+import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { OutboxTable, type WaitingMessage } from './outbox-table.js';
+import { driverError } from './database-errors.js';
+import { HeldChannels } from './held-channels.js';
+import { type SendResult, sendRows } from './outbox-send.js';
+import { OutboxTable } from './outbox-table.js';
 import { type Sql, type Transaction, tableName } from './sql.js';
 
 /** What an outbox is made of. */
@@ -21,8 +24,8 @@ export interface OutboxOptions {
   readonly clock?: Clock;
 }
 
-/** Errors that the same message would always end with. */
-const FOR_GOOD: readonly TrunklineError['code'][] = ['MESSAGE_TOO_LARGE', 'ENGINE_REFUSED'];
+/** The longest poll interval while a channel is held. */
+const HELD_POLL_MAX_MS = 1_000;
 
 /**
  * Messages that are sent if, and only if, a transaction of yours commits.
@@ -36,10 +39,12 @@ export class PostgresOutbox {
   readonly #batchSize: number;
   readonly #pollMs: number;
   readonly #pause: GrowingPause;
+  readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #held: HeldChannels;
   #relaying: Promise<void> | undefined;
   #isClosed = false;
-  #trouble: string | undefined;
+  #databaseError: string | undefined;
 
   /** Throws `MISUSE` for options that cannot be meant. */
   constructor(options: OutboxOptions) {
@@ -48,8 +53,10 @@ export class PostgresOutbox {
     this.#table = new OutboxTable(tableName(table));
     this.#batchSize = within('batchSize', batchSize, 10_000);
     this.#pollMs = within('pollMs', pollMs, 60_000);
-    this.#pause = new GrowingPause(options.clock ?? nodeClock);
+    this.#clock = options.clock ?? nodeClock;
+    this.#pause = new GrowingPause(this.#clock);
     this.#logger = options.logger ?? silentLogger;
+    this.#held = new HeldChannels(this.#clock, this.#logger);
   }
 
   /** The table's definition, for a migration. */
@@ -57,9 +64,9 @@ export class PostgresOutbox {
     return this.#table.definition;
   }
 
-  /** Why nothing is sent now; undefined when the last look at the table went well. */
+  /** The error that keeps some or all messages from being sent; undefined when there is none. */
   get trouble(): string | undefined {
-    return this.#trouble;
+    return this.#databaseError ?? this.#held.firstError;
   }
 
   /** Sends the message once the transaction of `sql` commits. Takes topics and queues, and the options of both. */
@@ -82,7 +89,7 @@ export class PostgresOutbox {
     this.#pause.wake();
   }
 
-  /** Tries again what the engine refused for good: too large, not allowed. Such messages stay in the table, with the reason. */
+  /** Retries the messages that the engine rejected as too large or invalid. They stay in the table, with the reason. */
   async retryRefused(): Promise<void> {
     await this.#options.transaction((sql) => this.#table.retry(sql));
     this.wake();
@@ -106,51 +113,68 @@ export class PostgresOutbox {
   }
 
   async #relay(): Promise<void> {
+    const { bus } = this.#options;
     while (!this.#isClosed) {
       try {
-        const isMore = this.#options.bus.health().state === 'running' && (await this.#sendBatch());
+        const isMore = bus.health().state === 'running' && (await this.#sendBatch());
         this.#pause.reset();
-        this.#trouble = undefined;
-        if (!isMore && !this.#isClosed) await this.#pause.sleep(this.#pollMs);
+        this.#databaseError = undefined;
+        this.#reportHealth();
+        const pollMs = this.#held.names.length === 0 ? this.#pollMs : Math.min(this.#pollMs, HELD_POLL_MAX_MS);
+        if (!isMore && !this.#isClosed) await this.#pause.sleep(pollMs);
       } catch (reason) {
-        const error = asError(reason).message;
-        if (this.#trouble === undefined) this.#logger.error('the outbox cannot be sent for now', { error });
-        this.#trouble = error;
+        const error = driverError(reason).message;
+        if (this.#databaseError === undefined) this.#logger.error('the outbox cannot be sent for now', { error });
+        this.#databaseError = error;
+        this.#reportHealth();
         if (!this.#isClosed) await this.#pause.pause();
       }
     }
+    bus.prepared.stalled.delete(this);
   }
 
-  /** Resolves with whether there may be more. Rejects when messages have to wait; those before them are gone then. */
-  async #sendBatch(): Promise<boolean> {
+  #reportHealth(): void {
+    const { stalled } = this.#options.bus.prepared;
+    const outbox = `outbox ${this.#table.name}`;
+    const { names, firstError } = this.#held;
+    if (this.#databaseError !== undefined) stalled.set(this, `${outbox} cannot be relayed: ${this.#databaseError}`);
+    else if (firstError !== undefined) stalled.set(this, `${outbox} cannot send to ${names.join(', ')}: ${firstError}`);
+    else stalled.delete(this);
+  }
+
+  /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */
+  #sendBatch(): Promise<boolean> {
     const { bus, transaction } = this.#options;
-    const outcome = await transaction(async (sql) => {
-      if (!(await this.#table.lock(sql))) return { isMore: false };
-      const waiting = await this.#table.first(sql, this.#batchSize);
-      if (waiting.length === 0) return { isMore: false };
-      const errors = await bus.prepared.send(waiting);
-      // What follows a message that has to wait waits with it, though it was sent: it comes again, behind it.
-      const held = errors.findIndex((error) => error !== undefined && !FOR_GOOD.includes(error.code));
-      const settled = held === -1 ? waiting : waiting.slice(0, held);
-      await this.#settle(sql, settled, errors);
-      return { isMore: true, error: errors[held] };
+    return transaction(async (sql) => {
+      if (!(await this.#table.lock(sql))) return false;
+      const batch = await this.#table.first(sql, this.#batchSize, this.#held.names);
+      const batches = batch.length === 0 ? [] : [batch];
+      for (const channel of this.#held.due(batch.length > 0)) {
+        const oldest = await this.#table.firstOf(sql, channel);
+        if (oldest === undefined) this.#held.release(channel);
+        else batches.push([oldest]);
+      }
+      const startedMs = this.#clock.monotonicMs();
+      const results = await Promise.all(batches.map((rows) => sendRows(bus.prepared, rows)));
+      await this.#settle(sql, results.flat(), this.#clock.monotonicMs() - startedMs);
+      return batches.length > 0;
     });
-    if (outcome.error !== undefined) throw outcome.error;
-    return outcome.isMore;
   }
 
-  async #settle(
-    sql: Sql,
-    messages: readonly WaitingMessage[],
-    errors: readonly (TrunklineError | undefined)[],
-  ): Promise<void> {
-    const sent = messages.filter((_, index) => errors[index] === undefined).map(({ position }) => position);
-    await this.#table.remove(sql, sent);
-    for (const [index, { position, message }] of messages.entries()) {
-      const error = errors[index]?.message;
-      if (error === undefined) continue;
-      this.#logger.error('a message of the outbox is refused, and stays there', { channel: message.channel, error });
-      await this.#table.refuse(sql, position, error);
+  async #settle(sql: Sql, results: readonly SendResult[], tookMs: number): Promise<void> {
+    for (const { channel, heldBy } of results) {
+      if (heldBy === undefined) this.#held.release(channel);
+      else this.#held.hold(channel, heldBy.message, tookMs);
+    }
+    await this.#table.remove(
+      sql,
+      results.flatMap(({ sent }) => sent),
+    );
+    for (const { channel, rejected } of results) {
+      for (const [position, { message: error }] of rejected) {
+        this.#logger.error('a message of the outbox is refused, and stays there', { channel, error });
+        await this.#table.refuse(sql, position, error);
+      }
     }
   }
 }

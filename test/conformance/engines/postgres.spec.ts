@@ -95,7 +95,7 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
 
   it('keeps what cannot be sent, and lets what follows pass one that is refused for good', async () => {
     class Moody extends MemoryEngine {
-      code: 'ENGINE_UNAVAILABLE' | 'ENGINE_REFUSED' | undefined = 'ENGINE_UNAVAILABLE';
+      code: 'ENGINE_UNAVAILABLE' | 'MESSAGE_TOO_LARGE' | undefined = 'ENGINE_UNAVAILABLE';
       override async publish(...given: Parameters<MemoryEngine['publish']>): Promise<void> {
         if (this.code !== undefined) throw new TrunklineError(this.code, 'not today');
         await super.publish(...given);
@@ -111,9 +111,9 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
     outbox.start();
     await until('it says why', () => outbox.trouble === '[ENGINE_UNAVAILABLE] not today');
     expect(await waiting()).toBe(1);
-    engine.code = 'ENGINE_REFUSED';
+    engine.code = 'MESSAGE_TOO_LARGE';
     const refused = () => pool.query('SELECT refused FROM trunkline_outbox');
-    await until('it is refused', async () => (await refused()).rows[0]?.refused === '[ENGINE_REFUSED] not today');
+    await until('it is refused', async () => (await refused()).rows[0]?.refused === '[MESSAGE_TOO_LARGE] not today');
     engine.code = undefined;
     await transaction()((sql) => outbox.publish(sql, Stepped, { account: 'ada', step: 2 }));
     await until('the second came', () => seen.length === 1);

@@ -1,0 +1,76 @@
+import { type Bus, TrunklineError } from '@trunkline/bus';
+import type { WaitingMessage } from './outbox-table.js';
+
+/** What happened to one channel's rows of a batch. Rows that are neither sent nor rejected keep waiting. */
+export interface SendResult {
+  readonly channel: string;
+  /** Positions of the rows to delete. */
+  readonly sent: readonly string[];
+  /** Rows that can never be sent as they are, by position. */
+  readonly rejected: ReadonlyMap<string, TrunklineError>;
+  /** The error that holds the remaining rows: an outage, a login, a permission. */
+  readonly heldBy?: TrunklineError;
+}
+
+type Sender = Bus['prepared'];
+type Errors = ReadonlyMap<WaitingMessage, TrunklineError | undefined>;
+
+/** Errors that concern one message. Any other error is taken for the environment's, so that no row is skipped by mistake. */
+const MESSAGE_CODES: readonly string[] = ['MESSAGE_TOO_LARGE', 'INVALID_PAYLOAD', 'ENCODE_FAILED'];
+/** Kafka errors that concern one record, but fail its whole record batch. */
+const RECORD_CODES: readonly unknown[] = ['INVALID_RECORD', 'CORRUPT_MESSAGE'];
+
+/** Sends rows in order and reports the result by channel. Never rejects. */
+export async function sendRows(sender: Sender, rows: readonly WaitingMessage[]): Promise<readonly SendResult[]> {
+  const errors = await send(sender, rows);
+  return await Promise.all(Array.from(byChannel(rows), ([channel, own]) => resultOf(sender, channel, own, errors)));
+}
+
+async function send(sender: Sender, rows: readonly WaitingMessage[]): Promise<Errors> {
+  try {
+    const errors = await sender.send(rows);
+    return new Map(rows.map((row, index) => [row, errors[index]]));
+  } catch (reason) {
+    // Nothing was sent, because a channel could not be created. The error does not say which one.
+    const groups = [...byChannel(rows).values()];
+    if (groups.length === 1)
+      return new Map(rows.map((row) => [row, TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')]));
+    const errors = await Promise.all(groups.map((own) => send(sender, own)));
+    return new Map(errors.flatMap((each) => [...each]));
+  }
+}
+
+async function resultOf(
+  sender: Sender,
+  channel: string,
+  rows: readonly WaitingMessage[],
+  errors: Errors,
+): Promise<SendResult> {
+  const sent: string[] = [];
+  const rejected = new Map<string, TrunklineError>();
+  // Once one row is resent, so are all later ones: the engine may have accepted them ahead of it.
+  let isResending = false;
+  for (const row of rows) {
+    let error = errors.get(row);
+    isResending ||= rows.length > 1 && error !== undefined && isInvalidRecord(error);
+    if (isResending) error = (await send(sender, [row])).get(row);
+    if (error === undefined) sent.push(row.position);
+    else if (MESSAGE_CODES.includes(error.code) || isInvalidRecord(error)) rejected.set(row.position, error);
+    else return { channel, sent, rejected, heldBy: error };
+  }
+  return { channel, sent, rejected };
+}
+
+function isInvalidRecord({ code, cause }: TrunklineError): boolean {
+  return code === 'ENGINE_REFUSED' && RECORD_CODES.includes(Reflect.get(Object(cause) as object, 'code'));
+}
+
+function byChannel(rows: readonly WaitingMessage[]): ReadonlyMap<string, readonly WaitingMessage[]> {
+  const groups = new Map<string, WaitingMessage[]>();
+  for (const row of rows) {
+    const group = groups.get(row.message.channel);
+    if (group === undefined) groups.set(row.message.channel, [row]);
+    else group.push(row);
+  }
+  return groups;
+}
