@@ -1,9 +1,10 @@
-import { createHash } from 'node:crypto';
 import { type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
-import { type Clock, type Logger, asError, silentLogger } from '@trunkline/kernel';
+import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { driverError, isOutage, sqlState } from './database-errors.js';
-import { SWALLOWED_ERROR_ADVICE, type Sql, type Transaction, rowsOf, tableName } from './sql.js';
+import { InboxCleanup } from './inbox-cleanup.js';
+import { InboxTable } from './inbox-table.js';
+import { SWALLOWED_ERROR_ADVICE, type Sql, type Transaction, tableName } from './sql.js';
 
 /** What an inbox is made of. */
 export interface InboxOptions<S extends Sql> {
@@ -12,15 +13,12 @@ export interface InboxOptions<S extends Sql> {
   readonly table?: string;
   /** How long a handled message is remembered: longer than it may come again. Default 7 days. */
   readonly keepMs?: number;
-  /** Hears when old entries cannot be removed. Missing: nobody. */
+  /** Receives database outages and cleanup problems. Default: silent. */
   readonly logger?: Logger;
   /** Missing: Node's. */
   readonly clock?: Clock;
 }
 
-const REMOVE_EVERY_MS = 600_000;
-const REMOVED_MAX = 10_000;
-const TEXT_LENGTH_MAX = 200;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 30_000;
 const IN_FAILED_TRANSACTION = '25P02';
@@ -30,11 +28,9 @@ const STATES_OF_CALL = /^(22|40|54)/;
 /** Makes the effects of a handler once, by the transaction that has them: a message that comes again has none. */
 export class PostgresInbox<S extends Sql = Sql> {
   readonly #transaction: Transaction<S>;
-  readonly #table: string;
-  readonly #keepMs: number;
-  readonly #clock: Clock;
+  readonly #table: InboxTable;
+  readonly #cleanup: InboxCleanup;
   readonly #logger: Logger;
-  #removeAtMs = 0;
 
   /** Throws `MISUSE` for options that cannot be meant. */
   constructor(options: InboxOptions<S>) {
@@ -42,21 +38,16 @@ export class PostgresInbox<S extends Sql = Sql> {
     if (!(Number.isSafeInteger(keepMs) && keepMs >= 1)) {
       throw new TrunklineError('MISUSE', `PostgresInbox: keepMs is ${keepMs}; give a whole number of milliseconds`);
     }
-    this.#transaction = options.transaction;
-    this.#table = tableName(table);
-    this.#keepMs = keepMs;
-    this.#clock = options.clock ?? nodeClock;
-    this.#logger = options.logger ?? silentLogger;
+    const { transaction, clock = nodeClock, logger = silentLogger } = options;
+    this.#transaction = transaction;
+    this.#table = new InboxTable(tableName(table), keepMs);
+    this.#cleanup = new InboxCleanup({ transaction, table, keepMs, clock, logger });
+    this.#logger = logger;
   }
 
   /** The table's definition, for a migration. */
   get definition(): string {
-    return `CREATE TABLE IF NOT EXISTS ${this.#table} (
-  handler text NOT NULL,
-  id text NOT NULL,
-  handled_at timestamptz NOT NULL DEFAULT now(),
-  PRIMARY KEY (handler, id)
-)`;
+    return this.#table.definition;
   }
 
   /**
@@ -72,7 +63,7 @@ export class PostgresInbox<S extends Sql = Sql> {
     let isCommittable = false;
     try {
       await this.#transaction(async (sql) => {
-        isClaimed = await this.claim(sql, handler, message);
+        isClaimed = await this.#table.claim(sql, handler, message);
         if (!isClaimed) return;
         try {
           await run(sql);
@@ -91,7 +82,7 @@ export class PostgresInbox<S extends Sql = Sql> {
     }
     // Knex resolves, without waiting for the callback, when the handler calls `trx.rollback()`.
     if (isClaimed && !isCommittable) throw rolledBack(handler);
-    if (this.#clock.monotonicMs() >= this.#removeAtMs) void this.#removeOld();
+    this.#cleanup.startIfDue();
     return isClaimed;
   }
 
@@ -100,19 +91,15 @@ export class PostgresInbox<S extends Sql = Sql> {
    * for another transaction that has the message right now.
    */
   async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
-    const rows = await rowsOf(
-      sql,
-      `INSERT INTO ${this.#table} (handler, id) VALUES ($1, $2) ON CONFLICT DO NOTHING RETURNING id`,
-      [handler, entryId(message)],
-    );
-    return rows.length > 0;
+    const isNew = await this.#table.claim(sql, handler, message);
+    this.#cleanup.startIfDue();
+    return isNew;
   }
 
   /** PostgreSQL responds to the COMMIT of an aborted transaction with ROLLBACK, and SQL libraries take that for success. */
   async #isCommittable(sql: Sql, handler: string, message: Message): Promise<boolean> {
     try {
-      const text = `SELECT 1 FROM ${this.#table} WHERE handler = $1 AND id = $2`;
-      return (await rowsOf(sql, text, [handler, entryId(message)])).length > 0;
+      return await this.#table.has(sql, handler, message);
     } catch (reason) {
       if (sqlState(reason) === IN_FAILED_TRANSACTION) return false;
       throw reason;
@@ -123,19 +110,7 @@ export class PostgresInbox<S extends Sql = Sql> {
     const error = driverError(cause).message;
     this.#logger.error('the inbox is unavailable; the message will be retried', { handler, error });
     const delayMs = Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** (attempt || 1));
-    return new RetryLater(delayMs, `inbox ${this.#table} is unavailable: ${error}`, { cause });
-  }
-
-  async #removeOld(): Promise<void> {
-    this.#removeAtMs = this.#clock.monotonicMs() + REMOVE_EVERY_MS;
-    const old = `SELECT handler, id FROM ${this.#table} WHERE handled_at < now() - $1 * interval '1 millisecond' LIMIT $2`;
-    try {
-      await this.#transaction((sql) => {
-        return sql.query(`DELETE FROM ${this.#table} WHERE (handler, id) IN (${old})`, [this.#keepMs, REMOVED_MAX]);
-      });
-    } catch (reason) {
-      this.#logger.warn('old entries of the inbox stay for now', { error: asError(reason).message });
-    }
+    return new RetryLater(delayMs, `inbox ${this.#table.name} is unavailable: ${error}`, { cause });
   }
 }
 
@@ -159,14 +134,4 @@ async function isCausedByOutage(sql: Sql, reason: unknown): Promise<boolean> {
   } catch (probeError) {
     return isOutage(probeError);
   }
-}
-
-function entryId(message: Message): string {
-  return bounded(message.header('tl-dedupe-id') ?? message.id);
-}
-
-/** An id comes from outside: PostgreSQL refuses keys that are too long, and texts with a zero in them. */
-function bounded(id: string): string {
-  const isPlain = id.length <= TEXT_LENGTH_MAX && !id.includes('\0');
-  return isPlain ? id : createHash('sha256').update(id).digest('hex');
 }

@@ -1,5 +1,5 @@
 import { type Dedupe, type PreparedMessage, TrunklineError } from '@trunkline/bus';
-import { type Sql, rowsOf } from './sql.js';
+import { type Sql, rowsOf, tryLock } from './sql.js';
 
 /** A message that waits, with its place. */
 export interface WaitingMessage extends PreparedMessage {
@@ -45,9 +45,8 @@ export class OutboxTable {
   }
 
   /** Whether this transaction may send now: one at a time, so that the order holds. Given back when it ends. */
-  async lock(sql: Sql): Promise<boolean> {
-    const [row] = await rowsOf(sql, `SELECT pg_try_advisory_xact_lock(${LOCKS}, hashtext($1)) AS taken`, [this.name]);
-    return row?.['taken'] === true;
+  lock(sql: Sql): Promise<boolean> {
+    return tryLock(sql, this.name);
   }
 
   /** The oldest waiting messages, in order, except those of the `skipped` channels. */
@@ -87,9 +86,6 @@ export class OutboxTable {
     await sql.query(`UPDATE ${this.name} SET refused = NULL WHERE refused IS NOT NULL`, []);
   }
 }
-
-/** Sets our locks apart from those of the application. */
-const LOCKS = 1_953_656_427;
 
 function bytea(bytes: Uint8Array | null | undefined): Buffer | null {
   return bytes === null || bytes === undefined ? null : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -26,6 +26,15 @@ export async function rowsOf(sql: Sql, text: string, parameters: unknown[]): Pro
   throw new TrunklineError('MISUSE', 'query(text, parameters) resolves with neither rows nor { rows }');
 }
 
+/** Sets our advisory locks apart from those of the application. */
+const LOCK_CLASS = 1_953_656_427;
+
+/** Takes the advisory lock of a table until the transaction ends. Resolves with false if another transaction has it. */
+export async function tryLock(sql: Sql, table: string): Promise<boolean> {
+  const [row] = await rowsOf(sql, `SELECT pg_try_advisory_xact_lock(${LOCK_CLASS}, hashtext($1)) AS taken`, [table]);
+  return row?.['taken'] === true;
+}
+
 /** Explains the usual cause of a transaction that was rolled back although its callback resolved. */
 export const SWALLOWED_ERROR_ADVICE =
   'PostgreSQL aborts a transaction when a statement fails; rethrow the error, or use a SAVEPOINT or ON CONFLICT';

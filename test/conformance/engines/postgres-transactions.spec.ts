@@ -68,8 +68,8 @@ describeUnless(whyLeftOut('postgresql'), 'failed PostgreSQL transactions', () =>
       await admin.query('ALTER ROLE shop LOGIN');
       library = await libraries[name]!(server.url.replace('postgres@', 'shop@'), bus);
       inbox = new PostgresInbox({ transaction: library.transaction });
+      await admin.query('DELETE FROM ledger; DROP TABLE IF EXISTS trunkline_inbox');
       await library.transaction((sql) => sql.query(inbox.definition, []));
-      await admin.query('DELETE FROM ledger; DELETE FROM trunkline_inbox');
     });
     afterEach(async () => {
       await bus.close();
@@ -90,6 +90,14 @@ describeUnless(whyLeftOut('postgresql'), 'failed PostgreSQL transactions', () =>
     it('once() rejects when the handler rolled the transaction back', async () => {
       const rollingBack = inbox.once('books', message, async (sql) => void (await sql.query('ROLLBACK', [])));
       await expect(rollingBack).rejects.toThrow(/HANDLER_FAILED.*rolled back/);
+    });
+
+    it('indexes and cleans up a table that has no index on handled_at', async () => {
+      await admin.query('ALTER TABLE trunkline_inbox DROP CONSTRAINT trunkline_inbox_handled_at_handler_id_key');
+      await admin.query(`INSERT INTO trunkline_inbox VALUES ('books', 'old', now() - interval '8 days')`);
+      await inbox.once('books', message, async () => {});
+      await until('the entry is deleted', async () => (await admin.query('TABLE trunkline_inbox')).rowCount === 1);
+      expect((await admin.query(`SELECT 1 FROM pg_indexes WHERE tablename = 'trunkline_inbox'`)).rowCount).toBe(2);
     });
 
     it('once() commits when the handler recovered with a savepoint', async () => {

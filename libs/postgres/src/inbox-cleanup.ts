@@ -1,0 +1,108 @@
+import { AsyncResource } from 'node:async_hooks';
+import type { Clock, Logger } from '@trunkline/kernel';
+import { driverError } from './database-errors.js';
+import { type Sql, type Transaction, rowsOf, tryLock } from './sql.js';
+
+/** What an {@link InboxCleanup} needs. */
+export interface CleanupOptions {
+  readonly transaction: Transaction;
+  readonly table: string;
+  readonly keepMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const INTERVAL_MS = 600_000;
+const BATCH_ROWS = 10_000;
+/** CREATE INDEX blocks writes, and its CONCURRENTLY form cannot run in a transaction. These limits bound the pause. */
+const INDEX_TABLE_BYTES_MAX = 134_217_728;
+const INDEX_LOCK_TIMEOUT_MS = 250;
+const INDEX_BUILD_TIMEOUT_MS = 3_000;
+
+/** Deletes the expired entries of an inbox in the background, one process at a time. */
+export class InboxCleanup {
+  /** Some libraries keep the current transaction in the async context, and a pass must not join its caller's. */
+  readonly #context = new AsyncResource('InboxCleanup');
+  #nextAtMs = 0;
+  #hasWarnedOfIndex = false;
+
+  constructor(private readonly options: CleanupOptions) {}
+
+  /** Starts a pass, unless one is running or ended less than ten minutes ago. */
+  startIfDue(): void {
+    if (this.options.clock.monotonicMs() >= this.#nextAtMs) void this.#context.runInAsyncScope(() => this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { transaction, clock, logger } = this.options;
+    this.#nextAtMs = Infinity;
+    try {
+      const isIndexed = await this.#ensureIndex();
+      while (await transaction((sql) => this.#deleteBatch(sql, isIndexed)));
+    } catch (reason) {
+      logger.warn('expired inbox entries could not be deleted', { error: driverError(reason).message });
+    } finally {
+      this.#nextAtMs = clock.monotonicMs() + INTERVAL_MS;
+    }
+  }
+
+  /** Resolves with whether there may be more to delete. */
+  async #deleteBatch(sql: Sql, isIndexed: boolean): Promise<boolean> {
+    const { table, keepMs } = this.options;
+    if (!(await tryLock(sql, table))) return false;
+    // ORDER BY makes the planner use the index. Without one, it would sort all expired rows for every batch.
+    const order = isIndexed ? 'ORDER BY handled_at' : '';
+    // The age is checked twice because a ctid is not unique across the partitions of a table.
+    const [row] = await rowsOf(
+      sql,
+      `WITH deleted AS (
+  DELETE FROM ${table} WHERE handled_at < now() - $1 * interval '1 millisecond' AND ctid = ANY(ARRAY(
+    SELECT ctid FROM ${table} WHERE handled_at < now() - $2 * interval '1 millisecond' ${order} LIMIT $3
+  )) RETURNING 1
+) SELECT count(*)::text AS count FROM deleted`,
+      [keepMs, keepMs, BATCH_ROWS],
+    );
+    return Number(row?.['count']) > 0;
+  }
+
+  /** Tables created by version 0.1.0 have no index on `handled_at`. Resolves with whether the table has one now. */
+  async #ensureIndex(): Promise<boolean> {
+    const { transaction, table, logger } = this.options;
+    let isMissing = false;
+    try {
+      return await transaction(async (sql) => {
+        const isLocked = await tryLock(sql, table);
+        const { isIndexed, bytes } = await inspect(sql, table);
+        if (isIndexed || !isLocked) return isIndexed;
+        isMissing = true;
+        if (bytes > INDEX_TABLE_BYTES_MAX) throw new Error('the table is too large to index while writes are blocked');
+        await sql.query(`SET LOCAL lock_timeout = ${INDEX_LOCK_TIMEOUT_MS}`, []);
+        await sql.query(`SET LOCAL statement_timeout = ${INDEX_BUILD_TIMEOUT_MS}`, []);
+        await sql.query(`CREATE INDEX ON ${table} (handled_at)`, []);
+        return true;
+      });
+    } catch (reason) {
+      if (!isMissing) throw reason;
+      if (!this.#hasWarnedOfIndex) {
+        logger.warn('the inbox has no index on handled_at, so cleanup scans the table; run the statement to add it', {
+          statement: `CREATE INDEX CONCURRENTLY ON ${table} (handled_at)`,
+          error: driverError(reason).message,
+        });
+      }
+      this.#hasWarnedOfIndex = true;
+      return false;
+    }
+  }
+}
+
+async function inspect(sql: Sql, table: string): Promise<{ readonly isIndexed: boolean; readonly bytes: number }> {
+  const [row] = await rowsOf(
+    sql,
+    `SELECT pg_relation_size(inbox.oid)::text AS bytes, EXISTS (
+  SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+  WHERE indrelid = inbox.oid AND indisvalid AND attname = 'handled_at'
+) AS indexed FROM pg_class AS inbox WHERE inbox.oid = to_regclass($1)`,
+    [table],
+  );
+  return { isIndexed: row?.['indexed'] === true, bytes: Number(row?.['bytes']) };
+}

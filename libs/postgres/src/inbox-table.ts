@@ -1,0 +1,84 @@
+import { createHash } from 'node:crypto';
+import type { Message } from '@trunkline/bus';
+import { type Sql, rowsOf } from './sql.js';
+
+const TEXT_LENGTH_MAX = 200;
+/** The `ce_id` that a bus generates: a random prefix and a counter, unique without its source. */
+const GENERATED_ID = /^[\w-]{22}\.\d+$/;
+
+/**
+ * The statements of an inbox.
+ *
+ * Every message has an entry under its id alone, which is all that version 0.1.0 reads and writes. The id of a foreign
+ * CloudEvent is unique only within its source, so it has two more: one for its source and id, and a marker that says that
+ * this id is tracked by source. An id without the marker counts as handled for every source.
+ */
+export class InboxTable {
+  constructor(
+    readonly name: string,
+    private readonly keepMs: number,
+  ) {}
+
+  /** The cleanup's index is declared as a constraint, so that this stays one statement and never locks an existing table. */
+  get definition(): string {
+    return `CREATE TABLE IF NOT EXISTS ${this.name} (
+  handler text NOT NULL,
+  id text NOT NULL,
+  handled_at timestamptz NOT NULL DEFAULT now(),
+  PRIMARY KEY (handler, id),
+  UNIQUE (handled_at, handler, id)
+)`;
+  }
+
+  /** Records the message and resolves with whether it was new. Waits for another transaction that is recording it. */
+  async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
+    const { id, bySource } = entriesOf(message);
+    const isNewId = await this.#insert(sql, handler, id);
+    if (bySource === undefined) return isNewId;
+    if (isNewId) await this.#insert(sql, handler, bySource.marker);
+    else if (!(await this.#isTrackedBySource(sql, handler, id, bySource.marker))) return false;
+    return await this.#insert(sql, handler, bySource.id);
+  }
+
+  /** Whether the transaction sees the entry that {@link claim} wrote. */
+  async has(sql: Sql, handler: string, message: Message): Promise<boolean> {
+    const { id, bySource } = entriesOf(message);
+    const text = `SELECT 1 FROM ${this.name} WHERE handler = $1 AND id = $2`;
+    return (await rowsOf(sql, text, [handler, bySource?.id ?? id])).length > 0;
+  }
+
+  async #insert(sql: Sql, handler: string, id: string): Promise<boolean> {
+    const text = `INSERT INTO ${this.name} (handler, id) VALUES ($1, $2) ON CONFLICT DO NOTHING RETURNING id`;
+    return (await rowsOf(sql, text, [handler, id])).length > 0;
+  }
+
+  /** An expired id counts as tracked, because the cleanup may have deleted its marker first. */
+  async #isTrackedBySource(sql: Sql, handler: string, id: string, marker: string): Promise<boolean> {
+    const text = `SELECT 1 FROM ${this.name} WHERE handler = $1
+  AND (id = $2 OR (id = $3 AND handled_at < now() - $4 * interval '1 millisecond'))`;
+    return (await rowsOf(sql, text, [handler, marker, id, this.keepMs])).length > 0;
+  }
+}
+
+interface Entries {
+  readonly id: string;
+  readonly bySource?: { readonly id: string; readonly marker: string };
+}
+
+function entriesOf(message: Message): Entries {
+  const dedupeId = message.header('tl-dedupe-id');
+  if (dedupeId !== undefined) return { id: bounded(dedupeId) };
+  const id = bounded(message.id);
+  const source = message.header('ce_source');
+  if (source === undefined || GENERATED_ID.test(id)) return { id };
+  return { id, bySource: { id: `source:${sha256(JSON.stringify([source, id]))}`, marker: `marker:${sha256(id)}` } };
+}
+
+/** An id is untrusted, and PostgreSQL rejects keys that are too long or contain a NUL character. */
+function bounded(id: string): string {
+  return id.length <= TEXT_LENGTH_MAX && !id.includes('\0') ? id : sha256(id);
+}
+
+function sha256(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}

@@ -1,0 +1,148 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Message } from '@trunkline/bus';
+import { silentLogger } from '@trunkline/kernel';
+import { PostgresInbox, type Transaction, pgTransactions } from '@trunkline/postgres';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import pg from 'pg';
+
+/** The table and the claim statement of version 0.1.0. */
+const RELEASED = {
+  definition: `CREATE TABLE IF NOT EXISTS trunkline_inbox (
+    handler text NOT NULL, id text NOT NULL, handled_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (handler, id))`,
+  claim: `INSERT INTO trunkline_inbox (handler, id) VALUES ('stock', $1) ON CONFLICT DO NOTHING RETURNING id`,
+};
+
+function messageOf(id: string, source?: string): Message {
+  const headers: Record<string, string | undefined> = { ce_id: id, ce_source: source };
+  return { id, attempt: 1, header: (name: string) => headers[name] } as unknown as Message;
+}
+
+describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
+  let server: PostgresServer;
+  let pool: pg.Pool;
+  beforeAll(async () => {
+    server = await startPostgres();
+    pool = new pg.Pool({ connectionString: server.url });
+  });
+  afterEach(async () => {
+    await until('the cleanup has ended', () => pool.idleCount === pool.totalCount);
+    await pool.query('DROP TABLE IF EXISTS trunkline_inbox');
+  });
+  afterAll(async () => {
+    await pool?.end();
+    await server?.close();
+  });
+
+  function inboxOf(on = pool) {
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (_: string, fields = {}) => void warnings.push(JSON.stringify(fields)) };
+    const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(on), logger });
+    const once = (id: string, source?: string) => inbox.once('stock', messageOf(id, source), async () => {});
+    return { definition: inbox.definition, once, warnings };
+  }
+  const addExpired = (count: number) =>
+    pool.query(
+      `INSERT INTO trunkline_inbox SELECT 'stock', 'old-' || n, now() - interval '8 days' FROM generate_series(1, $1) n`,
+      [count],
+    );
+  const ids = async () => (await pool.query('SELECT id FROM trunkline_inbox LIMIT 5')).rows.map(({ id }) => id);
+  const cleanedUp = () => until('only one entry is left', async () => (await ids()).length === 1);
+  const timeIndexes = async () =>
+    (await pool.query(`SELECT 1 FROM pg_indexes WHERE indexdef LIKE '%trunkline_inbox USING btree (handled_at%'`))
+      .rowCount;
+  const releasedClaim = async (id: string, on: pg.Pool | pg.PoolClient = pool) =>
+    (await on.query(RELEASED.claim, [id])).rowCount === 1;
+
+  describe('cleanup', () => {
+    it('deletes every expired entry of a new table, which has an index for it', async () => {
+      const { definition, once } = inboxOf();
+      await pool.query(definition);
+      expect(await timeIndexes()).toBe(1);
+      await addExpired(20_001);
+      await once('new');
+      await cleanedUp();
+      expect(await ids()).toEqual(['new']);
+      expect(await timeIndexes()).toBe(1);
+      expect([await releasedClaim('new'), await releasedClaim('other')]).toEqual([false, true]);
+    });
+
+    it('also runs for an inbox that is used only through claim(), outside the context of its caller', async () => {
+      const caller = new AsyncLocalStorage<string>();
+      const contexts = new Set<string | undefined>();
+      const transaction: Transaction = (run) => {
+        contexts.add(caller.getStore());
+        return pgTransactions<pg.PoolClient>(pool)(run);
+      };
+      const inbox = new PostgresInbox({ transaction });
+      await pool.query(inbox.definition);
+      await addExpired(3);
+      await caller.run('request', () => inbox.claim(pool, 'stock', messageOf('new')));
+      await cleanedUp();
+      expect([...contexts]).toEqual([undefined]);
+      expect(await ids()).toEqual(['new']);
+    });
+
+    it('adds the index to a table of 0.1.0, once', async () => {
+      await pool.query(RELEASED.definition);
+      await addExpired(3);
+      expect(await releasedClaim('handled')).toBe(true);
+      const inboxes = [inboxOf(), inboxOf()];
+      expect(await Promise.all(inboxes.map(({ once }) => once('handled')))).toEqual([false, false]);
+      await cleanedUp();
+      await until('the index exists', async () => (await timeIndexes()) === 1);
+      expect([await releasedClaim('handled'), await releasedClaim('other')]).toEqual([false, true]);
+    });
+
+    it('does not wait for an open transaction of another process to add the index', async () => {
+      await pool.query(RELEASED.definition);
+      await addExpired(3);
+      const other = await pool.connect();
+      try {
+        await other.query('BEGIN');
+        await releasedClaim('running', other);
+        const { once, warnings } = inboxOf();
+        await once('new');
+        await cleanedUp();
+        expect(warnings).toEqual([expect.stringContaining('lock timeout')]);
+      } finally {
+        other.release(true);
+      }
+    });
+
+    it('works without the index for a role that may not create it, and logs the statement', async () => {
+      await pool.query(RELEASED.definition);
+      await pool.query('CREATE ROLE app LOGIN; GRANT SELECT, INSERT, DELETE ON trunkline_inbox TO app');
+      await addExpired(10_001);
+      const restricted = new pg.Pool({ connectionString: server.url.replace('postgres@', 'app@') });
+      try {
+        const { once, warnings } = inboxOf(restricted);
+        await once('new');
+        await cleanedUp();
+        expect(warnings).toEqual([expect.stringContaining('must be owner')]);
+        await pool.query(JSON.parse(warnings[0]!).statement);
+        expect(await timeIndexes()).toBe(1);
+      } finally {
+        await restricted.end();
+      }
+    });
+  });
+
+  describe('events of different sources with the same id', () => {
+    it('are each handled once', async () => {
+      const { definition, once } = inboxOf();
+      await pool.query(definition);
+      const sources = ['/billing', '/shipping', '/billing', '/shipping'];
+      const results = await Promise.all(sources.map((source) => once('1', source)));
+      expect([results[0] !== results[2], results[1] !== results[3]]).toEqual([true, true]);
+      expect([await once('1', '/billing'), await once('1', '/crm')]).toEqual([false, true]);
+    });
+
+    it('are not repeated while 0.1.0 runs on the same table', async () => {
+      await pool.query(RELEASED.definition);
+      const { once } = inboxOf();
+      expect([await releasedClaim('1'), await once('1', '/billing')]).toEqual([true, false]);
+      expect([await once('2', '/billing'), await releasedClaim('2')]).toEqual([true, false]);
+    });
+  });
+});
