@@ -6,7 +6,7 @@ import type { QueryConfig } from './config.js';
 import { RunQuery, StreamRows } from './contracts.js';
 import { QueryDatabase } from './data/database.js';
 import { QueryError } from './data/query-error.js';
-import { first, packed } from './data/row-chunks.js';
+import { atMost, first, packed } from './data/row-chunks.js';
 import {
   type QueryResult,
   QueryResultSchema,
@@ -51,11 +51,11 @@ export class QueryResponder {
   @Respond(StreamRows, { concurrency: 4 })
   async *rows(query: RunQueryMessage, message: Message): AsyncGenerator<RowChunk, void, undefined> {
     const { streamRowsMax, streamBytesMax } = this.config.limits;
-    const rowsMax = bounded(query.rowsMax, streamRowsMax);
     const answer = await this.#query(query.sql, message.signal);
     yield create(RowChunkSchema, { columns: [...answer.columns], rowsJson: new TextEncoder().encode('[]') });
+    const rows = query.rowsMax === 0 ? answer.rows : first(query.rowsMax, answer.rows);
     let bytes = 0;
-    for await (const { rowsJson, rowCount } of answered(packed(first(rowsMax, answer.rows)))) {
+    for await (const { rowsJson, rowCount } of answered(packed(atMost(streamRowsMax, rows)))) {
       bytes += rowsJson.byteLength;
       if (bytes > streamBytesMax) {
         throw tooLarge(`over ${streamBytesMax} bytes of rows: narrow the query down`);

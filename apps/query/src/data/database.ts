@@ -5,10 +5,11 @@ import {
   type DuckDBResult,
   type Json,
   JsonDuckDBValueConverter,
-  StatementType,
+  ResultReturnType,
 } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 import { QueryError } from './query-error.js';
+import { assertAllowed } from './sql-policy.js';
 
 /** A column of an answer: its name and its SQL type. */
 export interface AnswerColumn {
@@ -26,8 +27,8 @@ export interface Answer {
  * A read-only DuckDB over Parquet files.
  *
  * A query cannot write, reach any other file or the network, load extensions or change settings: external access is
- * off but for the files named here, the configuration is locked, and only a single SELECT is run. Memory and threads
- * are bounded; time is bounded by interrupting the query.
+ * off but for the files named here, the configuration is locked, and only a single SELECT with allowed
+ * functions is run. Memory and threads are bounded; time is bounded by interrupting the query.
  */
 export class QueryDatabase {
   readonly #instance: DuckDBInstance;
@@ -92,23 +93,25 @@ export class QueryDatabase {
     if (statements.count !== 1) {
       throw new QueryError('QUERY_REFUSED', `${statements.count} statements: give one SELECT statement`);
     }
-    const statement = await statements.prepare(0);
-    if (statement.statementType !== StatementType.SELECT) {
-      const type = StatementType[statement.statementType];
-      throw new QueryError('QUERY_REFUSED', `a ${type} statement: only SELECT is allowed`);
-    }
-    return statement;
+    await assertAllowed(connection, sql);
+    return await statements.prepare(0);
   }
 }
 
 async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watch: Watch) {
   try {
+    let rowCount = 0;
     for (;;) {
       const chunk = await result.fetchChunk();
-      if (chunk === null || chunk.rowCount === 0) return;
+      if (chunk === null || chunk.rowCount === 0) break;
       watch.check();
+      rowCount += chunk.rowCount;
       yield rowsOfChunk(chunk);
       watch.check();
+    }
+    // A stream that fails or is interrupted ends like a complete one. The binding does not expose the error's text.
+    if (result.returnType === ResultReturnType.INVALID) {
+      throw new Error(`the query failed after ${rowCount} rows; check it for invalid casts, overflows and memory use`);
     }
   } catch (reason) {
     throw watch.explain(reason);

@@ -72,6 +72,21 @@ export async function* first(
   }
 }
 
+/** All rows. Throws QUERY_TOO_LARGE if there are more than `rowsMax`, so that a part is not taken for the complete result. */
+export async function* atMost(
+  rowsMax: number,
+  rows: AsyncIterable<readonly (readonly Json[])[]>,
+): AsyncGenerator<readonly (readonly Json[])[], void, undefined> {
+  let count = 0;
+  for await (const some of rows) {
+    count += some.length;
+    if (count > rowsMax) {
+      throw new QueryError('QUERY_TOO_LARGE', `the result has more than ${rowsMax} rows (QUERY_ROWS_MAX): add a LIMIT`);
+    }
+    yield some;
+  }
+}
+
 class Chunk {
   #text = '';
   rowCount = 0;

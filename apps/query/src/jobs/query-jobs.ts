@@ -48,13 +48,20 @@ export class QueryJobBook {
     return states.toSorted((a, b) => Number(b.queuedAtMs - a.queuedAtMs));
   }
 
-  /** The rows of a job that is done, as they lie in the log: whoever reads them again gets the same. */
-  async *rows({ id, run, columns, startedAtMs, endedAtMs }: QueryState): AsyncGenerator<RowChunk, void, undefined> {
+  /** The rows of a job that is done, the same on every read. Throws if the log does not return all of them. */
+  async *rows(state: QueryState): AsyncGenerator<RowChunk, void, undefined> {
+    const { id, run, columns, startedAtMs, endedAtMs } = state;
     yield create(RowChunkSchema, { columns });
     const time = { since: new Date(Number(startedAtMs)), until: new Date(Number(endedAtMs) + 1) };
+    let found = 0;
     for await (const { payload, message } of this.bus.history(QueryPages, time)) {
+      if (message.key !== id || payload.run !== run) continue;
       const { rowsJson, rowCount } = payload;
-      if (message.key === id && payload.run === run) yield create(RowChunkSchema, { rowsJson, rowCount });
+      found += rowCount;
+      yield create(RowChunkSchema, { rowsJson, rowCount });
+    }
+    if (found !== state.rowCount) {
+      throw new Error(`${QueryPages.name} holds ${found} of ${state.rowCount} rows of query ${id}; run it again`);
     }
   }
 

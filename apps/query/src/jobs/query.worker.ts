@@ -7,7 +7,7 @@ import type { QueryConfig } from '../config.js';
 import { QueryJobs, QueryPages, QueryStates } from '../contracts.js';
 import { QueryDatabase } from '../data/database.js';
 import { QueryError } from '../data/query-error.js';
-import { CHUNK_LIMITS, first, packed } from '../data/row-chunks.js';
+import { CHUNK_LIMITS, atMost, packed } from '../data/row-chunks.js';
 import {
   type QueryJob,
   QueryPageSchema,
@@ -78,7 +78,7 @@ export class QueryWorker {
     state.columns = answer.columns.map(({ name, type }) => ({ $typeName: 'trunkline.query.v1.Column', name, type }));
     let bytes = 0;
     let toldMs = performance.now();
-    for await (const { rowsJson, rowCount } of packed(first(streamRowsMax, answer.rows), PAGE_LIMITS)) {
+    for await (const { rowsJson, rowCount } of packed(atMost(streamRowsMax, answer.rows), PAGE_LIMITS)) {
       bytes += rowsJson.byteLength;
       if (bytes > jobBytesMax) {
         throw new QueryError('QUERY_TOO_LARGE', `over ${jobBytesMax} bytes of rows: narrow the query down`);

@@ -1,0 +1,82 @@
+import type { DuckDBConnection } from '@duckdb/node-api';
+import { QueryError } from './query-error.js';
+
+/**
+ * Table functions that only read. Others change the whole instance although its configuration is locked (`enable_logging`),
+ * or run SQL from a string that is not checked here (`query`). The Parquet readers are limited by `allowed_paths`.
+ */
+const TABLE_FUNCTIONS: ReadonlySet<string> = new Set([
+  'range',
+  'generate_series',
+  'unnest',
+  'repeat',
+  'repeat_row',
+  'json_each',
+  'json_tree',
+  'read_parquet',
+  'parquet_scan',
+  'parquet_schema',
+  'parquet_metadata',
+  'duckdb_columns',
+  'duckdb_functions',
+  'duckdb_keywords',
+  'duckdb_schemas',
+  'duckdb_tables',
+  'duckdb_types',
+  'duckdb_views',
+  'pg_timezone_names',
+  'pragma_table_info',
+  'pragma_version',
+]);
+
+/** Scalar functions that bind SQL from a string, or write to the instance's log. */
+const FORBIDDEN_FUNCTIONS: ReadonlySet<string> = new Set(['json_serialize_plan', 'write_log']);
+
+/** DuckDB rewrites these to a SELECT, but has no syntax tree for them. */
+const READ_ONLY_PRAGMA = /^\s*PRAGMA\s+(version|show_tables(_expanded)?|(table_info|show)\s*\(\s*'?\w+'?\s*\))[\s;]*$/i;
+
+/**
+ * Throws `QUERY_REFUSED` unless `sql` is a SELECT that calls only allowed functions. It checks DuckDB's own syntax tree, and
+ * must run before the statement is prepared, because binding a table function already runs its code.
+ */
+export async function assertAllowed(connection: DuckDBConnection, sql: string): Promise<void> {
+  if (READ_ONLY_PRAGMA.test(sql)) return;
+  const parsed = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR)', [sql]);
+  const tree = parseTree(String(parsed.value(0, 0)));
+  if (field(tree, 'error') !== false) {
+    const keyword = /^\s*(?!WITH\b)([a-z]+)/i.exec(sql)?.[1]?.toUpperCase();
+    throw new QueryError('QUERY_REFUSED', `a ${keyword ?? 'different'} statement: only SELECT is allowed`);
+  }
+  const pending = [tree];
+  while (pending.length > 0) {
+    const node = pending.pop();
+    if (typeof node !== 'object' || node === null) continue;
+    assertNodeAllowed(node);
+    pending.push(...Object.values(node));
+  }
+}
+
+function assertNodeAllowed(node: object): void {
+  if (field(node, 'type') === 'TABLE_FUNCTION') {
+    const name = functionName(field(node, 'function'));
+    if (TABLE_FUNCTIONS.has(name)) return;
+    const allowed = [...TABLE_FUNCTIONS].join(', ');
+    throw new QueryError('QUERY_REFUSED', `table function ${name} is not allowed; use one of ${allowed}`);
+  }
+  const name = functionName(node);
+  if (FORBIDDEN_FUNCTIONS.has(name)) throw new QueryError('QUERY_REFUSED', `function ${name} is not allowed`);
+}
+
+/** DuckDB writes a constant that overflows as a bare `Infinity`, which is not JSON. Only names matter here. */
+function parseTree(json: string): unknown {
+  return JSON.parse(json.replaceAll(/("value":)-?Infinity/g, '$1null'));
+}
+
+function functionName(node: unknown): string {
+  const name = field(node, 'function_name');
+  return typeof name === 'string' ? name.toLowerCase() : '';
+}
+
+function field(node: unknown, name: string): unknown {
+  return Reflect.get(Object(node) as object, name);
+}
