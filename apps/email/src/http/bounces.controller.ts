@@ -1,4 +1,14 @@
-import { Body, Controller, ForbiddenException, HttpCode, Inject, ParseArrayPipe, Post, Query } from '@nestjs/common';
+import {
+  BadRequestException,
+  Body,
+  Controller,
+  ForbiddenException,
+  HttpCode,
+  Inject,
+  Logger,
+  Post,
+  Query,
+} from '@nestjs/common';
 import {
   ApiBody,
   ApiNoContentResponse,
@@ -7,7 +17,7 @@ import {
   ApiPropertyOptional,
   ApiTags,
 } from '@nestjs/swagger';
-import { IsEmail, IsOptional, IsString, MaxLength } from 'class-validator';
+import { isEmail } from 'class-validator';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
@@ -17,32 +27,26 @@ import { refuse } from './refuse.js';
 /** What a mail provider tells of an e-mail: the fields of SendGrid's event webhook that matter here. */
 export class MailEvent {
   @ApiProperty({ example: 'ada@example.com' })
-  @IsEmail()
   email!: string;
 
   @ApiProperty({ example: 'bounce', description: '`bounce`, `spamreport`, `unsubscribe`; others are passed over' })
-  @IsString()
   event!: string;
 
   @ApiPropertyOptional({ example: 'bounce', description: 'Of a bounce: `blocked` is no fault of the address' })
-  @IsOptional()
-  @IsString()
   type?: string;
 
   @ApiPropertyOptional({ example: '550 5.1.1 no such mailbox' })
-  @IsOptional()
-  @IsString()
-  @MaxLength(1_000)
   reason?: string;
 }
 
-/** Providers add fields as they like: what is not known is dropped, not refused. */
-const EVENTS = new ParseArrayPipe({ items: MailEvent, whitelist: true, forbidNonWhitelisted: false });
+const REASON_LENGTH_MAX = 1_000;
 
 /** Servers take an e-mail first and find out later that nobody wants it; providers then say so here. */
 @ApiTags('recipients')
 @Controller('bounces')
 export class BouncesController {
+  readonly #logger = new Logger('Bounces');
+
   constructor(
     private readonly suppressions: SuppressionList,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
@@ -52,11 +56,21 @@ export class BouncesController {
   @HttpCode(204)
   @ApiOperation({ summary: 'The webhook of a mail provider' })
   @ApiBody({ type: [MailEvent] })
-  @ApiNoContentResponse({ description: 'All of it is on the list. Anything else: send it again' })
-  async take(@Body(EVENTS) events: MailEvent[], @Query('token') token = ''): Promise<void> {
+  @ApiNoContentResponse({
+    description: 'Every valid event is stored; malformed ones are skipped. After a 5xx, send it again',
+  })
+  async take(@Body() body: unknown, @Query('token') token = ''): Promise<void> {
     const { bouncesToken } = this.config;
     if (bouncesToken !== '' && token !== bouncesToken) {
       throw new ForbiddenException('?token= is not what EMAIL_BOUNCES_TOKEN says');
+    }
+    if (!Array.isArray(body)) throw new BadRequestException('the body must be a JSON array of events');
+    // A provider resends a rejected batch unchanged, so one malformed event must not reject the others.
+    const events = body.flatMap((item) => parseEvent(item) ?? []);
+    if (events.length < body.length) {
+      this.#logger.warn(
+        `skipped ${body.length - events.length} of ${body.length} events: invalid email, event or type`,
+      );
     }
     await Promise.all(events.map((event) => this.#take(event))).catch(refuse);
   }
@@ -69,4 +83,19 @@ export class BouncesController {
       await this.suppressions.add(email, SuppressionReason.UNSUBSCRIBED, detail);
     }
   }
+}
+
+/** Undefined for a malformed event. Unknown fields are ignored, and a reason is only descriptive, so it is never an error. */
+function parseEvent(item: unknown): MailEvent | undefined {
+  const { email, event, type, reason } = Object(item) as Partial<Record<keyof MailEvent, unknown>>;
+  // isEmail throws on an unpaired surrogate.
+  if (typeof email !== 'string' || /\p{Surrogate}/u.test(email) || !isEmail(email)) return undefined;
+  const bounceType = type ?? '';
+  if (typeof event !== 'string' || typeof bounceType !== 'string') return undefined;
+  return {
+    email,
+    event,
+    type: bounceType,
+    reason: typeof reason === 'string' ? reason.slice(0, REASON_LENGTH_MAX) : '',
+  };
 }

@@ -89,6 +89,28 @@ it('a provider tells of bounces and complaints by its webhook', async () => {
   ]);
 });
 
+it('malformed events in a webhook do not keep the others from counting', async () => {
+  const events = [
+    { email: 'not an address', event: 'bounce' },
+    { email: 'first@a.example', event: 'bounce', reason: 'x'.repeat(5_000) },
+    null,
+    'bounce',
+    [{ email: 'nested@a.example', event: 'bounce' }],
+    { event: 'account_status_change' },
+    { email: '\uD800@a.example', event: 'bounce' },
+    { email: 'unclear@a.example', event: 'bounce', type: 7 },
+    { email: 'second@a.example', event: 'spamreport', type: null, reason: null },
+    { email: 'third@a.example', event: 'bounce', reason: { code: 550 } },
+  ];
+  expect(await post('/bounces?token=secret', events)).toBe(204);
+  const { newest } = (await app.inject('/suppressions')).json<{ newest: { address: string; detail: string }[] }>();
+  expect(newest.map(({ address }) => address).toSorted()).toEqual(
+    ['first', 'second', 'third'].map((name) => `${name}@a.example`),
+  );
+  expect(Math.max(...newest.map(({ detail }) => detail.length))).toBeLessThan(1_100);
+  expect(await post('/bounces?token=secret', { email: 'alone@a.example', event: 'bounce' })).toBe(400);
+});
+
 it('a domain gets so many e-mails a second, others do not wait for it', async () => {
   await news('1', ...Array.from({ length: 12 }, (_, index) => `${index}@big.example`), 'e@small.example');
   expect(server.mails).toHaveLength(11);
