@@ -77,7 +77,7 @@ function show(now) {
   tell('Orders in, e-mails out. This page is live.');
   byId('away').hidden = now.awaySinceMs === null;
   byId('away').textContent =
-    `The mail server is away since ${new Date(now.awaySinceMs).toLocaleTimeString('en-GB')}. E-mails wait and spend no attempts.`;
+    `The mail server has not accepted e-mails since ${new Date(now.awaySinceMs).toLocaleTimeString('en-GB')}. E-mails wait and spend no attempts.`;
   const rows = now.steps.map(({ step, to, others, subject, detail, atMs }) => {
     const whom = others > 0 ? `${to} and ${others.toLocaleString('en')} more` : to;
     return row(words[step] ?? step, step, subject, clock(atMs), detail ? `${whom}: ${detail}` : whom);

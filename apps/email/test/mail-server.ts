@@ -6,19 +6,23 @@ export class MailServer {
   readonly mails: ParsedMail[] = [];
   /** What it answers to recipients: `550 5.1.1 no such mailbox`. */
   readonly refusals = new Map<string, string>();
+  /** The reply to every command of a kind, while it is set: `535 5.7.8 bad credentials`. */
+  readonly failures = new Map<'CONNECT' | 'AUTH' | 'MAIL FROM' | 'DATA', string>();
   readonly #server = new SMTPServer({
     authOptional: true,
     disabledCommands: ['STARTTLS'],
     disableReverseLookup: true,
     closeTimeout: 200,
-    onRcptTo: ({ address }, _session, done) => {
-      const [code, ...text] = this.refusals.get(address)?.split(' ') ?? [];
-      done(code === undefined ? null : Object.assign(new Error(text.join(' ')), { responseCode: Number(code) }));
-    },
+    onConnect: (_session, done) => done(errorOf(this.failures.get('CONNECT'))),
+    onAuth: ({ username }, _session, done) => done(errorOf(this.failures.get('AUTH')), { user: username }),
+    onMailFrom: (_address, _session, done) => done(errorOf(this.failures.get('MAIL FROM'))),
+    onRcptTo: ({ address }, _session, done) => done(errorOf(this.refusals.get(address))),
     onData: (stream, _session, done) => {
       const take = async (): Promise<void> => {
-        this.mails.push(await simpleParser(stream));
-        done();
+        const mail = await simpleParser(stream);
+        const error = errorOf(this.failures.get('DATA'));
+        if (error === null) this.mails.push(mail);
+        done(error);
       };
       void take();
     },
@@ -45,4 +49,9 @@ export class MailServer {
   close(): Promise<void> {
     return new Promise((closed) => this.#server.close(() => closed()));
   }
+}
+
+function errorOf(reply: string | undefined): Error | null {
+  const [code, ...text] = reply?.split(' ') ?? [];
+  return code === undefined ? null : Object.assign(new Error(text.join(' ')), { responseCode: Number(code) });
 }

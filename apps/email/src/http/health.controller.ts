@@ -1,12 +1,16 @@
 import { Controller, Get, HttpCode, ServiceUnavailableException } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
 import { Bus } from '@trunkline/nest';
+import { EmailWorker } from '../mail/email.worker.js';
 
 /** What an orchestrator asks: is the process alive, and do its handlers hear. */
 @ApiExcludeController()
 @Controller('health')
 export class HealthController {
-  constructor(private readonly bus: Bus) {}
+  constructor(
+    private readonly bus: Bus,
+    private readonly worker: EmailWorker,
+  ) {}
 
   @Get('live')
   @HttpCode(200)
@@ -18,6 +22,8 @@ export class HealthController {
   ready(): unknown {
     const health = this.bus.health();
     if (health.status !== 'up') throw new ServiceUnavailableException(health);
-    return health;
+    // The service still accepts e-mails during an SMTP outage, so the status code stays 200.
+    const { reason } = this.worker.outage;
+    return reason === undefined ? health : { ...health, status: 'degraded', reason: `SMTP outage: ${reason}` };
   }
 }

@@ -22,6 +22,8 @@ import { Smtp, SmtpRefused } from './smtp.js';
 const DRAIN_MS = 10_000;
 /** When an e-mail that met no server is looked at again, ms; not before the server answers. */
 const AWAY_MS = 1_000;
+/** The longest delay after the account was rejected. The bus's limit of 1,000 deliveries then lasts over three days. */
+const REJECTED_MAX_MS = 300_000;
 /** When an e-mail whose attachments cannot be fetched is looked at again, ms. */
 const STORE_AWAY_MS = 10_000;
 
@@ -40,7 +42,7 @@ export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
     @Inject(EMAIL_CONFIG) { concurrency, domainPerSecond }: EmailConfig,
   ) {
     // Not by @Work: a decorator knows nothing of the configuration.
-    this.#sending = bus.work(SendEmail, (job) => this.send(job), {
+    this.#sending = bus.work(SendEmail, (job, { attempt }) => this.send(job, attempt), {
       concurrency,
       order: 'key',
       idempotent: { ttlMs: 86_400_000 },
@@ -59,7 +61,7 @@ export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
     await this.bus.enqueue(SendEmail, email, { key: email.to.toLowerCase(), dedupeId: email.id });
   }
 
-  async send(job: SendEmailJob): Promise<void> {
+  async send(job: SendEmailJob, delivery = 1): Promise<void> {
     const whyNot = await this.suppressions.whyNot(job.to, job.unsubscribeUrl === '');
     if (whyNot !== undefined) {
       this.#tell(job, EmailStep.LEFT_OUT, whyNot.detail);
@@ -67,22 +69,28 @@ export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
     }
     try {
       const messageId = await this.attachments.lend(job.attachments, (files) => this.smtp.send(job, files));
+      this.outage.accountAccepted();
       const sent = create(EmailSentSchema, { id: job.id, to: job.to, messageId, sentAtMs: BigInt(Date.now()) });
       await this.bus.publish(EmailSent, sent, { key: job.to.toLowerCase() });
       this.#tell(job, EmailStep.SENT);
     } catch (reason) {
-      if (reason instanceof SmtpRefused) return await this.#refused(job, reason);
+      if (reason instanceof SmtpRefused) return await this.#refused(job, reason, delivery);
       if (!isSentBefore(reason)) throw this.#withoutFiles(job, reason);
     }
     await this.attachments.remove(job.attachments);
   }
 
   /** Throws what is to become of an e-mail that the server did not take. */
-  async #refused(job: SendEmailJob, reason: SmtpRefused): Promise<never> {
+  async #refused(job: SendEmailJob, reason: SmtpRefused, delivery: number): Promise<never> {
     this.#tell(job, reason.final ? EmailStep.DIED : EmailStep.RETRIED, reason.message);
-    if (reason.mayBeOutage && (await this.outage.isOn())) throw new RetryLater(AWAY_MS, reason.message);
+    if (reason.scope === 'account') {
+      this.outage.accountRejected(reason.message);
+      throw new RetryLater(Math.min(REJECTED_MAX_MS, AWAY_MS * 2 ** (delivery - 1)), reason.message);
+    }
+    if (reason.scope !== 'connection') this.outage.accountAccepted();
+    else if (await this.outage.isOn(reason.message)) throw new RetryLater(AWAY_MS, reason.message);
     if (!reason.final) throw reason;
-    if (reason.isBounce) await this.suppressions.add(job.to, SuppressionReason.BOUNCED, reason.message);
+    if (reason.scope === 'recipient') await this.suppressions.add(job.to, SuppressionReason.BOUNCED, reason.message);
     throw new Reject(`SMTP ${reason.message}`);
   }
 

@@ -1,14 +1,19 @@
+import { Logger } from '@nestjs/common';
 import { GrowingPause, type HandlerLane } from '@trunkline/nest';
 import { nodeClock } from '@trunkline/platform';
 
-/**
- * While the mail server is out of reach, this process sends nothing and asks for it, once a second at the most. E-mails
- * wait in the queue meanwhile and spend no attempts.
- */
+const REJECTED_FIRST_MS = 250;
+const REJECTED_MAX_MS = 30_000;
+
+/** Pauses sending while the mail server is unreachable or rejects this account. E-mails wait in the queue meanwhile. */
 export class Outage {
+  readonly #logger = new Logger('Smtp');
   readonly #pause = new GrowingPause(nodeClock);
-  #asked: Promise<boolean> | undefined;
-  #sinceMs: number | undefined;
+  #current: { readonly sinceMs: number; readonly reason: string } | undefined;
+  #check: Promise<boolean> | undefined;
+  #isUnreachable = false;
+  #rejectedTimer: NodeJS.Timeout | undefined;
+  #rejectedPauseMs = REJECTED_FIRST_MS;
   #isClosed = false;
 
   constructor(
@@ -16,42 +21,79 @@ export class Outage {
     private readonly answers: () => Promise<boolean>,
   ) {}
 
-  /** Since when the server is known to be away, ms since 1970. */
+  /** When the current outage started, in ms since 1970. */
   get sinceMs(): number | undefined {
-    return this.#sinceMs;
+    return this.#current?.sinceMs;
+  }
+
+  /** The latest error of the current outage. */
+  get reason(): string | undefined {
+    return this.#current?.reason;
   }
 
   /**
-   * Asked when an e-mail got no answer: is it the server, or this e-mail? Many that fail together ask once. When it is the
-   * server, sending rests until it answers.
+   * Checks whether the server is to blame for an e-mail that got no reply. Concurrent failures share one check. If it is,
+   * sending is paused and the server is polled until it responds.
    */
-  isOn(): Promise<boolean> {
-    this.#asked ??= this.#ask();
-    return this.#asked;
+  isOn(reason: string): Promise<boolean> {
+    this.#check ??= this.#checkServer(reason);
+    return this.#check;
+  }
+
+  /**
+   * The server rejected the login, the sender or the quota. Only an e-mail can show that all of them are accepted again, so
+   * sending resumes after a backoff, and the outage lasts until {@link accountAccepted}.
+   */
+  accountRejected(reason: string): void {
+    this.#start(reason);
+    if (this.#rejectedTimer !== undefined || this.#isClosed) return;
+    this.#rejectedTimer = setTimeout(() => {
+      this.#rejectedTimer = undefined;
+      this.#resume();
+    }, this.#rejectedPauseMs);
+    this.#rejectedPauseMs = Math.min(REJECTED_MAX_MS, this.#rejectedPauseMs * 2);
+  }
+
+  /** The server accepted an e-mail, or rejected it for a reason of its own. */
+  accountAccepted(): void {
+    this.#rejectedPauseMs = REJECTED_FIRST_MS;
+    if (!this.#isUnreachable) this.#current = undefined;
   }
 
   close(): void {
     this.#isClosed = true;
+    clearTimeout(this.#rejectedTimer);
     this.#pause.wake();
   }
 
-  async #ask(): Promise<boolean> {
+  async #checkServer(reason: string): Promise<boolean> {
     if (await this.answers()) {
-      this.#asked = undefined;
+      this.#check = undefined;
       return false;
     }
-    this.#sinceMs = Date.now();
-    this.sending.pause();
-    void this.#wait();
+    this.#isUnreachable = true;
+    this.#start(reason);
+    void this.#waitForServer();
     return true;
   }
 
-  async #wait(): Promise<void> {
+  async #waitForServer(): Promise<void> {
     do await this.#pause.pause();
     while (!this.#isClosed && !(await this.answers()));
     this.#pause.reset();
-    this.#sinceMs = undefined;
-    this.#asked = undefined;
-    this.sending.resume();
+    this.#isUnreachable = false;
+    this.#current = undefined;
+    this.#check = undefined;
+    this.#resume();
+  }
+
+  #start(reason: string): void {
+    if (this.#current === undefined) this.#logger.warn(`sending is paused: ${reason}`);
+    this.#current = { sinceMs: this.#current?.sinceMs ?? Date.now(), reason };
+    this.sending.pause();
+  }
+
+  #resume(): void {
+    if (!this.#isUnreachable && this.#rejectedTimer === undefined) this.sending.resume();
   }
 }

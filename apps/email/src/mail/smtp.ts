@@ -4,6 +4,7 @@ import { SpanKind } from '@opentelemetry/api';
 import type { SendEmail } from '../gen/trunkline/email/v1/email_pb.js';
 import { inSpan } from '../traces.js';
 import type { AttachedFile } from './attachments.js';
+import { type FailureScope, scopeOf } from './smtp-replies.js';
 
 /** How long one e-mail may take, ms: to connect, to be greeted, and between two answers of the server. */
 const SMTP_TIMEOUT_MS = 20_000;
@@ -11,27 +12,19 @@ const SMTP_TIMEOUT_MS = 20_000;
 /** What an SMTP server said to an e-mail that it did not take. */
 export class SmtpRefused extends Error {
   constructor(
-    /** The server's reply code: 4xx may be tried again, 5xx may not; 0: it was not reached. */
+    /** The server's reply code; 0 if it sent none. */
     readonly replyCode: number,
+    readonly scope: FailureScope,
     message: string,
-    options?: ErrorOptions & { readonly isBounce?: boolean },
+    options?: ErrorOptions,
   ) {
     super(message, options);
     this.name = 'SmtpRefused';
-    this.isBounce = options?.isBounce ?? false;
   }
 
-  /** The address takes no e-mails, whatever they say. */
-  readonly isBounce: boolean;
-
-  /** A 5xx reply is final (RFC 5321, section 4.2.1); anything else may pass later. */
+  /** A 5xx reply about this e-mail or its recipient is final (RFC 5321, section 4.2.1); anything else may succeed later. */
   get final(): boolean {
-    return this.replyCode >= 500 && this.replyCode < 600;
-  }
-
-  /** It may be the server and not the e-mail: there was no answer, or it said that it is closing (421). */
-  get mayBeOutage(): boolean {
-    return this.replyCode === 0 || this.replyCode === 421;
+    return this.replyCode >= 500 && this.replyCode < 600 && this.scope !== 'account';
   }
 }
 
@@ -91,11 +84,11 @@ export class Smtp {
     } catch (reason) {
       const { responseCode, response = '', command, message: text } = reason as SmtpFailure;
       if (responseCode !== undefined) {
-        const isBounce = responseCode >= 500 && isAboutAddress(response, command);
-        throw new SmtpRefused(responseCode, response === '' ? text : response, { cause: reason, isBounce });
+        const scope = scopeOf(responseCode, response, command);
+        throw new SmtpRefused(responseCode, scope, response === '' ? text : response, { cause: reason });
       }
       const why = `the mail server ${this.#server} (SMTP_URL) did not answer as one: ${text}; is it running?`;
-      throw new SmtpRefused(0, why, { cause: reason });
+      throw new SmtpRefused(0, 'connection', why, { cause: reason });
     }
   }
 
@@ -115,15 +108,6 @@ interface SmtpFailure extends Error {
   readonly responseCode?: number;
   readonly response?: string;
   readonly command?: string;
-}
-
-/**
- * Whether a refusal is about the recipient. Enhanced codes (RFC 3463) say it: 5.1 and 5.2 are the address and its mailbox;
- * 5.7 is what the server thinks of us, and would put every customer on the list.
- */
-function isAboutAddress(response: string, command: string | undefined): boolean {
-  const enhanced = /^5\d\d[ -]5\.(\d{1,3})\.\d/.exec(response)?.[1];
-  return enhanced === undefined ? command === 'RCPT TO' : enhanced === '1' || enhanced === '2';
 }
 
 function attached({ name, contentType, content }: AttachedFile): NonNullable<SendMailOptions['attachments']>[number] {

@@ -1,0 +1,86 @@
+import 'reflect-metadata';
+import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
+import { Test } from '@nestjs/testing';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { type TestBus, createTestBus } from '@trunkline/nest/testing';
+import { until } from '@trunkline/testing';
+import { MailServer } from '../../test/mail-server.js';
+import { AppModule } from '../app.module.js';
+import { emailConfig } from '../config.js';
+import { SendEmail } from '../contracts.js';
+
+const ADDRESS = 'sender.relay@a.example';
+type Command = Parameters<MailServer['failures']['set']>[0] | 'RCPT TO';
+
+let server: MailServer;
+let bus: TestBus;
+let app: NestFastifyApplication;
+
+beforeEach(async () => {
+  server = await MailServer.start();
+  bus = await createTestBus();
+  const config = emailConfig({ SMTP_URL: server.url.replace('//', '//shop:secret@') });
+  const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
+  app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
+  await app.init();
+});
+afterEach(async () => {
+  await app.close();
+  await server.close();
+});
+
+function reply(command: Command, text: string): void {
+  if (command === 'RCPT TO') server.refusals.set(ADDRESS, text);
+  else server.failures.set(command, text);
+}
+const send = (subject: string) =>
+  app.inject({ method: 'POST', url: '/emails', payload: { to: ADDRESS, subject, text: 'Hello.' } });
+const health = async () => (await app.inject('/health/ready')).json();
+const suppressed = async (): Promise<number> => (await app.inject('/suppressions')).json().count;
+
+it.each<[Command, string]>([
+  ['CONNECT', '554 5.7.1 no service for this client'],
+  ['AUTH', '535 5.7.8 bad credentials'],
+  ['AUTH', '454 4.7.0 temporary authentication failure'],
+  ['MAIL FROM', '530 5.7.0 authentication required'],
+  ['MAIL FROM', '553 5.1.8 unknown domain'],
+  ['RCPT TO', '553 5.1.8 unknown domain'],
+  ['RCPT TO', '550 5.1.0 <shop@example.com>: Sender address rejected: User unknown'],
+  ['RCPT TO', '550 Sender verify failed'],
+  ['RCPT TO', '530 authentication required'],
+  ['DATA', '550 5.4.5 daily sending limit exceeded'],
+])('%s answered with "%s" is an outage: e-mails wait in order, and health says why', async (command, text) => {
+  reply(command, text);
+  await send('first');
+  await send('second');
+  const isOver = async () => (await health()).status !== 'up' || (await bus.deadLetters(SendEmail)).length > 0;
+  await until('the failure is noticed', isOver, 5_000);
+  expect(await health()).toMatchObject({ status: 'degraded', reason: expect.stringContaining(text) });
+  server.refusals.clear();
+  server.failures.clear();
+  await until('both are sent', async () => {
+    await bus.time.pass(1_000);
+    return server.mails.length === 2 && (await health()).status === 'up';
+  });
+  expect(server.subjects(ADDRESS)).toEqual(['first', 'second']);
+  expect([await bus.deadLetters(SendEmail), await suppressed()]).toEqual([[], 0]);
+});
+
+it.each<[Command, string, number]>([
+  ['RCPT TO', `550 5.1.1 <${ADDRESS}>: Recipient address rejected`, 1],
+  ['RCPT TO', '550 5.2.1 mailbox disabled', 1],
+  ['RCPT TO', `550 no such user: ${ADDRESS}`, 1],
+  ['RCPT TO', '552 5.2.2 mailbox full', 0],
+  ['RCPT TO', '552 5.2.3 message too long for this mailbox', 0],
+  ['RCPT TO', '550 relay not permitted', 0],
+  ['RCPT TO', '503 bad sequence of commands', 0],
+  ['MAIL FROM', '552 5.3.4 message too big', 0],
+  ['DATA', '552 5.2.3 message too long', 0],
+  ['DATA', '550 5.1.1 unknown address in a header', 0],
+])('%s answered with "%s" dead-letters the e-mail and suppresses %i addresses', async (command, text, count) => {
+  reply(command, text);
+  await send('first');
+  await bus.quiet();
+  expect([(await bus.deadLetters(SendEmail)).length, await suppressed()]).toEqual([1, count]);
+  expect((await health()).status).toBe('up');
+});
