@@ -20,6 +20,10 @@ export class S3Server {
   readonly objects = new Map<string, Buffer>();
   /** While it is set, everything is answered with this status. */
   outage: number | undefined;
+  /** The next requests end with a connection reset, one for each entry. */
+  readonly resets: ('before the response' | 'in the body')[] = [];
+  /** Actions that the policy denies. `unscoped ListBucket` allows listing only with a prefix. */
+  readonly denied = new Set<'GetObject' | 'PutObject' | 'DeleteObject' | 'ListBucket' | 'unscoped ListBucket'>();
   readonly #server: Server;
 
   constructor(private readonly options: S3ServerOptions) {
@@ -49,12 +53,18 @@ export class S3Server {
     const fail = (status: number, code: string): void => {
       response.writeHead(status).end(`<?xml version="1.0"?><Error><Code>${code}</Code><Message>no</Message></Error>`);
     };
+    const reset = this.resets.shift();
+    if (reset === 'before the response') return void request.socket.resetAndDestroy();
+    if (reset === 'in the body') {
+      return void response.writeHead(200, { 'content-length': 100 }).write('part', () => request.socket.destroy());
+    }
     if (this.outage !== undefined) return fail(this.outage, 'SlowDown');
     const fault = this.#fault(request, url, body);
     if (fault !== undefined) return fail(403, fault);
     const [, bucket, ...rest] = url.pathname.split('/');
     const key = rest.join('/');
     if (bucket !== this.options.bucket) return fail(404, 'NoSuchBucket');
+    if (this.#isDenied(request.method, key)) return fail(403, 'AccessDenied');
     switch (request.method) {
       case 'PUT':
         this.objects.set(key, body);
@@ -68,6 +78,15 @@ export class S3Server {
         return found === undefined ? fail(404, 'NoSuchKey') : void response.end(found);
       }
     }
+  }
+
+  #isDenied(method: string | undefined, key: string): boolean {
+    const { denied } = this;
+    if (method !== 'GET') return denied.has(method === 'PUT' ? 'PutObject' : 'DeleteObject');
+    if (key === '') return denied.has('ListBucket');
+    // S3 does not reveal that a key is missing to a caller that may not list the bucket.
+    const mayList = !denied.has('ListBucket') && !denied.has('unscoped ListBucket');
+    return denied.has('GetObject') || (!mayList && !this.objects.has(key));
   }
 
   #listed(query: URLSearchParams): string {
