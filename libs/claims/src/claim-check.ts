@@ -18,7 +18,7 @@ export interface ClaimOptions {
   readonly keepMs?: number;
   /** Missing: Node's. */
   readonly clock?: Clock;
-  /** Hears when expired payloads cannot be removed. Missing: nobody. */
+  /** Receives failures to fetch payloads, and to remove expired ones. Default: silent. */
   readonly logger?: Logger;
 }
 
@@ -42,6 +42,7 @@ export class StoredClaims implements ClaimCheck {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #removeAtMs = 0;
+  #isFetchFailing = false;
 
   /** Throws `MISUSE` for a limit that cannot be meant. */
   constructor(options: ClaimOptions) {
@@ -78,7 +79,7 @@ export class StoredClaims implements ClaimCheck {
     const { key, bytes, sha256 } = ticket;
     // One byte more, if there is one, shows that it is not the same.
     const bytesMax = Math.max(bytes, REMOVED.byteLength) + 1;
-    const payload = await this.#ask(`payload ${key} cannot be fetched`, this.#store.get(key, bytesMax));
+    const payload = await this.#fetch(key, bytesMax);
     if (payload === undefined) {
       const detail = `payload ${key} is not in the store: expired (keepMs), removed, or another store than the sender's`;
       throw new TrunklineError('PAYLOAD_LOST', detail);
@@ -108,6 +109,19 @@ export class StoredClaims implements ClaimCheck {
     const expired = keys.filter((key) => Number(EXPIRES.exec(key)?.[1] ?? Infinity) <= nowMs);
     for (const key of expired) await this.#ask(`payload ${key} cannot be removed`, this.#store.delete(key));
     return expired.length;
+  }
+
+  /** The bus retries a message whose payload is unavailable, so no caller sees the error. It is logged once per outage. */
+  async #fetch(key: string, bytesMax: number): Promise<Uint8Array | undefined> {
+    try {
+      const payload = await this.#ask(`payload ${key} cannot be fetched`, this.#store.get(key, bytesMax));
+      this.#isFetchFailing = false;
+      return payload;
+    } catch (reason) {
+      if (!this.#isFetchFailing) this.#logger.error('the payload store is failing', { error: asError(reason).message });
+      this.#isFetchFailing = true;
+      throw reason;
+    }
   }
 
   /** A ticket comes from outside. */

@@ -1,6 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { TrunklineError } from '@trunkline/bus';
 import type { AwsClient } from 'aws4fetch';
 import type { PayloadStore } from './payload-store.js';
+import { type S3Response, isTransient, networkError, readResponse, responseError } from './s3-response.js';
 
 export interface S3Credentials {
   readonly accessKeyId: string;
@@ -20,13 +22,14 @@ export interface S3Options {
   readonly credentials: S3Credentials | (() => S3Credentials | Promise<S3Credentials>);
   /** Before each key, so that a bucket may hold other things: `claims/`. Default: nothing. */
   readonly prefix?: string;
-  /** For one request, all of a payload's bytes included. Default 30,000. */
+  /** For one request, including its retries and all of a payload's bytes. Default 30,000. */
   readonly timeoutMs?: number;
 }
 
-/** Tries again by itself where S3 says that it is busy. */
-const RETRIES = 2;
-const ERROR_LENGTH_MAX = 300;
+/** Every request is idempotent, so it is retried after a network error or a transient status. */
+const ATTEMPTS = 3;
+const BACKOFF_FIRST_MS = 50;
+const LISTING_BYTES_MAX = 4_194_304;
 
 /** Payloads in a bucket of S3, or of anything that speaks it. Needs the package `aws4fetch`. Throws `MISUSE`. */
 export function s3(options: S3Options): PayloadStore {
@@ -55,51 +58,82 @@ class Bucket implements PayloadStore {
   async put(key: string, payload: Uint8Array, sha256: string): Promise<void> {
     // Node sends memory that is shared between threads too; its type says otherwise.
     const body = payload as Uint8Array<ArrayBuffer>;
-    const response = await this.#ask('PUT', this.#path(key), { body, headers: { 'x-amz-content-sha256': sha256 } });
-    await this.#done(response);
+    const init = { method: 'PUT', body, headers: { 'x-amz-content-sha256': sha256 } };
+    const response = await this.#request(this.#path(key), init);
+    if (!response.ok) throw responseError(response, `s3:PutObject on ${this.#objects}`);
   }
 
   async get(key: string, bytesMax: number): Promise<Uint8Array | undefined> {
-    const response = await this.#ask('GET', this.#path(key));
-    if (response.ok) return await firstBytes(response, bytesMax);
-    const said = await text(response);
-    // A bucket that is missing says 404 too, and has lost nothing.
-    if (response.status === 404 && said.includes('<Code>NoSuchKey</Code>')) return undefined;
-    throw refused(response, said);
+    const response = await this.#request(this.#path(key), { method: 'GET' }, bytesMax);
+    if (response.ok) return response.body;
+    // A missing bucket is a 404 too, but does not mean that the payload is lost.
+    if (response.status === 404 && response.code === 'NoSuchKey') return undefined;
+    const permission = `s3:GetObject on ${this.#objects}`;
+    if (response.code !== 'AccessDenied') throw responseError(response, permission);
+    // S3 responds with 403 to a missing key unless the caller may list the bucket. A listing tells the two cases apart.
+    const listing = await this.#list(key, 1);
+    if (listing.code === 'AccessDenied') {
+      const why = 'without it, S3 responds with 403 to a missing key';
+      throw responseError(response, `${this.#listPermission} (${why}) and ${permission}`);
+    }
+    if (!this.#keysOf(listing).includes(key)) return undefined;
+    throw responseError(response, permission);
   }
 
   async delete(key: string): Promise<void> {
-    await this.#done(await this.#ask('DELETE', this.#path(key)));
+    const response = await this.#request(this.#path(key), { method: 'DELETE' });
+    if (!response.ok) throw responseError(response, `s3:DeleteObject on ${this.#objects}`);
   }
 
   async list(limit: number): Promise<readonly string[]> {
-    const query = new URLSearchParams({ 'list-type': '2', 'max-keys': String(limit), prefix: this.#prefix });
-    const response = await this.#ask('GET', `?${query.toString()}`);
-    if (!response.ok) throw refused(response, await text(response));
-    const keys = (await response.text()).matchAll(/<Key>([^<]*)<\/Key>/g);
-    return Array.from(keys, ([, key = '']) => key.slice(this.#prefix.length));
+    return this.#keysOf(await this.#list('', limit));
+  }
+
+  get #objects(): string {
+    return `${this.options.bucket}/${this.#prefix}*`;
+  }
+
+  get #listPermission(): string {
+    return `s3:ListBucket on ${this.options.bucket}`;
   }
 
   #path(key: string): string {
     return `/${this.#prefix}${key}`;
   }
 
-  async #done(response: Response): Promise<void> {
-    const said = await text(response);
-    if (!response.ok) throw refused(response, said);
+  #list(keyPrefix: string, limit: number): Promise<S3Response> {
+    const prefix = this.#prefix + keyPrefix;
+    const query = new URLSearchParams({ 'list-type': '2', 'max-keys': String(limit), prefix });
+    return this.#request(`?${query.toString()}`, { method: 'GET' }, LISTING_BYTES_MAX);
   }
 
-  async #ask(method: string, path: string, init: RequestInit = {}): Promise<Response> {
+  #keysOf(listing: S3Response): readonly string[] {
+    if (!listing.ok) throw responseError(listing, this.#listPermission);
+    const xml = Buffer.from(listing.body).toString();
+    if (!xml.includes('<ListBucketResult')) throw new Error('the response to a listing is not from S3; check endpoint');
+    return Array.from(xml.matchAll(/<Key>([^<]*)<\/Key>/g), ([, key = '']) => key.slice(this.#prefix.length));
+  }
+
+  /** The body is read inside the retry loop, because a connection can also be reset after the headers. */
+  async #request(path: string, init: RequestInit, bytesMax?: number): Promise<S3Response> {
     const client = await this.#client();
     const signal = AbortSignal.timeout(this.options.timeoutMs ?? 30_000);
-    return await client.fetch(`${this.#url}${path}`, { method, signal, ...init });
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const response = await readResponse(await client.fetch(`${this.#url}${path}`, { ...init, signal }), bytesMax);
+        if (attempt === ATTEMPTS || !isTransient(response)) return response;
+      } catch (reason) {
+        if (attempt === ATTEMPTS || signal.aborted) throw networkError(reason);
+      }
+      await sleep(Math.random() * BACKOFF_FIRST_MS * 2 ** attempt);
+    }
   }
 
   async #client(): Promise<AwsClient> {
     const { credentials, region = 'us-east-1' } = this.options;
     const { AwsClient: Client } = await aws4fetch();
     const current = typeof credentials === 'function' ? await credentials() : credentials;
-    return new Client({ ...current, service: 's3', region, retries: RETRIES, cache: this.#signingKeys });
+    return new Client({ ...current, service: 's3', region, retries: 0, cache: this.#signingKeys });
   }
 }
 
@@ -109,26 +143,4 @@ async function aws4fetch(): Promise<typeof import('aws4fetch')> {
   } catch (cause) {
     throw new TrunklineError('MISUSE', 's3 needs the package aws4fetch: npm install aws4fetch', { cause });
   }
-}
-
-/** No more of a body than is wanted is held, whatever the store sends. */
-async function firstBytes({ body }: Response, bytesMax: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of body ?? []) {
-    chunks.push(chunk);
-    length += chunk.byteLength;
-    if (length >= bytesMax) break;
-  }
-  return new Uint8Array(Buffer.concat(chunks)).subarray(0, bytesMax);
-}
-
-async function text(response: Response): Promise<string> {
-  return Buffer.from(await firstBytes(response, 65_536)).toString();
-}
-
-function refused({ status }: Response, said: string): Error {
-  const code = /<Code>([^<]*)<\/Code>/.exec(said)?.[1];
-  const message = /<Message>([^<]*)<\/Message>/.exec(said)?.[1];
-  return new Error(`S3 answered ${[status, code, message].filter(Boolean).join(' ').slice(0, ERROR_LENGTH_MAX)}`);
 }

@@ -1,0 +1,84 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import type { ClaimTicket } from '@trunkline/bus';
+import { silentLogger, utf8 } from '@trunkline/kernel';
+import { S3Server, freePort } from '@trunkline/testing';
+import { type StoredClaims, claimCheck } from './claim-check.js';
+import type { PayloadStore } from './payload-store.js';
+import { s3 } from './s3.js';
+
+const credentials = { accessKeyId: 'ada', secretAccessKey: 'secret' };
+const payload = utf8('a scanned page');
+
+let server: S3Server;
+let store: PayloadStore;
+let claims: StoredClaims;
+let ticket: ClaimTicket;
+let errors: unknown[];
+
+beforeEach(async () => {
+  server = new S3Server({ port: await freePort(), bucket: 'payloads', ...credentials });
+  await server.start();
+  store = s3({ endpoint: server.endpoint, bucket: 'payloads', credentials, prefix: 'claims/' });
+  errors = [];
+  // Without a background listing, every request that the server sees is the test's.
+  const withoutListing: PayloadStore = {
+    put: (...given) => store.put(...given),
+    get: (...given) => store.get(...given),
+    delete: (key) => store.delete(key),
+    list: async () => [],
+  };
+  const logger = { ...silentLogger, error: (_: string, fields = {}) => void errors.push(fields) };
+  claims = claimCheck({ store: withoutListing, logger });
+  ticket = await claims.put(payload);
+});
+afterEach(() => server.close());
+
+it.each(['before the response', 'in the body'] as const)('retries after a connection reset %s', async (when) => {
+  const withResets = <T>(request: () => Promise<T>): Promise<T> => {
+    server.resets.push(when, when);
+    return request();
+  };
+  const second = await withResets(() => claims.put(payload));
+  expect(await withResets(() => claims.get(second))).toEqual(payload);
+  await withResets(() => store.delete(second.key));
+  expect(await withResets(() => store.list(10))).toEqual([ticket.key]);
+});
+
+it('gives up after three attempts and names the network error', async () => {
+  server.resets.push(...Array.from({ length: 4 }, () => 'before the response' as const));
+  await expect(claims.get(ticket)).rejects.toThrow(/STORE_UNAVAILABLE.*(ECONNRESET|other side closed)/);
+  expect(server.resets).toHaveLength(1);
+});
+
+it('names the permission that a request lacks', async () => {
+  server.denied.add('PutObject').add('GetObject').add('DeleteObject');
+  await expect(claims.put(payload)).rejects.toThrow('grant s3:PutObject on payloads/claims/*');
+  await expect(claims.get(ticket)).rejects.toThrow(/STORE_UNAVAILABLE.*grant s3:GetObject on payloads\/claims\/\*$/);
+  await expect(store.delete(ticket.key)).rejects.toThrow('grant s3:DeleteObject on payloads/claims/*');
+  server.denied.add('ListBucket');
+  await expect(store.list(1)).rejects.toThrow('grant s3:ListBucket on payloads');
+});
+
+it('names s3:ListBucket when a missing key is hidden behind a 403', async () => {
+  server.denied.add('ListBucket');
+  expect(await claims.get(ticket)).toEqual(payload);
+  server.objects.clear();
+  await expect(claims.get(ticket)).rejects.toThrow(/STORE_UNAVAILABLE.*grant s3:ListBucket.*missing key/);
+});
+
+it('reports a lost payload when listing is allowed for the prefix only', async () => {
+  server.denied.add('unscoped ListBucket');
+  server.objects.clear();
+  await expect(claims.get(ticket)).rejects.toThrow('[PAYLOAD_LOST]');
+});
+
+it('logs a failing store once per outage', async () => {
+  for (const count of [1, 2]) {
+    server.denied.add('GetObject');
+    for (let attempt = 0; attempt < 2; attempt++) await expect(claims.get(ticket)).rejects.toThrow('403');
+    expect(errors).toHaveLength(count);
+    server.denied.clear();
+    await claims.get(ticket);
+  }
+  expect(errors[0]).toEqual({ error: expect.stringContaining('s3:GetObject') });
+});
