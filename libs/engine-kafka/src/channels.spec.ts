@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
-import { silentLogger } from '@trunkline/kernel';
+import { ZERO_UUID, silentLogger } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { CreateTopics, errorCode } from '@trunkline/protocol';
+import { CreateTopics, Metadata, errorCode } from '@trunkline/protocol';
 import { ManualClock, ScriptedCluster, SimRandom } from '@trunkline/testing';
 import { Channels, partitionCount } from './channels.js';
 import { kafkaSettings } from './options.js';
@@ -127,4 +127,19 @@ it('refuses a topic that nobody has made', async () => {
   const { said, afterMs } = await world.count();
   expect(said).toMatch(/ENGINE_REFUSED.*topic mail does not exist; make it before/);
   expect(afterMs).toBeLessThan(7_000);
+});
+
+it('names the missing permission for a topic that it may create but not describe', async () => {
+  const denied = { errorCode: errorCode('TOPIC_AUTHORIZATION_FAILED'), topicId: ZERO_UUID, partitions: [] };
+  const brokers = world.brokers.brokers.map(({ nodeId, host, port }) => ({ nodeId, host, port }));
+  for (const broker of world.brokers.brokers) {
+    broker.on(Metadata, ({ topics }) => ({
+      brokers,
+      controllerId: 1,
+      topics: (topics ?? []).map(({ name }) => ({ name, ...denied })),
+    }));
+  }
+  const { said, afterMs } = await world.ensure();
+  expect(said).toContain('TOPIC_AUTHORIZATION_FAILED');
+  expect(afterMs).toBeLessThan(2_000);
 });

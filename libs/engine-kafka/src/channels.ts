@@ -73,6 +73,9 @@ export class Channels {
       if (problem === undefined && missing.length > 0) await this.cluster.refresh(names, true);
       wanted = wanted.filter(({ channel }) => !this.#isReady(channel));
       if (wanted.length === 0) return;
+      // A topic that may not be described looks missing in the image. A lookup rejects with the broker's error.
+      if (attempt === 1 && problem === undefined)
+        await Promise.all(wanted.map(({ channel }) => this.cluster.topic(channel)));
       if (clock.monotonicMs() > deadlineMs) {
         const why = problem ?? 'a partition has no leader';
         throw new TrunklineError('ENGINE_UNAVAILABLE', `topic ${wanted[0]!.channel} is not usable yet: ${why}`);
