@@ -23,6 +23,8 @@ const INDEX_BUILD_TIMEOUT_MS = 3_000;
 export class InboxCleanup {
   /** Some libraries keep the current transaction in the async context, and a pass must not join its caller's. */
   readonly #context = new AsyncResource('InboxCleanup');
+  #pass: Promise<void> | undefined;
+  #isClosed = false;
   #nextAtMs = 0;
   #hasWarnedOfIndex = false;
 
@@ -30,15 +32,27 @@ export class InboxCleanup {
 
   /** Starts a pass, unless one is running or ended less than ten minutes ago. */
   startIfDue(): void {
-    if (this.options.clock.monotonicMs() >= this.#nextAtMs) void this.#context.runInAsyncScope(() => this.#run());
+    if (this.#isClosed || this.options.clock.monotonicMs() < this.#nextAtMs) return;
+    this.#pass = this.#context.runInAsyncScope(() => this.#run());
+  }
+
+  /** Resolves once the transaction in flight has ended. No other is started. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#pass;
   }
 
   async #run(): Promise<void> {
-    const { transaction, clock, logger } = this.options;
+    const { transaction, table, clock, logger } = this.options;
     this.#nextAtMs = Infinity;
     try {
-      const isIndexed = await this.#ensureIndex();
-      while (await transaction((sql) => this.#deleteBatch(sql, isIndexed)));
+      // The usual pass is one transaction: Knex makes one that starts during `destroy()` wait for its acquire timeout.
+      let { isIndexed, isMore } = await transaction(async (sql) => {
+        const found = await inspect(sql, table);
+        return { isIndexed: found.isIndexed, isMore: !found.isIndexed || (await this.#deleteBatch(sql, true)) };
+      });
+      if (!isIndexed && !this.#isClosed) isIndexed = await this.#ensureIndex();
+      while (isMore && !this.#isClosed) isMore = await transaction((sql) => this.#deleteBatch(sql, isIndexed));
     } catch (reason) {
       logger.warn('expired inbox entries could not be deleted', { error: driverError(reason).message });
     } finally {
@@ -62,7 +76,7 @@ export class InboxCleanup {
 ) SELECT count(*)::text AS count FROM deleted`,
       [keepMs, keepMs, BATCH_ROWS],
     );
-    return Number(row?.['count']) > 0;
+    return Number(row?.['count']) >= BATCH_ROWS;
   }
 
   /** Tables created by version 0.1.0 have no index on `handled_at`. Resolves with whether the table has one now. */

@@ -96,6 +96,16 @@ export class PostgresInbox<S extends Sql = Sql> {
     return isNew;
   }
 
+  /** Stops the background cleanup after its current batch. Call it before closing the database pool. */
+  close(): Promise<void> {
+    return this.#cleanup.close();
+  }
+
+  /** Nest calls it on shutdown if the inbox is a provider. */
+  beforeApplicationShutdown(): Promise<void> {
+    return this.close();
+  }
+
   /** PostgreSQL responds to the COMMIT of an aborted transaction with ROLLBACK, and SQL libraries take that for success. */
   async #isCommittable(sql: Sql, handler: string, message: Message): Promise<boolean> {
     try {

@@ -39,7 +39,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
     const logger = { ...silentLogger, warn: (_: string, fields = {}) => void warnings.push(JSON.stringify(fields)) };
     const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(on), logger });
     const once = (id: string, source?: string) => inbox.once('stock', messageOf(id, source), async () => {});
-    return { definition: inbox.definition, once, warnings };
+    return { close: () => inbox.close(), definition: inbox.definition, once, warnings };
   }
   const addExpired = (count: number) =>
     pool.query(
@@ -81,6 +81,16 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       await cleanedUp();
       expect([...contexts]).toEqual([undefined]);
       expect(await ids()).toEqual(['new']);
+    });
+
+    it('stops after the current batch when the inbox is closed', async () => {
+      const { definition, once, close } = inboxOf();
+      await pool.query(definition);
+      await addExpired(10_002);
+      await once('new');
+      await close();
+      expect(pool.idleCount).toBe(pool.totalCount);
+      expect(await ids()).toHaveLength(3);
     });
 
     it('adds the index to a table of 0.1.0, once', async () => {

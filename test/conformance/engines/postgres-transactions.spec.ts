@@ -73,6 +73,7 @@ describeUnless(whyLeftOut('postgresql'), 'failed PostgreSQL transactions', () =>
     });
     afterEach(async () => {
       await bus.close();
+      await inbox.close();
       await library.close();
     });
 
