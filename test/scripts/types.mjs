@@ -10,7 +10,7 @@ if (wanted.length > 0) {
   mkdirSync('node_modules/.cache', { recursive: true });
   project = `node_modules/.cache/types-${wanted.join('-').replaceAll('/', '_')}.json`;
   const include = wanted.map((folder) => `${resolve(folder)}/**/*.ts`);
-  const exclude = wanted.map((folder) => `${resolve(folder)}/dist`);
+  const exclude = [resolve('test/package/app'), ...wanted.map((folder) => `${resolve(folder)}/dist`)];
   writeFileSync(project, JSON.stringify({ extends: resolve('test/tsconfig.json'), include, exclude }));
 }
 const { stdout, status } = spawnSync(
