@@ -48,6 +48,7 @@ import { PubSub } from './pub-sub.js';
 import { Requests } from './requests.js';
 import { Responder } from './responder.js';
 import { type Recurrence, Schedule } from './schedules.js';
+import { checkRequestOptions } from './send-checks.js';
 import { Sender } from './sender.js';
 import { Slots } from './slots.js';
 import { type StreamParts, streamLane, uploadLane } from './stream-responder.js';
@@ -343,6 +344,7 @@ export class Bus implements BusVerbs {
   }
 
   #use(contract: Contract, options?: RequestOptions): Promise<void> | undefined {
+    if (options !== undefined) checkRequestOptions(contract.name, options);
     this.#parts.channels.claim(contract);
     return this.#lifecycle.beforeSend(contract, options);
   }

@@ -1,6 +1,7 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { TrunklineError } from './error.js';
+import { typeName } from './input-types.js';
 
 /**
  * Turns values into bytes and back. `T` is what a handler gets; `In` is what a sender may give (the same, unless the
@@ -45,7 +46,7 @@ export function json<T>(): Codec<T> {
 
 /** Text in UTF-8. Bytes that are not UTF-8 are a decoding error. */
 export function text(): Codec<string> {
-  return { contentType: 'text/plain', encode: utf8, decode: strictText, jsonSchema: () => ({ type: 'string' }) };
+  return { contentType: 'text/plain', encode: toText, decode: strictText, jsonSchema: () => ({ type: 'string' }) };
 }
 
 /** The bytes as they are, whatever their content type says. */
@@ -125,6 +126,11 @@ export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
 function mediaType(contentType: string): string {
   const end = contentType.indexOf(';');
   return (end === -1 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
+}
+
+function toText(value: unknown): Uint8Array {
+  if (typeof value === 'string') return utf8(value);
+  throw new TrunklineError('ENCODE_FAILED', `text() needs a string, got ${typeName(value)}`);
 }
 
 function toJson(value: unknown): Uint8Array {

@@ -1,6 +1,7 @@
 import type { Codec } from './codec.js';
 import { errorMessage } from './error-text.js';
 import { TrunklineError } from './error.js';
+import { isBytes, typeName } from './input-types.js';
 
 /** Takes the place of a payload that is already encoded, so that it is not encoded twice. */
 export class EncodedPayload {
@@ -10,7 +11,9 @@ export class EncodedPayload {
 /** The bytes of a payload. Throws `ENCODE_FAILED`, or the `TrunklineError` of the codec. */
 export function encodePayload<In>(codec: Codec<unknown, In>, channel: string, payload: In): Uint8Array {
   try {
-    return codec.encode(payload);
+    const bytes = codec.encode(payload);
+    if (isBytes(bytes)) return bytes;
+    throw new TypeError(`the codec must produce a Uint8Array, got ${typeName(bytes)}`);
   } catch (reason) {
     if (reason instanceof TrunklineError) throw reason;
     throw new TrunklineError('ENCODE_FAILED', `${channel}: ${errorMessage(reason)}`, { cause: reason });

@@ -1,6 +1,7 @@
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { MessageHeaders } from './engine.js';
 import { TrunklineError } from './error.js';
+import { isBytes, typeName, wrongType } from './input-types.js';
 import type { Limits } from './limits.js';
 
 /**
@@ -75,11 +76,12 @@ export function passTrace(from: MessageHeaders, to: Map<string, Uint8Array>): vo
   }
 }
 
-/** Adds a sender's own headers. Throws `MISUSE` for names that are not his to choose. */
+/** Adds the caller's headers. Throws `MISUSE` for an invalid or reserved name, or a value that is not text or bytes. */
 export function addUserHeaders(
   to: Map<string, Uint8Array>,
   given: Readonly<Record<string, string | Uint8Array>>,
 ): void {
+  if (typeName(given) !== 'Object') throw wrongType('headers', 'a plain object', given);
   for (const [name, value] of Object.entries(given)) {
     if (!/^[A-Za-z0-9_.-]{1,128}$/.test(name)) {
       throw new TrunklineError('MISUSE', `header "${name.slice(0, 128)}": a name is 1 to 128 of A-Z a-z 0-9 _ . -`);
@@ -87,7 +89,9 @@ export function addUserHeaders(
     if (/^(tl-|ce_|content-type$)/i.test(name)) {
       throw new TrunklineError('MISUSE', `header "${name}": names that begin with tl- or ce_ are the bus's own`);
     }
-    to.set(name, typeof value === 'string' ? utf8(value) : value);
+    if (typeof value === 'string') to.set(name, utf8(value));
+    else if (isBytes(value)) to.set(name, value);
+    else throw wrongType(`header "${name}"`, 'a string or a Uint8Array', value);
   }
 }
 

@@ -3,6 +3,7 @@ import { Emptiness } from './deadline.js';
 import type { Engine, OutgoingMessage } from './engine.js';
 import { PublishFailed, TrunklineError } from './error.js';
 import type { Limits } from './limits.js';
+import { releaseStackFrames } from './stack-frames.js';
 
 /** Told once: without an error when the engine is answerable for the message. */
 export type Sent = (error?: TrunklineError) => void;
@@ -43,7 +44,10 @@ export class Outbox {
   post(message: OutgoingMessage, sent: Sent): void {
     const bytes = message.value?.byteLength ?? 0;
     const refused = this.#refusal(message, bytes);
-    if (refused !== undefined) return sent(refused);
+    if (refused !== undefined) {
+      releaseStackFrames(refused);
+      return sent(refused);
+    }
     this.#pending += 1;
     this.#pendingBytes += bytes;
     this.#waiting.push({ message, sent });

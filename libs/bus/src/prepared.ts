@@ -6,6 +6,7 @@ import type { EnqueueOptions, PublishOptions } from './options.js';
 import type { BusParts } from './parts.js';
 import type { Post } from './post.js';
 import type { PubSub } from './pub-sub.js';
+import { checkPrepared } from './send-checks.js';
 import type { WorkQueue } from './work-queue.js';
 
 /** A message that is made and not sent yet: all of it are bytes, numbers and texts, so it may be kept. */
@@ -52,11 +53,12 @@ export class PreparedMessages {
    * their channels cannot be made.
    */
   async send(prepared: readonly PreparedMessage[]): Promise<readonly (TrunklineError | undefined)[]> {
-    const { channels, outbox, delays } = this.parts;
+    const { channels, outbox, delays, limits } = this.parts;
     const names = new Set(prepared.map(({ message }) => message.channel));
     await channels.make([...names].flatMap((name) => specsOf(channels, name)));
-    const sent = prepared.map(({ message, dueAtMs }) => {
-      return dueAtMs === undefined ? outbox.send(message) : delays.send(message, dueAtMs);
+    const sent = prepared.map(async ({ message, dueAtMs }) => {
+      checkPrepared(message, dueAtMs, limits);
+      await (dueAtMs === undefined ? outbox.send(message) : delays.send(message, dueAtMs));
     });
     const results = await Promise.allSettled(sent);
     return results.map((result) => {

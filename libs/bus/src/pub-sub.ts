@@ -9,6 +9,7 @@ import type { OutgoingMessage } from './engine.js';
 import type { Handler } from './pipeline.js';
 import type { Post } from './post.js';
 import { retryPolicy } from './retry.js';
+import { checkMessage } from './send-checks.js';
 import { type Sender, keyBytes } from './sender.js';
 
 /** Publish and subscribe: each group of subscribers gets each message; in broadcast, each process. */
@@ -40,11 +41,17 @@ export class PubSub {
     const { name: channel } = topic;
     const key = keyBytes(options.key);
     this.sender.addCloudEvent(headers, channel);
-    const message = (value: Uint8Array | null): OutgoingMessage =>
-      key === undefined ? { channel, value, headers } : { channel, key, value, headers };
+    const message = (value: Uint8Array | null): OutgoingMessage => {
+      const complete = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
+      checkMessage(complete, this.sender.parts.limits);
+      return complete;
+    };
     if (payload === null && topic.tombstones) {
       if (key === undefined) throw new TrunklineError('MISUSE', `${channel}: null deletes a key; give options.key`);
       return message(null);
+    }
+    if (topic.compact && key === undefined) {
+      throw new TrunklineError('MISUSE', `${channel}: a compacted topic needs options.key in every message`);
     }
     const packed = this.sender.pack(topic.codec, channel, payload as In, headers);
     return isPromise(packed) ? packed.then(message) : message(packed);

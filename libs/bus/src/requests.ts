@@ -13,6 +13,7 @@ import type { Inbox } from './inbox.js';
 import { headerText } from './message.js';
 import type { RequestOptions } from './options.js';
 import { PendingRequest, type RequestHost, aborted } from './pending-request.js';
+import { checkMessage } from './send-checks.js';
 import { type Sender, keyBytes } from './sender.js';
 
 /** The caller's side of calls with one reply. */
@@ -77,7 +78,9 @@ export class Requests {
       await this.sender.intercepted('request', call, value, options, async ({ payload, headers }) => {
         const bytes = await this.sender.pack(call.request, call.name, payload as ReqIn, headers);
         this.#address(headers, id, timeoutMs);
-        await parts.outbox.send({ channel: call.name, value: bytes, headers });
+        const message = { channel: call.name, value: bytes, headers };
+        checkMessage(message, parts.limits);
+        await parts.outbox.send(message);
       });
     } catch (reason) {
       this.inbox.forget(id);
@@ -116,16 +119,17 @@ export class Requests {
     if (signal?.aborted === true) return Promise.reject(aborted(call.name, signal));
     return new Promise<Delivery>((resolve, reject) => {
       const id = parts.uniqueId();
+      this.#address(headers, id, timeoutMs);
+      const key = keyBytes(options.key);
+      const { name: channel } = call;
+      const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
+      checkMessage(message, parts.limits);
       const askedMs = parts.clock.monotonicMs();
       const pending = new PendingRequest(id, call.name, askedMs, call.everyone, signal, this.#host, resolve, reject);
       this.#pending.set(pending.id, pending);
       this.inbox.receive(pending.id, pending.answer);
       pending.await(parts.clock, timeoutMs);
       this.#absence.watch(call.name);
-      this.#address(headers, id, timeoutMs);
-      const key = keyBytes(options.key);
-      const { name: channel } = call;
-      const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
       const opening = this.inbox.open();
       const making = parts.channels.ready(call);
       if (opening === undefined && making === undefined) this.#send(pending, message);

@@ -41,7 +41,7 @@ export class SendValidator {
     const isTombstone = contract.kind === 'topic' && contract.tombstones && exchange.payload === null;
     const codec = 'codec' in contract ? contract.codec : contract.request;
     const checked = isTombstone ? null : this.check(codec, name, exchange.payload);
-    const queue = queueOf(contract, exchange.options.key);
+    const queue = queueOf(contract, exchange.options.key ?? undefined);
     const previous = queue === undefined ? undefined : this.#tails.get(queue);
     const proceed = (payload: unknown): Promise<unknown> => next({ ...exchange, payload });
     if (previous === undefined && !isPromise(checked)) return proceed(checked);

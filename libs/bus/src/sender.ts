@@ -11,7 +11,9 @@ import { DeliveredMessage } from './message.js';
 import type { SendOptions } from './options.js';
 import type { BusParts } from './parts.js';
 import { tooLarge } from './outbox.js';
+import { checkKey } from './send-checks.js';
 import type { SendValidator } from './send-validator.js';
+import { releaseStackFrames } from './stack-frames.js';
 
 /** Turns payloads into messages: interceptors, codec, headers. The four verbs share it. */
 export class Sender {
@@ -42,6 +44,7 @@ export class Sender {
     options: SendOptions,
     innermost: SendNext,
   ): Promise<unknown> {
+    checkKey(contract.name, options.key);
     const headers = new Map<string, Uint8Array>();
     if (options.cause !== undefined) passTrace(options.cause.headers, headers);
     if (options.headers !== undefined) addUserHeaders(headers, options.headers);
@@ -51,15 +54,18 @@ export class Sender {
     const send = sendInterceptors.length === 0 ? inner : compose(sendInterceptors, inner);
     const { outcomes } = this.#figures.get(contract.name) ?? this.#firstOf(kind, contract.name);
     const beganMs = clock.monotonicMs();
+    const failed = (reason: unknown): void => {
+      releaseStackFrames(reason);
+      outcomes.add(beganMs, reason);
+    };
     let sending: Promise<unknown>;
     try {
       sending = send(exchange);
     } catch (reason) {
-      outcomes.add(beganMs, reason);
+      failed(reason);
       throw reason;
     }
     // Beside the caller's promise: it settles no later for being timed.
-    const failed = (reason: unknown): void => outcomes.add(beganMs, reason);
     sending.then(() => outcomes.add(beganMs), failed);
     return sending;
   }
@@ -156,6 +162,6 @@ export function transactionOf({ cause }: SendOptions): DeliveryTransaction | und
 }
 
 /** The bytes of a key; undefined when none was given. */
-export function keyBytes(key: string | Uint8Array | undefined): Uint8Array | undefined {
-  return typeof key === 'string' ? utf8(key) : key;
+export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | undefined {
+  return typeof key === 'string' ? utf8(key) : (key ?? undefined);
 }

@@ -10,6 +10,7 @@ import { HEADER, type ReplyAddress } from './headers.js';
 import type { Inbox } from './inbox.js';
 import type { StreamOptions } from './options.js';
 import { aborted } from './pending-request.js';
+import { checkMessage } from './send-checks.js';
 import { type Sender, keyBytes } from './sender.js';
 import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
 
@@ -135,9 +136,11 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     headers.set(HEADER.deadline, utf8(String(Math.ceil(clock.nowMs() + spec.silenceMs))));
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.silenceMs))));
     headers.set(HEADER.credit, utf8(String(spec.creditItems)));
-    this.#sent = true;
     const key = keyBytes(spec.options.key);
-    await outbox.send({ channel: call.name, ...(key !== undefined && { key }), value, headers });
+    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
+    checkMessage(message, sender.parts.limits);
+    this.#sent = true;
+    await outbox.send(message);
   }
 
   readonly #onAbort = (): void => this.fail(aborted(this.call.name, this.spec.options.signal));

@@ -12,6 +12,7 @@ import { type Items, iteratorOf, leave } from './iterators.js';
 import { headerText } from './message.js';
 import type { RequestOptions } from './options.js';
 import { aborted } from './pending-request.js';
+import { checkMessage } from './send-checks.js';
 import { type Sender, keyBytes } from './sender.js';
 import { ALIVE_MS, CREDIT_MAX, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
 import type { StreamEvents } from './stream-reader.js';
@@ -107,9 +108,11 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     headers.set(HEADER.replyTo, inbox.address);
     headers.set(HEADER.deadline, utf8(String(Math.ceil(clock.nowMs() + spec.standstillMs))));
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.standstillMs))));
-    this.#wasAsked = true;
     const key = keyBytes(spec.options.key);
-    await outbox.send({ channel: call.name, ...(key !== undefined && { key }), value, headers });
+    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
+    checkMessage(message, sender.parts.limits);
+    this.#wasAsked = true;
+    await outbox.send(message);
   }
 
   /** Sends the parts and waits for the answer, which may come before the last of them. */

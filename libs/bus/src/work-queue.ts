@@ -12,6 +12,7 @@ import type { Batched, EnqueueOptions, WorkOptions } from './options.js';
 import type { Handler } from './pipeline.js';
 import type { Post } from './post.js';
 import { retryPolicy } from './retry.js';
+import { checkJobOptions, checkMessage } from './send-checks.js';
 import { type Sender, keyBytes, transactionOf } from './sender.js';
 
 /** The group of all workers of a queue, whatever service they are in. */
@@ -38,7 +39,8 @@ export class WorkQueue {
 
   /** Makes the message and gives it to `post`. Needs no engine. Throws or rejects. */
   write<T, In>(queue: Queue<T, In>, job: In, options: EnqueueOptions, post: Post): Promise<unknown> {
-    const { clock } = this.sender.parts;
+    const { clock, limits } = this.sender.parts;
+    checkJobOptions(queue.name, options);
     return this.sender.intercepted('enqueue', queue, job, options, ({ payload, headers }) => {
       const key = keyBytes(options.key);
       this.sender.addCloudEvent(headers, queue.name);
@@ -49,7 +51,9 @@ export class WorkQueue {
       const send = (value: Uint8Array): Promise<void> => {
         const message: OutgoingMessage =
           dedupe === undefined ? { channel, value, headers } : { channel, value, headers, dedupe };
-        return post(key === undefined ? message : { ...message, key }, dueAtMs);
+        const complete = key === undefined ? message : { ...message, key };
+        checkMessage(complete, limits, dueAtMs !== undefined);
+        return post(complete, dueAtMs);
       };
       const packed = this.sender.pack(queue.codec, queue.name, payload as In, headers);
       return isPromise(packed) ? packed.then(send) : send(packed);
