@@ -14,6 +14,7 @@ import type { Handle } from './pipeline.js';
 import { type Asked, answerHeaders } from './responder.js';
 import type { Sender } from './sender.js';
 import { ALIVE_MS, CREDIT_MAX } from './stream-frames.js';
+import { caught } from './thrown-value.js';
 
 /** One stream that this process answers: items out as far as the caller's credit goes. */
 export class AnsweredStream<Req, Item, ReqIn, ItemIn> {
@@ -57,7 +58,8 @@ export class AnsweredStream<Req, Item, ReqIn, ItemIn> {
       await this.#items();
       this.#send(FRAME.end, NOTHING, this.#headers());
       this.lane.outcomes.add(beganMs);
-    } catch (reason) {
+    } catch (thrown) {
+      const reason = caught(thrown);
       this.lane.outcomes.add(beganMs, reason);
       this.lane.failureLog.requestFailed(message, reason);
       if (!this.#isForgotten()) this.#fail(this.#sendFailed ?? reason);

@@ -13,6 +13,7 @@ import { type Asked, answerHeaders } from './responder.js';
 import type { Sender } from './sender.js';
 import { ALIVE_MS } from './stream-frames.js';
 import { UploadedParts } from './uploaded-parts.js';
+import { caught } from './thrown-value.js';
 
 /** One upload that this process takes: parts in as far as the handler reads, then one answer out. */
 export class AnsweredUpload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
@@ -77,7 +78,8 @@ export class AnsweredUpload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       const value = await sender.pack(call.reply, call.name, checked ?? (answer as RepIn), headers);
       lane.outcomes.add(beganMs);
       return { channel: to.channel, partition: to.partition, value, headers };
-    } catch (reason) {
+    } catch (thrown) {
+      const reason = caught(thrown);
       lane.outcomes.add(beganMs, reason);
       lane.failureLog.requestFailed(message, reason);
       return errorFrame(to, headers, reason);

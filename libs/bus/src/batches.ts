@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import { TrunklineError } from './error.js';
 import type { Message } from './message.js';
+import { caught } from './thrown-value.js';
 
 /** How messages are gathered for a handler. */
 export interface BatchOptions {
@@ -70,7 +71,8 @@ export class Batches {
       const messages = batch.map(({ message }) => message);
       await (this.handler as BatchHandler<unknown>)(payloads, messages);
       for (const { done } of batch) done();
-    } catch (reason) {
+    } catch (thrown) {
+      const reason = caught(thrown);
       for (const [index, { done, failed }] of batch.entries()) {
         if (!(reason instanceof BatchFailed)) failed(reason);
         else if (reason.failures.has(index)) failed(reason.failures.get(index));

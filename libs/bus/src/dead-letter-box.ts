@@ -65,7 +65,7 @@ export class DeadLetterBox {
       if (letter.isRedriven || !where(letter)) continue;
       if (signal?.aborted === true || report.matched === limit) break;
       report.matched += 1;
-      if (letter.redrives >= redrivesMax) {
+      if (letter.redrives >= redrivesMax || letter.truncatedFromBytes !== undefined) {
         report.quarantined += 1;
         continue;
       }
@@ -108,7 +108,7 @@ export class DeadLetterBox {
     for (const name of OF_DEATH) own.delete(name);
     own.set(HEADER.forGroup, utf8(this.group));
     own.set(HEADER.redrives, utf8(String(redrives + 1)));
-    return { channel: origin.channel, value, headers: own, ...(key !== null && { key }) };
+    return { channel: origin.channel, value, headers: own, isCopy: true, ...(key !== null && { key }) };
   }
 
   #mark({ offset }: DeadLetter): OutgoingMessage {
@@ -136,11 +136,13 @@ function letterOf({ offset, key, value, headers, timestampMs }: Delivery, isRedr
   const text = (name: string): string => headerText(headers, name) ?? '';
   const number = (name: string): number => headerNumber(headers, name) ?? 0;
   const stack = headerText(headers, HEADER.errorStack);
+  const truncatedFromBytes = headerNumber(headers, HEADER.truncatedFrom);
   return {
     offset,
     key,
     value,
     headers: new Map(headers),
+    ...(truncatedFromBytes !== undefined && { truncatedFromBytes }),
     diedAtMs: timestampMs,
     isRedriven,
     redrives: number(HEADER.redrives),

@@ -1,9 +1,12 @@
-import { utf8 } from '@trunkline/kernel';
-import type { Delivery, DeliveryTransaction, OutgoingMessage } from './engine.js';
-import { errorMessage, errorStack } from './error-text.js';
+import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { addTicket } from './claims.js';
+import type { Delivery, MessageHeaders } from './engine.js';
+import { errorStack } from './error-text.js';
 import { Reject, TrunklineError } from './error.js';
-import { HEADER, boundedText } from './headers.js';
+import { HEADER, boundedText, headerProblem } from './headers.js';
+import type { Limits } from './limits.js';
 import type { BusParts } from './parts.js';
+import { errorMessage, errorName } from './thrown-value.js';
 
 /** Why a message goes to the dead letters. */
 export interface Death {
@@ -14,7 +17,17 @@ export interface Death {
   readonly lastFailedMs: number;
 }
 
+/** The parts of the failed message that a dead letter stores. */
+interface Content {
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: Map<string, Uint8Array>;
+}
+
 const TEXT_LENGTH_MAX = 2_000;
+const NAME_LENGTH_MAX = 100;
+/** Bytes that a truncated dead letter keeps of each of key, value and headers. */
+const TRUNCATED_BYTES = 4_096;
 
 /** Writes messages to the dead letters of a group, as the bytes that came, with what went wrong in the headers. */
 export class DeadLetters {
@@ -28,9 +41,39 @@ export class DeadLetters {
     this.channel = `${group}.dead`;
   }
 
-  /** Resolves once the engine is answerable for it. */
-  write(delivery: Delivery, death: Death): Promise<void> {
-    const headers = this.#bounded(delivery);
+  /**
+   * Resolves once the engine has stored the dead letter. If the server rejects it as too large, the value goes to the
+   * claim store. As a last resort it is truncated: otherwise the message would block its key indefinitely.
+   */
+  async write(delivery: Delivery, death: Death): Promise<void> {
+    const { claims, limits, logger } = this.parts;
+    const { key, value, channel, partition, offset } = delivery;
+    const headers = headersWithin(delivery.headers, limits);
+    const fits = (content: Content): Promise<boolean> =>
+      this.#send(delivery, death, content).then(() => true, ifTooLarge);
+    if (await fits({ key, value, headers })) return;
+    if (claims !== undefined && value !== null && value.byteLength > 0) {
+      const withTicket = new Map(headers);
+      addTicket(withTicket, await claims.put(value));
+      if (await fits({ key, value: EMPTY_BYTES, headers: withTicket })) return;
+    }
+    await this.#send(delivery, death, truncated(delivery, limits));
+    const fields = { place: `${channel}/${partition}/${offset}`, bytes: value?.byteLength ?? 0 };
+    const advice = 'copy the original before it expires, and raise max.message.bytes of this topic';
+    logger.error(`${this.channel}: a dead letter was too large and is stored truncated; ${advice}`, fields);
+  }
+
+  async #send(delivery: Delivery, death: Death, { key, value, headers: original }: Content): Promise<void> {
+    const headers = new Map(original);
+    this.#addFailure(headers, delivery, death);
+    const letter = { channel: this.channel, ...(key !== null && { key }), value, headers, isCopy: true };
+    const { transaction } = delivery;
+    if (transaction === undefined) return await this.parts.outbox.send(letter);
+    await transaction.restart(); // Discards what the handler sent before it failed.
+    await transaction.publish([letter]);
+  }
+
+  #addFailure(headers: Map<string, Uint8Array>, delivery: Delivery, death: Death): void {
     headers.set(HEADER.originChannel, utf8(delivery.channel));
     headers.set(HEADER.originPartition, utf8(String(delivery.partition)));
     headers.set(HEADER.originOffset, utf8(String(delivery.offset)));
@@ -40,38 +83,46 @@ export class DeadLetters {
     headers.set(HEADER.errorFirst, utf8(String(death.firstFailedMs)));
     headers.set(HEADER.errorLast, utf8(String(death.lastFailedMs)));
     const { reason } = death;
-    headers.set(HEADER.errorCode, utf8(codeOf(reason)));
-    headers.set(HEADER.errorClass, boundedText(reason instanceof Error ? reason.name : typeof reason, 100));
+    headers.set(HEADER.errorCode, boundedText(codeOf(reason), NAME_LENGTH_MAX));
+    headers.set(HEADER.errorClass, boundedText(errorName(reason), NAME_LENGTH_MAX));
     headers.set(HEADER.errorText, boundedText(errorMessage(reason), TEXT_LENGTH_MAX));
     const stack = errorStack(reason);
     if (stack === undefined) headers.delete(HEADER.errorStack);
     else headers.set(HEADER.errorStack, utf8(stack));
-    const { key, value, transaction } = delivery;
-    const letter = { channel: this.channel, ...(key !== null && { key }), value, headers };
-    return transaction === undefined ? this.parts.outbox.send(letter) : buried(transaction, letter);
-  }
-
-  /** The headers that came, as far as the limits allow: a message may be here because it has too many. */
-  #bounded({ headers }: Delivery): Map<string, Uint8Array> {
-    const { headersMax, headerBytesMax } = this.parts.limits;
-    const kept = new Map<string, Uint8Array>();
-    let bytes = 0;
-    for (const [name, value] of headers) {
-      bytes += name.length + value.byteLength;
-      if (kept.size === headersMax || bytes > headerBytesMax) break;
-      kept.set(name, value);
-    }
-    return kept;
   }
 }
 
-/** What the handler has sent before it failed does not count. */
-async function buried(transaction: DeliveryTransaction, letter: OutgoingMessage): Promise<void> {
-  await transaction.restart();
-  await transaction.publish([letter]);
+function ifTooLarge(reason: unknown): false {
+  if (reason instanceof TrunklineError && reason.code === 'MESSAGE_TOO_LARGE') return false;
+  throw reason;
+}
+
+function truncated({ key, value, headers }: Delivery, limits: Limits): Content {
+  const kept = headersWithin(headers, { ...limits, headerBytesMax: TRUNCATED_BYTES });
+  kept.set(HEADER.truncatedFrom, utf8(String(value?.byteLength ?? 0)));
+  return {
+    key: key?.slice(0, TRUNCATED_BYTES) ?? null,
+    value: value?.slice(0, TRUNCATED_BYTES) ?? null,
+    headers: kept,
+  };
+}
+
+/** The headers that fit the limits: a message may be dead-lettered because it has too many. */
+function headersWithin(headers: MessageHeaders, limits: Limits): Map<string, Uint8Array> {
+  if (headerProblem(headers, limits) === undefined) return new Map(headers);
+  const kept = new Map<string, Uint8Array>();
+  let bytes = 0;
+  for (const [name, value] of headers) {
+    if (kept.size === limits.headersMax) break;
+    const size = name.length + value.byteLength;
+    if (bytes + size > limits.headerBytesMax) continue;
+    bytes += size;
+    kept.set(name, value);
+  }
+  return kept;
 }
 
 function codeOf(reason: unknown): string {
-  if (reason instanceof TrunklineError) return reason.code;
+  if (reason instanceof TrunklineError) return errorMessage(reason.code);
   return reason instanceof Reject ? 'REJECTED' : 'HANDLER_FAILED';
 }

@@ -6,6 +6,7 @@ import { TrunklineError } from './error.js';
 import { HEADER, headerProblem } from './headers.js';
 import type { Limits } from './limits.js';
 import { saysText } from './message.js';
+import { errorMessage } from './thrown-value.js';
 
 /** What decoding needs of a bus. */
 export interface DecodingParts {
@@ -58,6 +59,5 @@ function otherContentType(codec: Codec<unknown, never>, said: Uint8Array | undef
 
 function fail(channel: string, reason: unknown): never {
   if (reason instanceof TrunklineError) throw reason;
-  const said = reason instanceof Error ? reason.message : String(reason);
-  throw new TrunklineError('DECODE_FAILED', `${channel}: ${said.slice(0, 500)}`, { cause: reason });
+  throw new TrunklineError('DECODE_FAILED', `${channel}: ${errorMessage(reason).slice(0, 500)}`, { cause: reason });
 }

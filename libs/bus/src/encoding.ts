@@ -1,7 +1,7 @@
 import type { Codec } from './codec.js';
-import { errorMessage } from './error-text.js';
 import { TrunklineError } from './error.js';
 import { isBytes, typeName } from './input-types.js';
+import { errorMessage } from './thrown-value.js';
 
 /** Takes the place of a payload that is already encoded, so that it is not encoded twice. */
 export class EncodedPayload {

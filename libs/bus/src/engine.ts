@@ -30,6 +30,11 @@ export interface OutgoingMessage {
   readonly notBeforeMs?: number;
   /** Left out when a message with this id was taken within its window. Only for engines that claim `dedupes`. */
   readonly dedupe?: Dedupe;
+  /**
+   * A copy of a message that the engine has stored before, such as a dead letter. `messageBytesMax` does not apply to it,
+   * because its original sender may have had a higher limit. The server may still reject it.
+   */
+  readonly isCopy?: boolean;
 }
 
 /** Tells messages that are sent twice. */

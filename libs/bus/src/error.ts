@@ -1,5 +1,6 @@
 import type { Timer } from '@trunkline/kernel';
 import type { Failures } from './engine.js';
+import { errorMessage } from './thrown-value.js';
 
 /** Every code that a {@link TrunklineError} may carry, and whether the same thing may work when it is tried again. */
 export const ERROR_CODES = {
@@ -81,8 +82,7 @@ export class TrunklineError extends Error {
   /** `reason` itself when it is one already, else a new error with `code` that keeps it as `cause`. */
   static from(reason: unknown, code: ErrorCode = 'HANDLER_FAILED'): TrunklineError {
     if (reason instanceof TrunklineError) return reason;
-    const detail = reason instanceof Error ? reason.message : String(reason);
-    return new TrunklineError(code, detail, { cause: reason });
+    return new TrunklineError(code, errorMessage(reason), { cause: reason });
   }
 }
 

@@ -2,6 +2,7 @@ import { type LogFields, type Logger, printable } from '@trunkline/kernel';
 import { errorStack, errorSummary } from './error-text.js';
 import { CallFailed, Reject, RetryLater } from './error.js';
 import type { DeliveredMessage } from './message.js';
+import { propertyOf } from './thrown-value.js';
 
 /**
  * Logs the failures of one handler: one line for each failed attempt. The stack trace is logged once, when the failure is
@@ -71,5 +72,5 @@ export class FailureLog {
 /** Whether the handler only stopped because its signal told it to. */
 function isAbort({ aborted }: DeliveredMessage, reason: unknown): boolean {
   if (aborted === undefined) return false;
-  return reason === aborted || Reflect.get(Object(reason), 'name') === 'AbortError';
+  return reason === aborted || propertyOf(reason, 'name') === 'AbortError';
 }

@@ -2,6 +2,7 @@ import type { Clock } from '@trunkline/kernel';
 import { RetryLater } from './error.js';
 import type { SendKind } from './interceptor.js';
 import type { BusHealth, LaneHealth } from './options.js';
+import { errorName, propertyOf } from './thrown-value.js';
 
 /** Up to how many seconds each place of {@link Durations} counts: what OpenTelemetry's conventions advise for messaging. */
 export const DURATION_BOUNDS_S: readonly number[] = [
@@ -57,8 +58,8 @@ const OTHER = '_OTHER';
 /** OpenTelemetry's `error.type`: the error's code where it has one, else its class. Never what a message says. */
 export function errorType(reason: unknown): string {
   if (!(reason instanceof Error)) return OTHER;
-  const code: unknown = Reflect.get(reason, 'code');
-  return typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,63}$/.test(code) ? code : reason.name.slice(0, 64);
+  const code = propertyOf(reason, 'code');
+  return typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,63}$/.test(code) ? code : errorName(reason).slice(0, 64);
 }
 
 /** What was sent to one contract since the start of this process. */

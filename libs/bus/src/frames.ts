@@ -3,6 +3,7 @@ import type { Delivery, OutgoingMessage } from './engine.js';
 import { CallFailed, Reject, RemoteError, type RemoteFailure, TrunklineError } from './error.js';
 import { HEADER, type ReplyAddress, boundedText } from './headers.js';
 import { headerText } from './message.js';
+import { errorMessage, propertyOf } from './thrown-value.js';
 
 /** What travels between the two ends of a request beside the plain reply. */
 export const FRAME = {
@@ -56,17 +57,17 @@ const NOTHING = new Uint8Array(0);
 
 function codeOf(reason: unknown): string {
   if (reason instanceof RemoteError) return reason.remoteCode;
-  if (reason instanceof TrunklineError || reason instanceof CallFailed) return reason.code;
+  if (reason instanceof TrunklineError || reason instanceof CallFailed) return errorMessage(reason.code);
   if (reason instanceof Reject) return 'REJECTED';
   if (!(reason instanceof Error)) return 'HANDLER_FAILED';
-  const code: unknown = Reflect.get(reason, 'code');
+  const code = propertyOf(reason, 'code');
   return typeof code === 'string' && code.length > 0 ? code : 'HANDLER_FAILED';
 }
 
 function textOf(reason: unknown): string {
   if (reason instanceof RemoteError) return reason.remote.text;
   if (reason instanceof TrunklineError) return reason.detail;
-  return reason instanceof Error ? reason.message : String(reason);
+  return errorMessage(reason);
 }
 
 function detailsOf(reason: unknown): Uint8Array | undefined {

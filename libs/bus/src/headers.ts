@@ -55,6 +55,8 @@ export const HEADER = {
   errorAttempts: 'tl-error-attempts',
   errorFirst: 'tl-error-first',
   errorLast: 'tl-error-last',
+  /** Marks a dead letter that was too large to store in full. It holds the size of the original value. */
+  truncatedFrom: 'tl-truncated-from',
   originChannel: 'tl-origin-channel',
   originPartition: 'tl-origin-partition',
   originOffset: 'tl-origin-offset',
@@ -95,14 +97,24 @@ export function addUserHeaders(
   }
 }
 
+/** A redrive adds these to a message that was already accepted, so they do not count against the limits. */
+const REDRIVE_HEADERS = [HEADER.forGroup, HEADER.redrives];
+const REDRIVE_HEADER_BYTES_MAX = 256;
+
 /** What is wrong with the headers of a message that came in, in words; undefined when they are within the limits. */
 export function headerProblem(headers: MessageHeaders, limits: Limits): string | undefined {
   if (headers.areWithin?.(limits.headersMax, limits.headerBytesMax) === true) return undefined;
-  if (headers.size > limits.headersMax) {
-    return `${headers.size} headers, over the limit of ${limits.headersMax} (limits.headersMax)`;
-  }
   let total = 0;
   headers.forEach((value, name) => (total += name.length + value.byteLength)); // Makes no pairs, for each message.
+  let count = headers.size;
+  if (count <= limits.headersMax && total <= limits.headerBytesMax) return undefined;
+  for (const name of REDRIVE_HEADERS) {
+    const value = headers.get(name);
+    if (value === undefined || value.byteLength > REDRIVE_HEADER_BYTES_MAX) continue;
+    count -= 1;
+    total -= name.length + value.byteLength;
+  }
+  if (count > limits.headersMax) return `${count} headers, over the limit of ${limits.headersMax} (limits.headersMax)`;
   if (total <= limits.headerBytesMax) return undefined;
   return `${total} bytes of headers, over the limit of ${limits.headerBytesMax} (limits.headerBytesMax)`;
 }

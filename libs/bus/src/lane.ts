@@ -1,4 +1,5 @@
 import { InFlight } from '@trunkline/kernel';
+import { Blockers } from './blockers.js';
 import { within } from './deadline.js';
 import type { ChannelSpec, Delivery, DeliveryOrder, Subscription, SubscriptionMode } from './engine.js';
 import { TrunklineError } from './error.js';
@@ -52,6 +53,7 @@ export class Lane implements HandlerLane {
   /** How long its handler ran, and how that ended. */
   readonly outcomes: Outcomes;
   readonly failureLog: FailureLog;
+  readonly blockers: Blockers;
   readonly #running = new InFlight<DeliveredMessage>();
   #subscription: Subscription | undefined;
   readonly #begin: () => void;
@@ -74,6 +76,7 @@ export class Lane implements HandlerLane {
     this.#begun = new Promise((resolve) => (begin = resolve));
     this.#begin = begin;
     this.outcomes = new Outcomes(parts.clock);
+    this.blockers = new Blockers(parts.clock);
     const { concurrency, name, mode } = spec;
     this.failureLog = new FailureLog(parts.logger, name, mode.kind === 'group' ? mode.group : undefined);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
@@ -165,9 +168,11 @@ export class Lane implements HandlerLane {
   health(): LaneHealth {
     const { name, channel, mode } = this.spec;
     const status = this.#subscription?.status();
-    const state = this.#closed ? 'closed' : this.#failure !== undefined ? 'failed' : (status?.state ?? this.#before());
+    const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
+    const failure = this.#failure?.message ?? blocked;
+    const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : (status?.state ?? this.#before());
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused everywhere' : undefined;
-    const reason = this.#failure?.message ?? status?.reason ?? pausedBy;
+    const reason = failure ?? status?.reason ?? pausedBy;
     return {
       name,
       channel,

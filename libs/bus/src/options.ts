@@ -232,6 +232,8 @@ export interface DeadLetter {
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;
+  /** Set if the message was too large to store in full: the size of its original value. It cannot be redriven. */
+  readonly truncatedFromBytes?: number;
   readonly origin: { readonly channel: string; readonly partition: number; readonly offset: number };
   readonly error: {
     readonly code: string;
@@ -271,7 +273,7 @@ export interface RedriveReport {
   /** Letters that were meant: `redriven`, `quarantined` and, in a dry run, those that would have gone. */
   readonly matched: number;
   readonly redriven: number;
-  /** Sent back too often before, and left where they are. */
+  /** Sent back too often before, or truncated, and left where they are. */
   readonly quarantined: number;
   readonly isDryRun: boolean;
 }

@@ -61,11 +61,13 @@ export class Outbox {
 
   #refusal(message: OutgoingMessage, bytes: number): TrunklineError | undefined {
     const { messageBytesMax, sendsPendingMax, sendBytesPendingMax } = this.limits;
-    if (bytes > messageBytesMax) return tooLarge(message.channel, bytes, messageBytesMax);
+    if (bytes > messageBytesMax && message.isCopy !== true) return tooLarge(message.channel, bytes, messageBytesMax);
+    // A copy may be larger than the whole buffer, so it only needs the buffer not to be full.
+    const neededBytes = message.isCopy === true ? 1 : bytes;
     const full =
       this.#pending >= sendsPendingMax
         ? `${sendsPendingMax} sends wait for the engine (limits.sendsPendingMax)`
-        : this.#pendingBytes + bytes > sendBytesPendingMax
+        : this.#pendingBytes + neededBytes > sendBytesPendingMax
           ? `${sendBytesPendingMax} bytes wait for the engine (limits.sendBytesPendingMax)`
           : undefined;
     if (full === undefined) return undefined;

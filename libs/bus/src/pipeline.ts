@@ -12,6 +12,7 @@ import type { HandledBy } from './observer.js';
 import type { BusParts } from './parts.js';
 import type { Rate } from './rate.js';
 import { type RetryPolicy, exponential, pauseMs } from './retry.js';
+import { caught } from './thrown-value.js';
 
 /** What a pipeline is made of. */
 export interface PipelineOptions {
@@ -99,7 +100,7 @@ export class Pipeline {
       const waiting = this.#options.rate?.admit(message, memory?.hasWaited === true, HAS_WAITED);
       later = isPromise(waiting) ? await waiting : waiting;
     } catch (reason) {
-      return await this.#failed(delivery, reason, message, lane); // The text of its rate is code of the application.
+      return await this.#failed(delivery, caught(reason), message, lane); // The text of its rate is code of the application.
     }
     if (later !== undefined) throw later;
     lane.entered(message);
@@ -108,7 +109,8 @@ export class Pipeline {
       const running = this.#handle(payload, message);
       if (isPromise(running)) await running;
       lane.outcomes.add(beganMs);
-    } catch (reason) {
+    } catch (thrown) {
+      const reason = caught(thrown);
       lane.outcomes.add(beganMs, reason);
       return await this.#failed(delivery, reason, message, lane);
     } finally {
@@ -162,14 +164,17 @@ export class Pipeline {
   }
 
   async #bury(delivery: Delivery, death: Death, lane: Lane): Promise<void> {
+    const place = placeOf(delivery);
     try {
       await this.#options.deadLetters.write(delivery, death);
+      lane.blockers.clear(place);
     } catch (reason) {
       const memory: Memory = { death };
       const failures: Failures = { count: death.attempts, firstMs: death.firstFailedMs };
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      const fields = { place: placeOf(delivery), error, reason: errorSummary(death.reason) };
+      const fields = { place, error, reason: errorSummary(death.reason) };
       this.#parts.logger.error(`${lane.name}: a dead letter cannot be written`, fields);
+      lane.blockers.set(place, `the dead letter of ${place} cannot be written: ${error}`, delivery);
       const delayMs = pauseMs(OUTAGE_BACKOFF, delivery.attempt, this.#parts.random);
       throw new RedeliverAfter(delayMs, { cause: reason, memory, failures });
     }

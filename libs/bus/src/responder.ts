@@ -14,6 +14,7 @@ import { DeliveredMessage } from './message.js';
 import type { RespondHandler, RespondOptions } from './options.js';
 import { type Handle, composed } from './pipeline.js';
 import type { Sender } from './sender.js';
+import { caught } from './thrown-value.js';
 
 /** The group of all responders of a call, whatever service they are in. */
 export const RESPONDERS = 'responders';
@@ -113,7 +114,8 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       const value = isPromise(packed) ? await watched(packed) : packed;
       outcomes.add(beganMs);
       return { channel: to.channel, partition: to.partition, value, headers };
-    } catch (reason) {
+    } catch (thrown) {
+      const reason = caught(thrown);
       outcomes.add(beganMs, reason);
       this.lane.failureLog.requestFailed(message, reason);
       return errorFrame(to, headers, reason);

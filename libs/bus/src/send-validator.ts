@@ -3,10 +3,10 @@ import { type Codec, isPromise } from './codec.js';
 import type { Contract } from './contract.js';
 import { Emptiness } from './deadline.js';
 import { EncodedPayload, encodePayload } from './encoding.js';
-import { errorMessage } from './error-text.js';
 import { TrunklineError } from './error.js';
 import type { SendExchange, SendNext } from './interceptor.js';
 import type { Limits } from './limits.js';
+import { errorMessage } from './thrown-value.js';
 
 /**
  * Validates outgoing payloads by decoding their bytes as the receiver will. The bytes that passed are the bytes that are

@@ -55,8 +55,9 @@ export class Publisher {
     await Promise.all([this.#flushed.close({ timeoutMs }), this.#os.close({ timeoutMs })]);
   }
 
-  #publish({ channel, partition, key, value, headers }: OutgoingMessage, call: PublishCall, index: number): void {
-    const refused = this.#refusal(channel, partition, value);
+  #publish(message: OutgoingMessage, call: PublishCall, index: number): void {
+    const { channel, partition, key, value, headers } = message;
+    const refused = this.#refusal(message);
     if (refused !== undefined) return call.done(index, refused);
     // Only replies name their partition: whoever waits for one has a timeout, and no interest in the disk.
     const producer = partition !== undefined || this.#osTopics.has(channel) ? this.#os : this.#flushed;
@@ -67,10 +68,10 @@ export class Publisher {
     });
   }
 
-  #refusal(channel: string, partition: number | undefined, value: Uint8Array | null): TrunklineError | undefined {
+  #refusal({ channel, partition, value, isCopy }: OutgoingMessage): TrunklineError | undefined {
     const { messageBytesMax } = this.settings;
     const bytes = value?.byteLength ?? 0;
-    if (bytes > messageBytesMax) {
+    if (bytes > messageBytesMax && isCopy !== true) {
       const detail = `${channel}: a value of ${bytes} bytes is over messageBytesMax (${messageBytesMax})`;
       return new TrunklineError('MESSAGE_TOO_LARGE', detail);
     }

@@ -112,7 +112,7 @@ export class MemoryStore {
   #target(message: OutgoingMessage, messageBytesMax: number): MemoryPartition | TrunklineError {
     const { channel, key, value } = message;
     const bytes = value?.byteLength ?? 0;
-    if (bytes > messageBytesMax) {
+    if (bytes > messageBytesMax && message.isCopy !== true) {
       return new TrunklineError(
         'MESSAGE_TOO_LARGE',
         `${channel}: ${bytes} bytes, over messageBytesMax ${messageBytesMax}`,

@@ -108,10 +108,10 @@ export class Publisher {
     return new TrunklineError('ENGINE_REFUSED', detail);
   }
 
-  #refusal({ channel, value, headers }: OutgoingMessage, bytes: number): TrunklineError | undefined {
+  #refusal({ channel, value, headers, isCopy }: OutgoingMessage, bytes: number): TrunklineError | undefined {
     const { messageBytesMax, bufferBytesMax } = this.parts.settings;
     const valueBytes = value?.byteLength ?? 0;
-    if (valueBytes > messageBytesMax) {
+    if (valueBytes > messageBytesMax && isCopy !== true) {
       const detail = `${channel}: a value of ${valueBytes} bytes is over messageBytesMax (${messageBytesMax})`;
       return new TrunklineError('MESSAGE_TOO_LARGE', detail);
     }

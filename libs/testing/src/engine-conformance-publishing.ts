@@ -75,6 +75,17 @@ export function describePublishing(kit: Kit): void {
       expect((error as TrunklineError).retriable).toBe(false);
     });
 
+    it('a copy of a stored message, such as a dead letter, that is over its own size limit', async () => {
+      const engine = await kit.engine();
+      const channel = await kit.channel(engine, 1);
+      const sizes: (number | undefined)[] = [];
+      await subscribe(engine, channel, kit.name('g'), async ({ value }) => void sizes.push(value?.byteLength));
+      const value = new Uint8Array(engine.messageBytesMax + 1);
+      await engine.publish([{ ...message(channel, '', { value }), isCopy: true }]);
+      await atLeast(1, sizes);
+      expect(sizes).toEqual([value.byteLength]);
+    });
+
     it('messages with one key in the order in which they were given, also when no call is awaited', async () => {
       const engine = await kit.engine();
       const channel = await kit.channel(engine);
