@@ -33,6 +33,13 @@ describe('codecs', () => {
     expect(await thrown(() => text().decode(Uint8Array.of(0xc3, 0x28)))).toMatchObject({ name: 'TypeError' });
   });
 
+  it('skip a byte order mark before JSON, and reject JSON that is not UTF-8', async () => {
+    for (const codec of [json(), schema(z.string())]) {
+      expect(await codec.decode(utf8('\uFEFF"Zoë\uFEFF"'))).toBe('Zoë\uFEFF');
+      expect(String(await thrown(() => codec.decode(Buffer.from('"Zoë"', 'latin1'))))).toMatch(/utf-8/i);
+    }
+  });
+
   it('make no object with a prototype of the sender’s choice', async () => {
     const read = await json<Record<string, unknown>>().decode(utf8('{"__proto__":{"admin":true}}'));
     expect(Reflect.get({}, 'admin')).toBeUndefined();

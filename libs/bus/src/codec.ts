@@ -1,4 +1,4 @@
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { utf8 } from '@trunkline/kernel';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { TrunklineError } from './error.js';
 import { typeName } from './input-types.js';
@@ -17,6 +17,11 @@ export interface Codec<T, In = T> {
   readonly encode: (value: In) => Uint8Array;
   /** May return a promise; then the message waits for it before its handler runs. The bytes must not be changed. */
   decode(bytes: Uint8Array): T | Promise<T>;
+  /**
+   * Lets a call carry `undefined`, as a responder that returns nothing does. The bus then calls this instead of `encode`
+   * and `decode`. It may validate, like `decode`.
+   */
+  readonly decodeUndefined?: (() => T | Promise<T>) | undefined;
   /** True if `decode` validates. With `validateOnSend`, the bus then decodes each payload before it sends it. */
   readonly validates?: boolean;
   /** Which content types it reads. Missing: its own, whatever the parameters behind `;` say. */
@@ -36,12 +41,17 @@ export interface JsonMapping {
 export type JsonSchema = Readonly<Record<string, unknown>>;
 
 /**
- * JSON in UTF-8.
+ * JSON in UTF-8. A leading byte order mark is skipped; bytes that are not UTF-8 are a decoding error.
  *
  * The type is the sender's word: nothing is validated. Use `schema` or `dto` where the bytes come from elsewhere.
  */
 export function json<T>(): Codec<T> {
-  return { contentType: 'application/json', encode: toJson, decode: (bytes) => fromJson(bytes) as T };
+  return {
+    contentType: 'application/json',
+    encode: toJson,
+    decode: (bytes) => fromJson(bytes) as T,
+    decodeUndefined: () => undefined as T,
+  };
 }
 
 /** Text in UTF-8. Bytes that are not UTF-8 are a decoding error. */
@@ -69,14 +79,16 @@ export function schema<Schema extends StandardSchemaV1>(
     if (result.issues !== undefined) throw invalidPayload(result.issues.map(issueOf));
     return result.value;
   };
+  const validate = (value: unknown): Out | Promise<Out> => {
+    const result = standard['~standard'].validate(value);
+    return isPromise(result) ? result.then(settle) : settle(result);
+  };
   return {
     contentType: 'application/json',
     encode: toJson,
     validates: true,
-    decode: (read): Out | Promise<Out> => {
-      const result = standard['~standard'].validate(fromJson(read));
-      return isPromise(result) ? result.then(settle) : settle(result);
-    },
+    decode: (read) => validate(fromJson(read)),
+    decodeUndefined: () => validate(undefined),
     jsonSchema: () => standardJsonSchema(standard),
   };
 }
@@ -139,8 +151,10 @@ function toJson(value: unknown): Uint8Array {
   return utf8(said);
 }
 
+const strictSkippingBom = new TextDecoder('utf-8', { fatal: true });
+
 function fromJson(read: Uint8Array): unknown {
-  return JSON.parse(fromUtf8(read));
+  return JSON.parse(strictSkippingBom.decode(read));
 }
 
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

@@ -38,12 +38,13 @@ export function decodePayload<T>(codec: Codec<T, never>, delivery: Delivery, par
   }
   if (value === null)
     throw new TrunklineError('DECODE_FAILED', `${channel}: no value, and the contract has no tombstones`);
-  return decoded(codec, value, channel);
+  const isUndefined = saysText(value, 'null') && headers.has(HEADER.isUndefined);
+  return decoded(codec, value, channel, isUndefined);
 }
 
-function decoded<T>(codec: Codec<T, never>, value: Uint8Array, channel: string): T | Promise<T> {
+function decoded<T>(codec: Codec<T, never>, value: Uint8Array, channel: string, isUndefined = false): T | Promise<T> {
   try {
-    const payload = codec.decode(value);
+    const payload = isUndefined && codec.decodeUndefined !== undefined ? codec.decodeUndefined() : codec.decode(value);
     return isPromise(payload) ? payload.catch((reason: unknown) => fail(channel, reason)) : payload;
   } catch (reason) {
     return fail(channel, reason);

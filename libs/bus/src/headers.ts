@@ -22,6 +22,8 @@ export const HEADER = {
   traceParent: 'traceparent',
   traceState: 'tracestate',
   baggage: 'baggage',
+  /** The payload is `undefined`. The value is JSON `null`, for readers that do not know this header. */
+  isUndefined: 'tl-undefined',
   dedupeId: 'tl-dedupe-id',
   expiresAt: 'tl-expires-at',
   /** A delayed message: when it is due, where it goes then, when it leaves its rung, how late it may be. */

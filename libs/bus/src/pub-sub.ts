@@ -1,6 +1,7 @@
 import { isPromise } from './codec.js';
 import type { Topic } from './contract.js';
 import { consumingLane, groupName } from './consuming.js';
+import { requirePayload } from './encoding.js';
 import { TrunklineError } from './error.js';
 import type { SendExchange } from './interceptor.js';
 import type { Lane } from './lane.js';
@@ -42,6 +43,7 @@ export class PubSub {
     const key = keyBytes(options.key);
     this.sender.addCloudEvent(headers, channel);
     const message = (value: Uint8Array | null): OutgoingMessage => {
+      requirePayload(channel, value);
       const complete = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
       checkMessage(complete, this.sender.parts.limits);
       return complete;

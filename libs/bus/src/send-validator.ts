@@ -2,7 +2,7 @@ import { type Clock, fromUtf8 } from '@trunkline/kernel';
 import { type Codec, isPromise } from './codec.js';
 import type { Contract } from './contract.js';
 import { Emptiness } from './deadline.js';
-import { EncodedPayload, encodePayload } from './encoding.js';
+import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from './encoding.js';
 import { TrunklineError } from './error.js';
 import type { SendExchange, SendNext } from './interceptor.js';
 import type { Limits } from './limits.js';
@@ -53,7 +53,7 @@ export class SendValidator {
     const encoded = new EncodedPayload(encodePayload(codec, channel, payload as never));
     if (codec.validates !== true) return encoded;
     try {
-      const decoded = codec.decode(encoded.bytes);
+      const decoded = encoded.bytes === UNDEFINED_PAYLOAD ? codec.decodeUndefined?.() : codec.decode(encoded.bytes);
       return isPromise(decoded) ? this.#settled(channel, decoded).then(() => encoded) : encoded;
     } catch (reason) {
       throw validationError(channel, reason);

@@ -2,7 +2,7 @@ import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { addTicket } from './claims.js';
 import type { Codec } from './codec.js';
 import type { Contract } from './contract.js';
-import { EncodedPayload, encodePayload } from './encoding.js';
+import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from './encoding.js';
 import type { DeliveryTransaction, OutgoingMessage } from './engine.js';
 import { Outcomes, type SendFigures } from './figures.js';
 import { HEADER, addUserHeaders, passTrace } from './headers.js';
@@ -95,7 +95,8 @@ export class Sender {
     const { claims, limits } = this.parts;
     if (claims === undefined) return this.encode(codec, channel, payload, headers);
     const value = this.#encoded(codec, channel, payload, headers);
-    if (value.byteLength <= Math.min(claims.overBytes, limits.messageBytesMax)) return value;
+    if (value === UNDEFINED_PAYLOAD || value.byteLength <= Math.min(claims.overBytes, limits.messageBytesMax))
+      return value;
     return claims.put(value).then((ticket) => {
       addTicket(headers, ticket);
       return EMPTY_BYTES;
@@ -122,6 +123,7 @@ export class Sender {
     headers: Map<string, Uint8Array>,
   ): Uint8Array {
     const value = payload instanceof EncodedPayload ? payload.bytes : encodePayload(codec, channel, payload);
+    if (value === UNDEFINED_PAYLOAD) headers.set(HEADER.isUndefined, TRUE);
     headers.set(HEADER.contentType, this.#known(this.#contentTypes, codec.contentType));
     return value;
   }
@@ -155,6 +157,7 @@ export class Sender {
 }
 
 const CE_SPEC_VERSION = utf8('1.0');
+const TRUE = utf8('true');
 
 /** The transaction of the message that caused a send; undefined when that has none. */
 export function transactionOf({ cause }: SendOptions): DeliveryTransaction | undefined {

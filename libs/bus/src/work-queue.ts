@@ -4,6 +4,7 @@ import { isPromise } from './codec.js';
 import type { Queue } from './contract.js';
 import { consumingLane, groupName } from './consuming.js';
 import { DELAY_MS_MAX } from './delays.js';
+import { requirePayload } from './encoding.js';
 import type { Dedupe, OutgoingMessage } from './engine.js';
 import { TrunklineError } from './error.js';
 import { HEADER } from './headers.js';
@@ -49,6 +50,7 @@ export class WorkQueue {
       const dedupe = this.#dedupeOf(queue.name, options);
       const dueAtMs = dueAt(queue.name, options, clock);
       const send = (value: Uint8Array): Promise<void> => {
+        requirePayload(queue.name, value);
         const message: OutgoingMessage =
           dedupe === undefined ? { channel, value, headers } : { channel, value, headers, dedupe };
         const complete = key === undefined ? message : { ...message, key };
