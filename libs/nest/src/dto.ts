@@ -3,13 +3,15 @@ import { type Codec, type PayloadIssue, invalidPayload, json } from '@trunkline/
 import type { Type } from '@nestjs/common';
 import type { ValidationError } from 'class-validator';
 import { schemaOfClass } from './async-api/class-schema.js';
+import { ExposedNames } from './exposed-names.js';
 
 /** Nested objects deeper than this are not looked into for messages. */
 const DEPTH_MAX = 16;
 
 /**
  * JSON that becomes an instance of a class and is validated by its class-validator decorators. Properties without a
- * decorator are left out (`whitelist`); values are not converted (`"1"` is no number).
+ * decorator are left out (`whitelist`); values are not converted (`"1"` is no number). A property with
+ * `@Expose({ name })` is sent under that name.
  *
  * What is not valid is a decoding error that names each field: such a message is never tried again. With
  * `validateOnSend` the same check runs before a payload is sent, on plain objects as well as instances.
@@ -20,9 +22,10 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
   const { plainToInstance } = load('class-transformer') as typeof import('class-transformer');
   const { validate } = load('class-validator') as typeof import('class-validator');
   const plainJson = json<unknown>();
+  const names = new ExposedNames();
   return {
     contentType: plainJson.contentType,
-    encode: (value) => plainJson.encode(value),
+    encode: (value) => plainJson.encode(names.forEncoding(type, value)),
     validates: true,
     jsonSchema: () => schemaOfClass(type),
     decode: async (bytes) => {
@@ -30,7 +33,7 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
       if (typeof plain !== 'object' || plain === null || Array.isArray(plain)) {
         throw invalidPayload([{ path: '', message: `an object is wanted for ${type.name}` }]);
       }
-      const value = plainToInstance(type, plain);
+      const value = plainToInstance(type, names.forDecoding(type, plain));
       const errors = await validate(value, { whitelist: true, forbidUnknownValues: false });
       if (errors.length > 0) throw invalidPayload(errors.flatMap((error) => issuesOf(error, '', 0)));
       return value;

@@ -1,0 +1,42 @@
+import 'reflect-metadata';
+import { expect, it } from '@jest/globals';
+import { Expose, Transform, Type } from 'class-transformer';
+import { IsInt, IsString, ValidateNested } from 'class-validator';
+import { dto } from './dto.js';
+
+class Line {
+  @Expose({ name: 'unit_price' })
+  @Transform(({ value }) => value * 100)
+  @IsInt()
+  unitPrice!: number;
+}
+
+class Entity {
+  @Expose({ name: 'order_id' })
+  @IsString()
+  orderId!: string;
+}
+
+class Order extends Entity {
+  @Expose({ name: 'order_lines' })
+  @Type(() => Line)
+  @ValidateNested({ each: true })
+  lines!: Line[];
+}
+
+const codec = dto(Order);
+const plain = { orderId: 'a', lines: [{ unitPrice: 2 }] };
+const decoded = { orderId: 'a', lines: [{ unitPrice: 200 }] };
+
+it.each([
+  ['a plain object', plain],
+  ['an instance', Object.assign(new Order(), plain)],
+])('writes %s with its exposed names and reads it back', async (_, order) => {
+  const bytes = codec.encode(order);
+  expect(JSON.parse(Buffer.from(bytes).toString())).toEqual({ order_id: 'a', order_lines: [{ unit_price: 2 }] });
+  expect(await codec.decode(bytes)).toEqual(decoded);
+});
+
+it('reads stored messages that use the property names', async () => {
+  expect(await codec.decode(Buffer.from(JSON.stringify(plain)))).toEqual(decoded);
+});
