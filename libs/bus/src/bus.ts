@@ -362,7 +362,7 @@ export class Bus implements BusVerbs {
     if (state !== 'new' && state !== 'running' && state !== 'starting') throw this.#lifecycle.notRunning(name);
     const lane = make();
     this.#lanes.set(name, lane);
-    lane.closed = () => this.#lanes.delete(name);
+    lane.onClose(() => this.#lanes.delete(name));
     if (state !== 'new') this.#lifecycle.startLate(lane);
     return lane;
   }

@@ -47,14 +47,13 @@ const LAG_TIMEOUT_MS = 2_000;
 
 /** A registered handler: its own subscription, concurrency, order, retry and pause button. A slow one blocks no other. */
 export class Lane implements HandlerLane {
-  /** Told when it closes. */
-  closed: (() => void) | undefined;
   readonly counters: LaneCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
   /** How long its handler ran, and how that ended. */
   readonly outcomes: Outcomes;
   readonly failureLog: FailureLog;
   readonly blockers: Blockers;
   readonly #running = new InFlight<DeliveredMessage>();
+  readonly #closeListeners: (() => void)[] = [];
   #subscription: Subscription | undefined;
   readonly #begin: () => void;
   readonly #begun: Promise<void>;
@@ -137,6 +136,17 @@ export class Lane implements HandlerLane {
     return status?.state === 'paused' && status.inFlight === 0 && this.#running.size === 0;
   }
 
+  /** Whether it is running and has at least one partition. */
+  get isConsuming(): boolean {
+    const status = this.#subscription?.status();
+    return status?.state === 'running' && status.assigned.length > 0;
+  }
+
+  /** Calls `listener` when closing starts. */
+  onClose(listener: () => void): void {
+    this.#closeListeners.push(listener);
+  }
+
   /** Remembers what runs, so that a drain that waits no longer can abort it. */
   entered(message: DeliveredMessage): void {
     this.#running.add(message);
@@ -149,7 +159,7 @@ export class Lane implements HandlerLane {
   async close(deadlineMs: number): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.closed?.();
+    for (const listener of this.#closeListeners) listener();
     this.#retries?.abort();
     await this.#starting?.catch(() => {});
     const abort = this.parts.clock.after(deadlineMs, () => {

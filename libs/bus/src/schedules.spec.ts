@@ -162,6 +162,81 @@ describe('a schedule', () => {
     await world.close();
   });
 
+  it('continues after a rolling deploy that changes its recurrence', async () => {
+    const world = new BusWorld();
+    const halfPast: Recurrence = { text: 'at :30', next: (ms) => every(MINUTE_MS).next(ms - 30_000)! + 30_000 };
+    const runs: number[] = [];
+    const [before, after] = [world.bus('reports'), world.bus('reports')];
+    before.schedule('report', every(MINUTE_MS), () => {});
+    after.schedule('report', halfPast, ({ atMs }) => void runs.push(atMs));
+    await before.start();
+    await after.start();
+    await world.pass(3 * MINUTE_MS);
+    await before.close();
+    runs.length = 0;
+    const firstMs = halfPast.next(world.clock.nowMs())!;
+    await world.pass(3 * MINUTE_MS);
+    expect(runs).toEqual([0, 1, 2].map((minute) => firstMs + minute * MINUTE_MS));
+    await world.close();
+  });
+
+  it('runs each time once although a tick is lost', async () => {
+    const world = new BusWorld();
+    const runs: number[] = [];
+    let sends = 0;
+    const loseSecond: SendInterceptor = (next) => async (exchange) => (++sends === 2 ? undefined : next(exchange));
+    const bus = world.bus('reports', { sendInterceptors: [loseSecond] });
+    bus.schedule('minutely', every(MINUTE_MS), ({ atMs }) => void runs.push(atMs));
+    await bus.start();
+    const firstMs = every(MINUTE_MS).next(world.clock.nowMs())!;
+    await world.pass(4 * MINUTE_MS);
+    expect(runs).toEqual([0, 1, 2, 3].map((minute) => firstMs + minute * MINUTE_MS));
+    await world.close();
+    expect(world.clock.pending).toBe(0);
+  });
+
+  it('reports health as down while it cannot send its next tick', async () => {
+    const world = new BusWorld();
+    let isDown = false;
+    const reject: SendInterceptor = (next) => (exchange) => {
+      if (isDown) throw new Error('not authorized');
+      return next(exchange);
+    };
+    const bus = world.bus('reports', { sendInterceptors: [reject] });
+    bus.schedule('minutely', every(MINUTE_MS), () => {});
+    await bus.start();
+    isDown = true;
+    await world.pass(MINUTE_MS + 1_000);
+    expect(bus.health()).toMatchObject({ status: 'down', lanes: [{ reason: expect.stringContaining('authorized') }] });
+    isDown = false;
+    await world.pass(MINUTE_MS);
+    expect(bus.health().status).toBe('up');
+    await world.close();
+  });
+
+  it('waits for a time that is further away than the longest delay of a job', async () => {
+    const world = new BusWorld();
+    const DAY_MS = 1_440 * MINUTE_MS;
+    const dueMs = world.clock.nowMs() + 370 * DAY_MS;
+    const leapDay: Recurrence = { text: 'leap day', next: (ms) => (ms < dueMs ? dueMs : dueMs + 1_461 * DAY_MS) };
+    const runs: number[] = [];
+    const start = async () => {
+      const bus = world.bus('reports');
+      bus.schedule('leap', leapDay, ({ atMs }) => void runs.push(atMs));
+      await bus.start();
+      return bus;
+    };
+    const first = await start();
+    await world.pass(6 * DAY_MS);
+    await first.close();
+    world.clock.advance(365 * DAY_MS);
+    const second = await start();
+    await world.pass(MINUTE_MS);
+    expect(runs).toEqual([dueMs]);
+    expect(second.health().status).toBe('up');
+    await world.close();
+  });
+
   it('refuses what is no recurrence, and two of one name', () => {
     expect(() => every(10)).toThrow('[MISUSE] every(10): give whole milliseconds');
     const bus = new BusWorld().bus('reports');
