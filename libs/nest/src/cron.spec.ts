@@ -35,6 +35,20 @@ describe('cron', () => {
     ]);
   });
 
+  it('runs each time of a list once when the clocks change', () => {
+    expect(times('30 2,14 * * *', 'Europe/Berlin', '2027-03-27T20:00:00Z', 2)).toEqual([
+      '2027-03-28T01:00:00.000Z',
+      '2027-03-28T12:30:00.000Z',
+    ]);
+    expect(times('30 2,14 * * *', 'Europe/Berlin', '2027-10-30T20:00:00Z', 2)).toEqual([
+      '2027-10-31T00:30:00.000Z',
+      '2027-10-31T13:30:00.000Z',
+    ]);
+    // A schedule accepts a tick only if the expression yields it again from one millisecond earlier.
+    const afterGapMs = Date.parse('2027-03-28T01:00:00Z');
+    expect(cron('30 2,14 * * *', { timeZone: 'Europe/Berlin' }).next(afterGapMs - 1)).toBe(afterGapMs);
+  });
+
   it('gives the same times whoever asks, and from wherever', () => {
     const when = cron('0 */7 * * *', { timeZone: 'Asia/Kolkata' });
     for (let atMs = when.next(0)!, count = 0; count < 200; count++) {

@@ -11,6 +11,7 @@ export interface CronOptions {
 /**
  * The times of a cron expression: `0 3 * * *` at three o'clock each day; a sixth field in front is seconds. When clocks are
  * put forward, a time that does not exist comes right after; when they are put back, a fixed time comes once.
+ * Lists and ranges (`30 2,14 * * *`) are fixed times too; wildcards and steps follow the elapsed time.
  *
  * Throws `MISUSE` for what is no expression or no time zone.
  */
@@ -24,7 +25,7 @@ export function cron(expression: string, { timeZone = 'UTC' }: CronOptions = {})
 
 function parsed(expression: string, timeZone: string): Cron {
   try {
-    const pattern = new Cron(expression, { timezone: timeZone, paused: true });
+    const pattern = new Cron(expression, { timezone: timeZone, paused: true, fixedTimeRule: 'no-wildcard' });
     pattern.nextRun(new Date(0)); // A wrong time zone shows only now.
     return pattern;
   } catch (reason) {
