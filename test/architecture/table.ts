@@ -48,8 +48,8 @@ export const LAYERS: Readonly<Record<string, Row>> = {
   broker: { imports: ['kernel', 'records', 'protocol', 'raft', 'log', 'metadata', 'coordinator'], pure: PURE },
   claims: { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['aws4fetch'] },
   postgres: { imports: ['kernel', 'bus', 'platform'], pure: false },
-  'engine-memory': { imports: ['kernel', 'bus'], pure: false },
-  'engine-redis': { imports: ['kernel', 'bus'], pure: false, thirdParty: ['ioredis'] },
+  'engine-memory': { imports: ['kernel', 'bus', 'platform'], pure: false },
+  'engine-redis': { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
   'engine-kafka': { imports: ['kernel', 'bus', 'client', 'platform'], pure: false },
   streams: { imports: ['kernel', 'bus'], pure: false, thirdParty: ['lmdb'] },
 

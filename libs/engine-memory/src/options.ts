@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
 import { MemoryStore } from './store.js';
-import { systemClock } from './system-clock.js';
+import { nodeClock } from '@trunkline/platform';
 
 /** What a memory engine may be told. */
 export interface MemoryOptions {
@@ -20,7 +20,7 @@ export type MemorySettings = Required<MemoryOptions>;
 export function settingsOf(options: MemoryOptions): MemorySettings {
   return {
     store: options.store ?? new MemoryStore(),
-    clock: options.clock ?? systemClock,
+    clock: options.clock ?? nodeClock,
     messageBytesMax: options.messageBytesMax ?? 16_777_216,
     closeDeadlineMs: options.closeDeadlineMs ?? 10_000,
   };

@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import { TrunklineError } from '@trunkline/bus';
 import type { Clock, Logger } from '@trunkline/kernel';
-import { systemClock } from './system-clock.js';
+import { nodeClock } from '@trunkline/platform';
 
 /** What `redis()` takes: `url` for one server, `nodes` for a Redis Cluster. Times are milliseconds. */
 export interface RedisOptions {
@@ -112,7 +112,7 @@ export function redisSettings(options: RedisOptions): RedisSettings {
   const servers = nodes.map(addressOf);
   const where = url === undefined ? servers.map(({ host, port }) => `${host}:${port}`).join(', ') : placeOf(url);
   const jobDeadlineMs = given.revokeDeadlineMs ?? REDIS_DEFAULTS.jobDeadlineMs;
-  const all = { ...REDIS_DEFAULTS, clock: systemClock, ...set, jobDeadlineMs };
+  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...set, jobDeadlineMs };
   const settings = { ...all, url, nodes: servers, username, password, where };
   for (const [name, [least, most]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(settings, name);
