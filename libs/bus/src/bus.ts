@@ -301,7 +301,7 @@ export class Bus implements BusVerbs {
 
   /** A handler of this process by its name in `health()`, such as `work email.send`; undefined when there is none. */
   lane(name: string): HandlerLane | undefined {
-    return this.#lanes.get(name);
+    return this.#lanes.get(name) ?? [...this.#lanes.values()].find((lane) => lane.name === name);
   }
 
   /**
@@ -362,6 +362,9 @@ export class Bus implements BusVerbs {
     if (state !== 'new' && state !== 'running' && state !== 'starting') throw this.#lifecycle.notRunning(name);
     const lane = make();
     this.#lanes.set(name, lane);
+    // Subscribers of one topic would share a name in health, so they take their registered names, which include the group.
+    const namesakes = [...this.#lanes].filter(([, other]) => other.spec.name === lane.spec.name);
+    if (namesakes.length > 1) for (const [registered, other] of namesakes) other.name = registered;
     lane.onClose(() => this.#lanes.delete(name));
     if (state !== 'new') this.#lifecycle.startLate(lane);
     return lane;

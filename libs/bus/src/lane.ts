@@ -47,6 +47,8 @@ const LAG_TIMEOUT_MS = 2_000;
 
 /** A registered handler: its own subscription, concurrency, order, retry and pause button. A slow one blocks no other. */
 export class Lane implements HandlerLane {
+  /** The name of its spec, unless the bus extends it to tell two subscribers of one topic apart. */
+  name: string;
   readonly counters: LaneCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
   /** How long its handler ran, and how that ended. */
   readonly outcomes: Outcomes;
@@ -74,6 +76,7 @@ export class Lane implements HandlerLane {
     let begin = (): void => {};
     this.#begun = new Promise((resolve) => (begin = resolve));
     this.#begin = begin;
+    this.name = spec.name;
     this.outcomes = new Outcomes(parts.clock);
     this.blockers = new Blockers(parts.clock);
     const { concurrency, name, mode } = spec;
@@ -81,10 +84,6 @@ export class Lane implements HandlerLane {
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
       throw new TrunklineError('MISUSE', `${name}: concurrency is ${concurrency}; give a whole number from 1 to 10000`);
     }
-  }
-
-  get name(): string {
-    return this.spec.name;
   }
 
   /** Reads when it resolves. With a `retrier`, failed attempts are repeated until the lane is closed. */
@@ -176,7 +175,7 @@ export class Lane implements HandlerLane {
   }
 
   health(): LaneHealth {
-    const { name, channel, mode } = this.spec;
+    const { channel, mode } = this.spec;
     const status = this.#subscription?.status();
     const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
     const failure = this.#failure?.message ?? blocked;
@@ -184,7 +183,7 @@ export class Lane implements HandlerLane {
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused everywhere' : undefined;
     const reason = failure ?? status?.reason ?? pausedBy;
     return {
-      name,
+      name: this.name,
       channel,
       ...(mode.kind === 'group' && { group: mode.group }),
       state,
