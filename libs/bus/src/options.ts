@@ -102,7 +102,7 @@ export interface StreamOptions extends RequestOptions {
 
 /** Handles one of several messages with the same key, as long as the store remembers it. */
 export interface IdempotentOptions {
-  /** Missing: the header `tl-dedupe-id`, else `ce_id`. A message without a key is handled. */
+  /** Default: the header `tl-dedupe-id`, else `ce_source` and `ce_id`. A message without a key is handled. */
   readonly key?: (message: Message, payload: unknown) => string | undefined;
   /** How long a handled key is remembered. */
   readonly ttlMs: number;

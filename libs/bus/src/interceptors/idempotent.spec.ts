@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { nodeRandom } from '@trunkline/platform';
 import { ManualClock } from '@trunkline/testing';
 import { RetryLater } from '../error.js';
 import type { Exchange, Next } from '../interceptor.js';
@@ -51,6 +52,30 @@ describe('an idempotent handler', () => {
     finish();
     await first;
     await expect(run(exchange({ ce_id: 'one' }))).resolves.toBeUndefined();
+  });
+
+  it('tells events with the same id apart by their source', async () => {
+    let runs = 0;
+    const { run } = setUp(async () => void runs++);
+    for (const source of ['/a', '/b', '/a', '/b']) await run(exchange({ ce_id: '1', ce_source: source }));
+    expect(runs).toBe(2);
+  });
+
+  it('still skips an event whose id was stored without its source', async () => {
+    let runs = 0;
+    const { store, run } = setUp(async () => void runs++);
+    store.claim('q/1', 1_000);
+    await expect(run(exchange({ ce_id: '1', ce_source: '/a' }))).rejects.toBeInstanceOf(RetryLater);
+    store.done('q/1', 1_000);
+    await run(exchange({ ce_id: '1', ce_source: '/a' }));
+    expect(runs).toBe(0);
+  });
+
+  it('stores the ids of the bus without their source, as earlier releases read them', async () => {
+    const { store, run } = setUp(async () => {});
+    const id = `${nodeRandom.uuid()}.7`;
+    await run(exchange({ ce_id: id, ce_source: '/shop' }));
+    expect(store.claim(`q/${id}`, 1_000)).toBe('done');
   });
 
   it('holds a bounded number of keys', () => {

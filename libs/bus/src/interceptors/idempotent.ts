@@ -75,8 +75,11 @@ export function idempotent(options: IdempotentOptions & { readonly store: Dedupe
   return (next) => async (exchange) => {
     const own = keyOf(exchange.message, exchange.payload);
     if (own === undefined) return await next(exchange);
-    const key = `${exchange.group ?? exchange.channel}/${own}`;
-    const claim = await claimed(store, key, ttlMs);
+    const scope = exchange.group ?? exchange.channel;
+    const idKey = `${scope}/${own}`;
+    const source = options.key === undefined ? foreignSource(exchange.message, own) : undefined;
+    const key = source === undefined ? idKey : `${scope} ${JSON.stringify([source, own])}`;
+    const claim = await claimed(store, key, ttlMs, source === undefined ? undefined : idKey);
     if (claim === 'done') return undefined;
     if (claim === 'running') throw new RetryLater(TWIN_RUNS_MS, `a message with the same key is being handled`);
     let result: unknown;
@@ -95,12 +98,29 @@ const TWIN_RUNS_MS = 500;
 /** A store that is away must not use up the attempts of what comes meanwhile. */
 const STORE_AWAY_MS = 2_000;
 
-async function claimed(store: DedupeStore, key: string, ttlMs: number): Promise<Claim> {
+/** How long a lookup holds a key if the process dies before it releases it. */
+const LOOKUP_TTL_MS = 5_000;
+/** The ids that the bus generates: a version 4 UUID in base64url, a dot and a counter. They are unique without their source. */
+const BUS_ID = /^[\w-]{8}[Q-T][\w-]{12}[AQgw]\.\d+$/;
+
+/** `legacyKey` is the key without the source, under which earlier releases stored the same event. */
+async function claimed(store: DedupeStore, key: string, ttlMs: number, legacyKey: string | undefined): Promise<Claim> {
   try {
+    if (legacyKey !== undefined) {
+      // A store has no read operation, so the lookup is a claim that is released immediately.
+      const legacy = await store.claim(legacyKey, Math.min(ttlMs, LOOKUP_TTL_MS));
+      if (legacy !== 'new') return legacy;
+      await store.release(legacyKey);
+    }
     return await store.claim(key, ttlMs);
   } catch (reason) {
     throw new RetryLater(STORE_AWAY_MS, `what was handled cannot be asked for: ${asError(reason).message}`);
   }
+}
+
+/** The `ce_source` of an event from another producer: CloudEvents ids are unique only within their source. */
+function foreignSource(message: Message, id: string): string | undefined {
+  return BUS_ID.test(id) || message.header('tl-dedupe-id') !== undefined ? undefined : message.header('ce_source');
 }
 
 function idOf(message: Message): string | undefined {
