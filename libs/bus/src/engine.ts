@@ -50,6 +50,8 @@ export interface Delivery {
   readonly partition: number;
   /** Its place in its partition; rises within a partition. */
   readonly offset: number;
+  /** Rises each time a broadcast subscription finds that the partition lost data and reuses offsets. Default: 0. */
+  readonly epoch?: number;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;

@@ -3,6 +3,7 @@ import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from './
 import { TrunklineError } from './error.js';
 import { HEADER, parseReplyTo } from './headers.js';
 import type { Lane } from './lane.js';
+import { type LogPosition, isNewer } from './log-position.js';
 import type { BusParts } from './parts.js';
 import { readHistory } from './reading.js';
 
@@ -15,8 +16,7 @@ const GROUPS_MAX = 10_000;
 const GROUP_BYTES_MAX = 249;
 
 /** What was said last of a group. */
-interface Said {
-  readonly offset: number;
+interface Said extends LogPosition {
   readonly isPaused: boolean;
 }
 
@@ -75,13 +75,13 @@ export class Pauses {
     }
   }
 
-  #receive({ key, value, offset, headers }: Delivery): Promise<void> {
+  #receive({ key, value, offset, epoch = 0, headers }: Delivery): Promise<void> {
     if (key === null || key.byteLength > GROUP_BYTES_MAX) return DONE;
     const group = fromUtf8(key);
     // What was said before is read while something new may be heard.
-    if (offset <= (this.#groups.get(group)?.offset ?? -1)) return DONE;
+    if (!isNewer({ offset, epoch }, this.#groups.get(group))) return DONE;
     const isPaused = value !== null;
-    this.#remember(group, { offset, isPaused });
+    this.#remember(group, { offset, epoch, isPaused });
     for (const lane of this.lanes()) {
       if (groupOf(lane) !== group) continue;
       lane.groupPaused(isPaused);

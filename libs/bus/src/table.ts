@@ -6,6 +6,7 @@ import { decodePayload } from './decoding.js';
 import type { Delivery } from './engine.js';
 import { TrunklineError } from './error.js';
 import { Lane } from './lane.js';
+import { type LogPosition, isNewer } from './log-position.js';
 import type { BusParts } from './parts.js';
 import { readHistory } from './reading.js';
 
@@ -14,8 +15,7 @@ export interface TableOptions {
   readonly keysMax?: number;
 }
 
-interface Row<T> {
-  readonly offset: number;
+interface Row<T> extends LogPosition {
   /** null: deleted. Remembered until the past is read, or an older value would come back. */
   readonly value: T | null;
 }
@@ -98,9 +98,10 @@ export class Table<T> {
       this.parts.logger.warn(`${this.lane.name}: left out`, { place: `${channel}/${partition}/${offset}`, error });
       return;
     }
-    if (delivery.offset <= (this.#rows.get(key)?.offset ?? -1)) return;
+    if (!isNewer(delivery, this.#rows.get(key))) return;
     this.#rows.delete(key);
-    if (value !== null || !this.#isRead) this.#rows.set(key, { offset: delivery.offset, value });
+    if (value !== null || !this.#isRead)
+      this.#rows.set(key, { offset: delivery.offset, epoch: delivery.epoch ?? 0, value });
     if (this.#rows.size <= this.#keysMax) return;
     this.#rows.clear();
     const detail = `${this.lane.name}: more than ${this.#keysMax} keys; raise keysMax if the memory is there`;

@@ -53,6 +53,16 @@ export class Channels {
     return this.#learn(channel, found);
   }
 
+  /** Writes the settings of known channels back where Redis has lost them. Never rejects: each reconnect tries again. */
+  async restore(channels: readonly string[] = [...this.#known.keys()]): Promise<void> {
+    for (const channel of channels) {
+      const about = this.#known.get(channel);
+      if (about === undefined) continue;
+      const args = [about.partitions, about.retentionMs, Number(about.isBrief), Number(about.isWork)];
+      await this.connection.run(MAKE, [this.keys.about(channel)], args).catch(() => {});
+    }
+  }
+
   async #make({ channel, partitions, retentionMs, flush, compact, isWork }: ChannelSpec): Promise<void> {
     const known = this.#known.get(channel);
     if (known !== undefined && (known.isWork || isWork !== true)) return;

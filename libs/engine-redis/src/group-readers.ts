@@ -72,8 +72,9 @@ export class GroupReaders implements PartitionHolder {
     });
     this.#leases.set(name, lease);
     const about = channels.get(channel)!;
-    const { position: from, died } = taken;
-    const reader = new PartitionReader(this.parts, { assigned, about, from, died });
+    const { cursor, died } = taken;
+    const onTruncation = { kind: 'stop', stopped: (): void => void lease.abandon() } as const;
+    const reader = new PartitionReader(this.parts, { assigned, about, cursor, died, onTruncation });
     this.readers.set(name, reader);
     try {
       await reader.begin();

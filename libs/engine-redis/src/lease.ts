@@ -1,5 +1,6 @@
 import type { AssignedPartition, Progress } from '@trunkline/bus';
 import { asError } from '@trunkline/kernel';
+import { type Cursor, reportTruncation } from './cursor.js';
 import { type PartitionKeys, leaseKey } from './keys.js';
 import type { RedisParts } from './parts.js';
 import { progressOf, textOfProgress } from './progress-text.js';
@@ -7,6 +8,10 @@ import { KEEP, TAKE } from './scripts.js';
 
 /** Of the time after which others are to go on, so much passes before a partition counts as left. */
 const LEASE_PART = 0.75;
+
+/** Results of {@link KEEP}. */
+const KEPT = 1;
+const TRUNCATED = -1;
 
 /** A member of a group, as a partition's lease names it. */
 export interface Holder {
@@ -20,6 +25,8 @@ export interface Holder {
 export interface Taken {
   readonly fence: string;
   readonly position: number;
+  /** Starts at the position. The reader advances it, and each commit is checked against it. */
+  readonly cursor: Cursor;
   /** Of the messages behind it. */
   readonly progress: Progress;
   /** How many members died in a row over its first message. */
@@ -35,11 +42,12 @@ export function leaseOf(leaseMs: number): number {
 export async function take(parts: RedisParts, keys: PartitionKeys, holder: Holder): Promise<Taken | undefined> {
   const { group, member } = holder;
   const args = [group, member, leaseOf(parts.settings.leaseMs)];
-  const answer = await parts.reads.run(TAKE, [keys.log, leaseKey(keys, group)], args);
-  const [fence, place, progress, died] = answer as readonly [string, string, string, string];
+  const answer = await parts.reads.run(TAKE, [keys.log, leaseKey(keys, group), keys.end], args);
+  const [fence, place, progress, died, timeMs] = answer as readonly [string, string, string, string, number];
   if (fence === '0') return undefined;
   const position = Number(place);
-  return { fence, position, progress: progressOf(position, progress), died: Number(died) };
+  const cursor = { offset: position, timeMs };
+  return { fence, position, cursor, progress: progressOf(position, progress), died: Number(died) };
 }
 
 /**
@@ -99,6 +107,15 @@ export class Lease {
     this.#isOver = true;
   }
 
+  /** Drops the partition after its log was truncated. The next owner starts at the position that Redis still has. */
+  async abandon(): Promise<void> {
+    if (this.#isOver) return;
+    reportTruncation(this.parts, this.assigned, this.taken.cursor);
+    const released = this.#keep(0);
+    this.#lose();
+    await released;
+  }
+
   async #note(): Promise<void> {
     this.#isChanged = false;
     if (!this.#isOver) await this.#keep(leaseOf(this.parts.settings.leaseMs));
@@ -114,10 +131,14 @@ export class Lease {
     const known = textOfProgress(position, progress);
     const moved = position === this.#noted && !this.#hasFailed(position, progress) ? '' : position;
     const args = [group, this.taken.fence, leaseMs, moved, known === this.#known ? '' : known, members];
+    const { log, end } = this.keys;
+    const { cursor } = this.taken;
+    args.push(cursor.offset, cursor.timeMs);
     try {
-      const isOurs = await this.parts.reads.run(KEEP, [this.keys.log, leaseKey(this.keys, group)], args);
+      const result = await this.parts.reads.run(KEEP, [log, leaseKey(this.keys, group), end], args);
       this.#trouble = undefined;
-      if (isOurs !== 1) return this.#lose();
+      if (result === TRUNCATED && !this.#isOver) reportTruncation(this.parts, this.assigned, cursor);
+      if (result !== KEPT) return this.#lose();
       this.#noted = Math.max(this.#noted, position);
       this.#known = known;
       this.#renewedMs = sentMs;

@@ -1,3 +1,4 @@
+import type { Logger } from '@trunkline/kernel';
 import type { Channels } from './channels.js';
 import type { Connection } from './connection.js';
 import type { Keys } from './keys.js';
@@ -8,6 +9,7 @@ import type { Wakes } from './wakes.js';
 /** What there is between `start` and `close`, and what a subscription is made of. */
 export interface RedisParts {
   readonly settings: RedisSettings;
+  readonly logger: Logger;
   readonly keys: Keys;
   readonly channels: Channels;
   /** For what is published: nothing large that is read stands before it. */

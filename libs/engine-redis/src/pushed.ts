@@ -10,6 +10,7 @@ const OF_MESSAGE = 2;
 export interface PushedBatch {
   /** The offset of its first message. */
   readonly from: number;
+  readonly timestampMs: number;
   deliveries(channel: string, partition: number): readonly Delivery[];
 }
 
@@ -22,10 +23,11 @@ export function isBatch(word: Buffer): boolean {
 export function pushedBatch(word: Buffer): PushedBatch {
   const reader = new TextReader(word);
   const from = Number(reader.text().toString('latin1'));
+  const timestampMs = Number(reader.text().toString('latin1'));
   return {
     from,
+    timestampMs,
     deliveries: (channel, partition) => {
-      const timestampMs = Number(reader.text().toString('latin1'));
       const deliveries: Delivery[] = [];
       let left = reader.count() - OF_BATCH;
       for (let skipped = 0; skipped < OF_BATCH; skipped++) reader.text();

@@ -166,7 +166,7 @@ export class RedisEngine implements Engine {
     const reads = new Connection(settings, 'reads');
     const channels = new Channels(reads, keys, settings);
     const wakes = new Wakes(settings);
-    const parts = { settings, keys, channels, writes, reads, wakes, trimmer: new Trimmer(writes, settings) };
+    const parts = { settings, logger, keys, channels, writes, reads, wakes, trimmer: new Trimmer(writes, settings) };
     const aborted = new Promise<never>((_, reject) => (this.#abortStart = () => reject(this.#notRunning())));
     try {
       await Promise.race([Promise.all([writes.open(), reads.open(), wakes.open()]), aborted]);
@@ -178,6 +178,7 @@ export class RedisEngine implements Engine {
     } finally {
       this.#abortStart = undefined;
     }
+    reads.client.on('ready', () => void channels.restore());
     parts.trimmer.begin();
     this.#running = { parts, publisher: new Publisher(parts) };
   }

@@ -12,10 +12,11 @@ import {
   historyOffset,
 } from '@trunkline/bus';
 import type { ChannelAbout } from './channels.js';
+import { reportTruncation } from './cursor.js';
 import { GroupReaders } from './group-readers.js';
 import { type RedisParts, nameOf } from './parts.js';
 import { PartitionReader, type Reading } from './reader.js';
-import { ENDS, FIND } from './scripts.js';
+import { CURSOR_TIME, ENDS, FIND } from './scripts.js';
 
 /** A running subscribe, of a group's member or of a reader of its own. */
 export class RedisSubscription implements Subscription {
@@ -131,8 +132,10 @@ export class RedisSubscription implements Subscription {
 
   /** From the end of the partition as it is now. */
   async #readOn({ channel, partition, about }: Place): Promise<void> {
-    const { end } = await this.#ends(channel, partition);
-    await this.#read({ about, from: end, assigned: this.#dispatcher.assign(channel, partition, end) });
+    const { end, timeMs } = await this.#ends(channel, partition);
+    const assign = (offset: number): AssignedPartition => this.#dispatcher.assign(channel, partition, offset);
+    const cursor = { offset: end, timeMs };
+    await this.#read({ about, cursor, assigned: assign(end), onTruncation: { kind: 'rewind', assign } });
   }
 
   /** From one point to another, no further than the end of each partition as it is now. */
@@ -144,13 +147,21 @@ export class RedisSubscription implements Subscription {
         const ends = await this.#ends(channel, partition);
         const [first, last] = await Promise.all([since, until].map((point) => this.#offsetAt(place, point)));
         const from = historyOffset(since, ends.start, ends, () => first);
-        return { ...place, from, until: historyOffset(until, ends.end, ends, () => last) };
+        const { log } = this.parts.keys.partition(channel, partition);
+        const timeMs = (await this.parts.reads.run(CURSOR_TIME, [log], [from])) as number;
+        return { ...place, from, timeMs, until: historyOffset(until, ends.end, ends, () => last) };
       }),
     );
     const wanted = ranges.filter(({ from, until: end }) => from < end);
     for (const { channel, partition, until: end } of wanted) history.expect(channel, partition, end);
-    for (const { channel, partition, about, from, until: end } of wanted) {
-      await this.#read({ about, from, until: end, assigned: this.#dispatcher.assign(channel, partition, from) });
+    for (const { channel, partition, about, from, timeMs, until: end } of wanted) {
+      const assigned = this.#dispatcher.assign(channel, partition, from);
+      const cursor = { offset: from, timeMs };
+      const stopped = (): void => {
+        reportTruncation(this.parts, assigned, cursor);
+        assigned.advance(end); // The rest of the range no longer exists.
+      };
+      await this.#read({ about, cursor, until: end, assigned, onTruncation: { kind: 'stop', stopped } });
     }
     history.begin();
   }
@@ -163,10 +174,10 @@ export class RedisSubscription implements Subscription {
     await reader.begin();
   }
 
-  async #ends(channel: string, partition: number): Promise<{ readonly start: number; readonly end: number }> {
+  async #ends(channel: string, partition: number): Promise<Readonly<Record<'start' | 'end' | 'timeMs', number>>> {
     const { log, end } = this.parts.keys.partition(channel, partition);
-    const [start, next] = (await this.parts.reads.run(ENDS, [log, end], [])) as readonly [number, number];
-    return { start, end: next };
+    const [start, next, timeMs] = (await this.parts.reads.run(ENDS, [log, end], [])) as [number, number, number];
+    return { start, end: next, timeMs };
   }
 
   async #offsetAt({ channel, partition }: Place, point: HistoryPoint | undefined): Promise<number | undefined> {

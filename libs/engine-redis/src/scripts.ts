@@ -35,6 +35,18 @@ local function find(log, time)
   end
   return low
 end
+-- The time of the entry at a place, or the current time if there is no such entry.
+local function time_at(log, place)
+  local found = redis.call('XRANGE', log, text(place), text(place))[1]
+  return found and time_of(found[1]) or now_ms()
+end
+-- Whether a reader's cursor belongs to a history that Redis has lost: the log ends before it, or holds another entry at
+-- its place. Both ranges exclude the expected entry, so its payload is not loaded.
+local function is_truncated(log, last, place, time)
+  if tonumber(place) > last then return true end
+  return #redis.call('XRANGE', log, '(' .. place .. '-' .. time, place) > 0
+    or #redis.call('XRANGE', log, place .. '-0', '(' .. place .. '-' .. time) > 0
+end
 local function groups_of(log)
   local groups = {}
   local found = redis.pcall('XINFO', 'GROUPS', log)
@@ -141,8 +153,9 @@ return late`);
 export const SENDER_LENGTH = 12;
 
 /**
- * Appends the delayed messages whose time has come, 100 at a time. Keys: log, end, due. Arguments: retention ms (0: jobs).
- * Answers the end of the log, and in how many ms the next one is due (-1: there is none).
+ * Appends the delayed messages whose time has come, 100 at a time. Keys: log, end, due. Arguments: retention ms (0: jobs),
+ * the reader's cursor (offset, time). Returns the end of the log, the ms until the next one is due (-1: there is none), the
+ * current time, and 1 if the log was truncated before the cursor.
  */
 export const FIRE = script(`
 local now, place = now_ms(), end_of(KEYS[2])
@@ -159,12 +172,26 @@ if #due > 0 then
   redis.call('PUBLISH', KEYS[1], '')
 end
 local following = redis.call('ZRANGE', KEYS[3], 0, 0, 'WITHSCORES')[2]
-return { place, following and math.max(0, tonumber(following) - now) or -1 }`);
+local truncated = is_truncated(KEYS[1], place, ARGV[2], ARGV[3])
+return { place, following and math.max(0, tonumber(following) - now) or -1, now, truncated and 1 or 0 }`);
 
-/** Where a log begins and ends. Keys: log, end. Answers the offset of its oldest message, and of the next one. */
+/**
+ * Finds where a reader without a group resumes after a truncation: at its position, or at the first entry written after
+ * its cursor's time if that comes earlier. Keys: log, end. Arguments: position, time. Returns the new cursor.
+ */
+export const REWIND = script(`
+local first_new = find(KEYS[1], ARGV[2] + 1)
+local place = math.min(tonumber(ARGV[1]), first_new and first_new - 1 or end_of(KEYS[2]))
+return { place, time_at(KEYS[1], place) }`);
+
+/** Keys: log. Arguments: offset. Returns the time for a cursor at that offset. */
+export const CURSOR_TIME = script(`
+return time_at(KEYS[1], tonumber(ARGV[1]))`);
+
+/** Where a log begins and ends. Keys: log, end. Returns the oldest offset, the next offset and its cursor time. */
 export const ENDS = script(`
 local place, first = end_of(KEYS[2]), first_from(KEYS[1], 0)
-return { first and place_of(first) - 1 or place, place }`);
+return { first and place_of(first) - 1 or place, place, time_at(KEYS[1], place) }`);
 
 /** Keys: log, end, lease. Arguments: group. Answers how many messages it has not finished; delayed ones do not count. */
 export const LAG = script(`
@@ -207,9 +234,9 @@ if made.err and not string.find(made.err, 'BUSYGROUP') then return made end
 return 1`);
 
 /**
- * Takes a partition for a member of a group, unless another has it. Keys: log, lease. Arguments: group, member, lease ms.
+ * Takes a partition for a member of a group, unless another has it. Keys: log, lease, end. Arguments: group, member, lease ms.
  * Answers fencing number (`0`: another has it), position, what is known behind it, and how many members died since it moved,
- * or its first message failed.
+ * or its first message failed; then the cursor time of the position.
  */
 export const TAKE = script(`
 local now = now_ms()
@@ -220,28 +247,38 @@ if member and member ~= ARGV[2] and tonumber(until_ms) > now then return { '0' }
 fence = text(math.max(tonumber(fence or 0) + 1, now))
 died = tonumber(died or 0) + (member and member ~= ARGV[2] and 1 or 0)
 redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'died', died)
-local position = 0
+local stored
 for _, group in ipairs(groups_of(KEYS[1])) do
-  if group.name == ARGV[1] then position = group.place end
+  if group.name == ARGV[1] then stored = group.place end
 end
-return { fence, text(position), progress or '', tostring(died) }`);
+-- After a loss of data the group may be missing, or an older release may have committed a position past the end.
+local position = math.min(stored or 0, end_of(KEYS[3]))
+if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
+return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position) }`);
 
 /**
- * Keeps a partition, or gives it back, and notes what is finished; nothing of it for who lost it. Keys: log, lease.
+ * Keeps a partition, or gives it back, and notes what is finished; nothing of it for who lost it. Keys: log, lease, end.
  * Arguments: group, fencing number, lease ms (0: gives it back), position (empty: as it was), what is known behind it (empty:
- * as it was), where to tell that it is free.
- * Answers 1, or 0 to who lost it.
+ * as it was), where to tell that it is free, the reader's cursor (offset, time).
+ * Returns 1; 0 if the lease is lost; -1 if the log was truncated, which releases the lease and commits nothing.
  */
 export const KEEP = script(`
-if redis.call('HGET', KEYS[2], 'fence') ~= ARGV[2] then return 0 end
+local is_owner = redis.call('HGET', KEYS[2], 'fence') == ARGV[2]
+local function release()
+  redis.call('HDEL', KEYS[2], 'member', 'untilMs')
+  redis.call('PUBLISH', ARGV[6], '')
+end
+if is_truncated(KEYS[1], end_of(KEYS[3]), ARGV[7], ARGV[8]) then
+  if is_owner then release() end
+  return -1
+end
+if not is_owner then return 0 end
 if ARGV[4] ~= '' then
   set_position(KEYS[1], ARGV[1], tonumber(ARGV[4]))
   redis.call('HSET', KEYS[2], 'died', 0)
 end
 if ARGV[5] ~= '' then redis.call('HSET', KEYS[2], 'progress', ARGV[5]) end
-if ARGV[3] == '0' then
-  redis.call('HDEL', KEYS[2], 'member', 'untilMs')
-  redis.call('PUBLISH', ARGV[6], '')
+if ARGV[3] == '0' then release()
 else redis.call('HSET', KEYS[2], 'untilMs', text(now_ms() + ARGV[3]))
 end
 return 1`);

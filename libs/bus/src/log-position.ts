@@ -1,0 +1,11 @@
+import type { Delivery } from './engine.js';
+
+/** Where a message is in its partition. */
+export type LogPosition = Pick<Delivery, 'offset' | 'epoch'>;
+
+/** Whether a message was written after a known one of the same partition. Offsets are comparable only within an epoch. */
+export function isNewer({ offset, epoch = 0 }: LogPosition, known: LogPosition | undefined): boolean {
+  if (known === undefined) return true;
+  const knownEpoch = known.epoch ?? 0;
+  return epoch === knownEpoch ? offset > known.offset : epoch > knownEpoch;
+}

@@ -1,0 +1,65 @@
+import { afterEach } from '@jest/globals';
+import { Bus, type Delivery, type Engine, type SubscriptionOptions } from '@trunkline/bus';
+import { type RedisEngine, type RedisOptions, redis } from '@trunkline/engine-redis';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { RecordingLogger, type RedisServer, startRedis } from '@trunkline/testing';
+
+/** Starts servers, engines and buses for one test, and closes them after it in reverse order. */
+export class RedisFixture {
+  logger = new RecordingLogger();
+  readonly #cleanups: (() => unknown)[] = [];
+
+  constructor() {
+    afterEach(async () => {
+      for (const cleanup of this.#cleanups.splice(0).toReversed()) await cleanup();
+      this.logger = new RecordingLogger();
+    }, 60_000);
+  }
+
+  get warnings(): string {
+    return this.logger.messages('warn').join('\n');
+  }
+
+  defer(cleanup: () => unknown): void {
+    this.#cleanups.push(cleanup);
+  }
+
+  async server(...settings: readonly string[]): Promise<RedisServer> {
+    const server = await startRedis('--appendonly', 'no', '--repl-diskless-sync-delay', '0', ...settings);
+    this.defer(() => server.close());
+    return server;
+  }
+
+  async engine(options: RedisOptions): Promise<RedisEngine> {
+    const engine = redis({ partitions: 1, ...options });
+    this.defer(() => engine.close());
+    await engine.start({ logger: this.logger });
+    return engine;
+  }
+
+  bus(options: RedisOptions): Bus {
+    const engine = redis({ partitions: 1, ...options });
+    const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger: this.logger });
+    this.defer(() => bus.close());
+    return bus;
+  }
+}
+
+export function numbered(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `${prefix} ${index}`);
+}
+
+export function publish(engine: Engine, channel: string, values: readonly string[]): Promise<void> {
+  return engine.publish(values.map((value) => ({ channel, value: utf8(value), headers: new Map() })));
+}
+
+/** Subscribes from the latest offset, and collects the values in order. */
+export async function collect(engine: Engine, channel: string, mode: SubscriptionOptions['mode']) {
+  const values: string[] = [];
+  const subscription = await engine.subscribe(
+    { channels: [channel], mode, order: 'partition', concurrency: 1, from: 'latest' },
+    async ({ value }: Delivery) => void values.push(fromUtf8(value!)),
+  );
+  return { values, subscription };
+}
