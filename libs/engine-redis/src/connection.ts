@@ -4,7 +4,7 @@ import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
 import { asTrunklineError } from './errors.js';
 import { ioredis } from './ioredis.js';
 import type { RedisSettings } from './options.js';
-import type { Script } from './scripts.js';
+import type { Script } from './script.js';
 
 const PAUSE_FIRST_MS = 20;
 const PAUSE_MAX_MS = 1_000;

@@ -12,6 +12,7 @@ const NAME_LENGTH_MAX = 100;
  * tl:{orders.billing}:rate:<name>    list    when the newest places of a rate were taken
  * tl:{orders/3}:log                  stream  the messages; its consumer groups hold the groups' positions
  * tl:{orders/3}:end                  string  the offset of the next message
+ * tl:{orders/3}:groups               set     the names of the stream's groups, which outlive the stream
  * tl:{orders/3}:due                  zset    delayed messages, by their time
  * tl:{orders/3}:ids                  zset    ids of messages that are sent once, by the time until which they count
  * tl:{orders/3}:lease:billing        hash    who reads it for the group, fencing number, what is known behind the position
@@ -37,7 +38,7 @@ export class Keys {
 
   partition(channel: string, partition: number): PartitionKeys {
     const own = `${this.prefix}:{${channel}/${partition}}`;
-    return { own, log: `${own}:log`, end: `${own}:end`, due: `${own}:due`, ids: `${own}:ids` };
+    return { own, log: `${own}:log`, end: `${own}:end`, due: `${own}:due`, ids: `${own}:ids`, groups: `${own}:groups` };
   }
 }
 
@@ -55,4 +56,5 @@ export interface PartitionKeys {
   readonly end: string;
   readonly due: string;
   readonly ids: string;
+  readonly groups: string;
 }

@@ -42,7 +42,7 @@ export function leaseOf(leaseMs: number): number {
 export async function take(parts: RedisParts, keys: PartitionKeys, holder: Holder): Promise<Taken | undefined> {
   const { group, member } = holder;
   const args = [group, member, leaseOf(parts.settings.leaseMs)];
-  const answer = await parts.reads.run(TAKE, [keys.log, leaseKey(keys, group), keys.end], args);
+  const answer = await parts.reads.run(TAKE, [keys.log, leaseKey(keys, group), keys.end, keys.groups], args);
   const [fence, place, progress, died, timeMs] = answer as readonly [string, string, string, string, number];
   if (fence === '0') return undefined;
   const position = Number(place);
@@ -131,11 +131,11 @@ export class Lease {
     const known = textOfProgress(position, progress);
     const moved = position === this.#noted && !this.#hasFailed(position, progress) ? '' : position;
     const args = [group, this.taken.fence, leaseMs, moved, known === this.#known ? '' : known, members];
-    const { log, end } = this.keys;
+    const { log, end, groups } = this.keys;
     const { cursor } = this.taken;
     args.push(cursor.offset, cursor.timeMs);
     try {
-      const result = await this.parts.reads.run(KEEP, [log, leaseKey(this.keys, group), end], args);
+      const result = await this.parts.reads.run(KEEP, [log, leaseKey(this.keys, group), end, groups], args);
       this.#trouble = undefined;
       if (result === TRUNCATED && !this.#isOver) reportTruncation(this.parts, this.assigned, cursor);
       if (result !== KEPT) return this.#lose();

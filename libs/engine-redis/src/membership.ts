@@ -58,8 +58,8 @@ export class Membership {
     const { keys, reads, wakes } = this.parts;
     const joining = [...channels].flatMap(([channel, { partitions }]) =>
       Array.from({ length: partitions }, async (_, partition) => {
-        const { log, end } = keys.partition(channel, partition);
-        await reads.run(JOIN, [log, end], [group, from]);
+        const { log, end, groups } = keys.partition(channel, partition);
+        await reads.run(JOIN, [log, end, groups], [group, from]);
       }),
     );
     await Promise.all(joining);

@@ -94,7 +94,7 @@ export class Outlet {
 
   async #append(batch: readonly Sending[]): Promise<void> {
     const { writes, settings } = this.parts;
-    const { log, end, due, ids, own } = this.keys;
+    const { log, end, due, ids, groups, own } = this.keys;
     // In a cluster every node hears each word.
     const isSmall = bytesOf(batch) <= PUSHED_BYTES && settings.url !== undefined;
     const args: Argument[] = [this.#number, this.sender, logLifeMs(this.about), isSmall ? batch.length : 0];
@@ -103,7 +103,7 @@ export class Outlet {
       args.push(notBeforeMs, dedupe === undefined ? count : `${count} ${dedupe.windowMs} ${dedupe.id}`);
       for (const field of fields) args.push(field);
     }
-    await writes.run(APPEND, [log, end, due, `${own}:sender:${this.sender}`, ids], args);
+    await writes.run(APPEND, [log, end, due, `${own}:sender:${this.sender}`, ids, groups], args);
     this.#pause.reset();
     if (settings.waitAof > 0) await this.#onDisk();
   }

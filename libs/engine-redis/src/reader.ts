@@ -169,10 +169,10 @@ export class PartitionReader {
   /** Moves delayed messages whose time has come, learns where the partition ends, and checks the cursor. */
   async #look(): Promise<void> {
     this.#isAsked = false;
-    const { log, end, due } = this.#keys;
+    const { log, end, due, groups } = this.#keys;
     const { about } = this.reading;
     const { offset, timeMs } = this.#cursor;
-    const answer = await this.parts.reads.run(FIRE, [log, end, due], [logLifeMs(about), offset, timeMs]);
+    const answer = await this.parts.reads.run(FIRE, [log, end, due, groups], [logLifeMs(about), offset, timeMs]);
     const [place, dueInMs, nowMs, isTruncated] = answer as readonly [number, number, number, number];
     if (offset >= (this.reading.until ?? Infinity)) return;
     if (isTruncated === 1 || this.#isRewinding) return await this.#recover();

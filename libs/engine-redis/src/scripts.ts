@@ -1,100 +1,4 @@
-import { createHash } from 'node:crypto';
-
-/** What runs inside Redis, at once or not at all as far as others see. */
-export interface Script {
-  readonly lua: string;
-  readonly sha: string;
-}
-
-/**
- * An entry's id is `<offset + 1>-<ms since 1970>`: offsets without gaps, and the time for nothing. A group's position is
- * the id up to which it has everything, with the highest time there is.
- */
-const PRELUDE = `
-local function now_ms()
-  local time = redis.call('TIME')
-  return time[1] * 1000 + math.floor(time[2] / 1000)
-end
-local function text(number) return string.format('%.0f', number) end
-local function place_of(id) return tonumber(string.match(id, '^%d+')) end
-local function time_of(id) return tonumber(string.match(id, '%d+$')) end
-local function end_of(key) return tonumber(redis.call('GET', key) or 0) end
-local function up_to(place) return text(place) .. '-18446744073709551615' end
-local function first_from(log, place)
-  local found = redis.call('XRANGE', log, text(place), '+', 'COUNT', 1)[1]
-  return found and found[1]
-end
--- The place of the first entry at or after a time; nil when all are older.
-local function find(log, time)
-  local last = redis.call('XREVRANGE', log, '+', '-', 'COUNT', 1)[1]
-  if not last or time_of(last[1]) < time then return nil end
-  local low, high = place_of(first_from(log, 0)), place_of(last[1])
-  while low < high do
-    local middle = math.floor((low + high) / 2)
-    if time_of(first_from(log, middle)) < time then low = middle + 1 else high = middle end
-  end
-  return low
-end
--- The time of the entry at a place, or the current time if there is no such entry.
-local function time_at(log, place)
-  local found = redis.call('XRANGE', log, text(place), text(place))[1]
-  return found and time_of(found[1]) or now_ms()
-end
--- Whether a reader's cursor belongs to a history that Redis has lost: the log ends before it, or holds another entry at
--- its place. Both ranges exclude the expected entry, so its payload is not loaded.
-local function is_truncated(log, last, place, time)
-  if tonumber(place) > last then return true end
-  return #redis.call('XRANGE', log, '(' .. place .. '-' .. time, place) > 0
-    or #redis.call('XRANGE', log, place .. '-0', '(' .. place .. '-' .. time) > 0
-end
-local function groups_of(log)
-  local groups = {}
-  local found = redis.pcall('XINFO', 'GROUPS', log)
-  if found.err then return groups end
-  for _, group in ipairs(found) do
-    for at = 1, #group, 2 do
-      if group[at] == 'name' then groups[#groups + 1] = { name = group[at + 1] } end
-      if group[at] == 'last-delivered-id' then groups[#groups].place = place_of(group[at + 1]) end
-    end
-  end
-  return groups
-end
--- How many messages lie behind a position; those that were trimmed do not count.
-local function lag_behind(place, first, last) return math.max(0, last - math.max(place, place_of(first) - 1)) end
--- How many messages behind a group's position are finished.
-local function finished_behind(lease, place)
-  local progress, count = redis.call('HGET', lease, 'progress'), 0
-  if not progress then return 0 end
-  local known = cjson.decode(progress)
-  if known[1] ~= place then return 0 end
-  for at = 2, #known[2], 2 do count = count + known[2][at] end
-  return count
-end
-local function set_position(log, group, place)
-  local set = redis.pcall('XGROUP', 'SETID', log, group, up_to(place), 'ENTRIESREAD', text(place))
-  if set.err then
-    redis.call('XGROUP', 'CREATE', log, group, up_to(place), 'MKSTREAM', 'ENTRIESREAD', text(place))
-  end
-end
--- Whether an id was not there within its window. It is from now on.
-local function is_first(ids, now, id, window)
-  redis.call('ZREMRANGEBYSCORE', ids, '-inf', now)
-  if redis.call('ZADD', ids, 'NX', text(now + window), id) == 0 then return false end
-  if redis.call('PTTL', ids) < tonumber(window) then redis.call('PEXPIRE', ids, window) end
-  return true
-end
--- A log that nobody writes to goes away with its last message; a delayed message keeps the groups' positions. Retention
--- '0': jobs, which stay until they are done.
-local function expire(log, due, retention)
-  if retention == '0' or redis.call('EXISTS', due) == 1 then redis.call('PERSIST', log)
-  else redis.call('PEXPIRE', log, retention) end
-end
-`;
-
-function script(lua: string): Script {
-  const whole = PRELUDE + lua;
-  return { lua: whole, sha: createHash('sha1').update(whole).digest('hex') };
-}
+import { script } from './script.js';
 
 /** What a channel's hash holds, in the order of answers. */
 export const ABOUT_FIELDS = ['partitions', 'retentionMs', 'brief', 'work'] as const;
@@ -110,7 +14,7 @@ if ARGV[4] == '1' then redis.call('HSET', KEYS[1], 'work', 1) end
 return redis.call('HMGET', KEYS[1], '${ABOUT_FIELDS.join("', '")}')`);
 
 /**
- * Appends a batch once, however often it is sent. Keys: log, end, due, sender, ids. Arguments: number of the batch, sender,
+ * Appends a batch once, however often it is sent. Keys: log, end, due, sender, ids, groups. Arguments: number of the batch, sender,
  * retention ms (0: jobs), how many messages it has if they are to go with the word that they are there (0: the word alone);
  * then for each message its time (0: now), the number of its fields (for one that is sent once also its window in ms, and its
  * id), its fields. Answers how many are delayed.
@@ -135,7 +39,11 @@ while at <= #ARGV do
     redis.call('ZADD', KEYS[3], ARGV[at], order .. cmsgpack.pack({ unpack(ARGV, at + 2, at + 1 + count) }))
   else
     place = place + 1
-    redis.call('XADD', KEYS[1], text(place) .. time, unpack(ARGV, at + 2, at + 1 + count))
+    local entry = text(place) .. time
+    if not redis.call('XADD', KEYS[1], 'NOMKSTREAM', entry, unpack(ARGV, at + 2, at + 1 + count)) then
+      restore_groups(KEYS[1], KEYS[6], place - 1)
+      redis.call('XADD', KEYS[1], entry, unpack(ARGV, at + 2, at + 1 + count))
+    end
   end
   at = at + 2 + count
 end
@@ -153,13 +61,14 @@ return late`);
 export const SENDER_LENGTH = 12;
 
 /**
- * Appends the delayed messages whose time has come, 100 at a time. Keys: log, end, due. Arguments: retention ms (0: jobs),
+ * Appends the delayed messages whose time has come, 100 at a time. Keys: log, end, due, groups. Arguments: retention ms (0: jobs),
  * the reader's cursor (offset, time). Returns the end of the log, the ms until the next one is due (-1: there is none), the
  * current time, and 1 if the log was truncated before the cursor.
  */
 export const FIRE = script(`
 local now, place = now_ms(), end_of(KEYS[2])
 local due = redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', now, 'LIMIT', 0, 100)
+if #due > 0 then restore_groups(KEYS[1], KEYS[4], place) end
 for _, message in ipairs(due) do
   place = place + 1
   local fields = cmsgpack.unpack(string.sub(message, ${12 + SENDER_LENGTH + 1}))
@@ -226,15 +135,17 @@ return holds`);
 export const FIND = script(`
 return (find(KEYS[1], tonumber(ARGV[1])) or 0) - 1`);
 
-/** Makes a group known that is not. Keys: log, end. Arguments: group, `earliest` or `latest`. */
+/** Makes a group known that is not. Keys: log, end, groups. Arguments: group, `earliest` or `latest`. */
 export const JOIN = script(`
-local place = ARGV[2] == 'latest' and end_of(KEYS[2]) or 0
+restore_groups(KEYS[1], KEYS[3], end_of(KEYS[2]))
+local is_new = redis.call('SADD', KEYS[3], ARGV[1]) == 1
+local place = is_new and ARGV[2] == 'latest' and end_of(KEYS[2]) or 0
 local made = redis.pcall('XGROUP', 'CREATE', KEYS[1], ARGV[1], up_to(place), 'MKSTREAM', 'ENTRIESREAD', text(place))
 if made.err and not string.find(made.err, 'BUSYGROUP') then return made end
 return 1`);
 
 /**
- * Takes a partition for a member of a group, unless another has it. Keys: log, lease, end. Arguments: group, member, lease ms.
+ * Takes a partition for a member of a group, unless another has it. Keys: log, lease, end, groups. Arguments: group, member, lease ms.
  * Answers fencing number (`0`: another has it), position, what is known behind it, and how many members died since it moved,
  * or its first message failed; then the cursor time of the position.
  */
@@ -247,6 +158,8 @@ if member and member ~= ARGV[2] and tonumber(until_ms) > now then return { '0' }
 fence = text(math.max(tonumber(fence or 0) + 1, now))
 died = tonumber(died or 0) + (member and member ~= ARGV[2] and 1 or 0)
 redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'died', died)
+restore_groups(KEYS[1], KEYS[4], end_of(KEYS[3]))
+redis.call('SADD', KEYS[4], ARGV[1])
 local stored
 for _, group in ipairs(groups_of(KEYS[1])) do
   if group.name == ARGV[1] then stored = group.place end
@@ -257,7 +170,7 @@ if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
 return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position) }`);
 
 /**
- * Keeps a partition, or gives it back, and notes what is finished; nothing of it for who lost it. Keys: log, lease, end.
+ * Keeps a partition, or gives it back, and notes what is finished; nothing of it for who lost it. Keys: log, lease, end, groups.
  * Arguments: group, fencing number, lease ms (0: gives it back), position (empty: as it was), what is known behind it (empty:
  * as it was), where to tell that it is free, the reader's cursor (offset, time).
  * Returns 1; 0 if the lease is lost; -1 if the log was truncated, which releases the lease and commits nothing.
@@ -274,6 +187,7 @@ if is_truncated(KEYS[1], end_of(KEYS[3]), ARGV[7], ARGV[8]) then
 end
 if not is_owner then return 0 end
 if ARGV[4] ~= '' then
+  restore_groups(KEYS[1], KEYS[4], end_of(KEYS[3]))
   set_position(KEYS[1], ARGV[1], tonumber(ARGV[4]))
   redis.call('HSET', KEYS[2], 'died', 0)
 end
@@ -299,20 +213,21 @@ if gone > 0 then redis.call('PUBLISH', KEYS[1], '') end
 return redis.call('ZRANGE', KEYS[1], 0, -1)`);
 
 /**
- * Drops what is too old, and what every group has and nobody is promised any more. Keys: log, end, due. Arguments: retention
+ * Drops what is too old, and what every group has and nobody is promised any more. Keys: log, end, due, groups. Arguments: retention
  * ms; for what every group has: ms, and messages, that are kept all the same; `1`: that without groups as well; bytes of
  * memory that these messages may take (0: any); of jobs: ms after which the log goes away once all are done (0: no jobs),
  * none of which is ever too old. Answers how many went.
  */
 export const TRIM = script(`
-local first = first_from(KEYS[1], 0)
+local first, groups = first_from(KEYS[1], 0), groups_of(KEYS[1])
+record_groups(KEYS[1], KEYS[4], groups)
 if not first then return 0 end
 local now, keep = now_ms(), place_of(first)
 local function since(age)
   if time_of(first) >= now - age then return place_of(first) end
   return find(KEYS[1], now - age) or end_of(KEYS[2]) + 1
 end
-local groups, had = groups_of(KEYS[1]), end_of(KEYS[2])
+local had = end_of(KEYS[2])
 for _, group in ipairs(groups) do had = math.min(had, group.place) end
 if ARGV[6] == '0' then keep = math.max(keep, since(tonumber(ARGV[1])))
 else expire(KEYS[1], KEYS[3], #groups > 0 and had == end_of(KEYS[2]) and ARGV[6] or '0')

@@ -71,6 +71,6 @@ export class Trimmer {
       : [Math.min(replayMs, retentionMs), replayMessagesMax, 0, 0];
     // What cannot be trimmed now is trimmed next time; that Redis is away is said by those who need it.
     const args = [retentionMs, ...kept, isWork ? retentionMs : 0];
-    await this.connection.run(TRIM, [keys.log, keys.end, keys.due], args).catch(() => {});
+    await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args).catch(() => {});
   }
 }
