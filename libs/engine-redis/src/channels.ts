@@ -12,6 +12,8 @@ export interface ChannelAbout {
   readonly isWork: boolean;
   /** Requests and replies: read within moments or never. */
   readonly isBrief: boolean;
+  /** Dead letters, and pause and resume commands: a queue cannot drain without them, so a full Redis accepts them. */
+  readonly isEssential: boolean;
 }
 
 const CHANNELS_MAX = 100_000;
@@ -82,6 +84,7 @@ export class Channels {
       retentionMs: Number(retentionMs),
       isBrief: brief === '1',
       isWork: work === '1',
+      isEssential: channel.endsWith('.dead') || channel === 'trunkline.pauses',
     };
     if (this.#known.size >= CHANNELS_MAX) this.#known.clear();
     this.#known.set(channel, about);

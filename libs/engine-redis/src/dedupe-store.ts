@@ -3,7 +3,7 @@ import { type Claim, type DedupeStore, TrunklineError } from '@trunkline/bus';
 import type { Timer } from '@trunkline/kernel';
 import { Connection } from './connection.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
-import { CLAIM, UNCLAIM } from './scripts.js';
+import { CLAIM, MARK_DONE, UNCLAIM } from './scripts.js';
 
 /** `leaseMs`: a process not heard of for so long has died, and what it was handling is handled by others. */
 export type DedupeStoreOptions = Pick<
@@ -22,7 +22,6 @@ export type DedupeStoreOptions = Pick<
 
 /** So often in the time of a lease it is renewed. */
 const BEATS = 3;
-const DONE = 'done';
 
 /** A key that is handled here, or was while Redis could not be told. */
 interface Held {
@@ -136,7 +135,7 @@ export class RedisDedupeStore implements DedupeStore {
       const name = this.#name(key);
       if (!held.isDone) await connection.run(CLAIM, [name], [this.#holder, this.#settings.leaseMs]);
       else {
-        await connection.ask('set', [name, DONE, 'PX', Math.ceil(held.ttlMs)]);
+        await connection.run(MARK_DONE, [name], [Math.ceil(held.ttlMs)]);
         if (this.#held.get(key) === held) this.#held.delete(key);
       }
     } catch {

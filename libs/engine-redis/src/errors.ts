@@ -26,6 +26,11 @@ export function asTrunklineError(reason: unknown, where: string): TrunklineError
   return told('ENGINE_UNAVAILABLE', where, said, 'is it running, and can it be reached from here?');
 }
 
+/** Whether Redis rejected a command because it is at `maxmemory`. */
+export function isOutOfMemory(reason: unknown): boolean {
+  return asError(reason).message.includes(': OOM ');
+}
+
 function refused(where: string, said: string, advice: string): TrunklineError {
   return told('ENGINE_REFUSED', where, said, advice);
 }

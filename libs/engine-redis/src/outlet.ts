@@ -1,9 +1,10 @@
 import { type Dedupe, GrowingPause, type PublishCall, TrunklineError } from '@trunkline/bus';
 import { type ChannelAbout, logLifeMs } from './channels.js';
 import type { Argument } from './connection.js';
+import { isOutOfMemory } from './errors.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisParts } from './parts.js';
-import { APPEND } from './scripts.js';
+import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
 
 /** What goes in one batch at most. A message larger than that goes alone. */
 const BATCH_MESSAGES = 500;
@@ -87,6 +88,7 @@ export class Outlet {
       } catch (reason) {
         failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         if (!failure.retriable) return this.#settle(left, failure);
+        if (isOutOfMemory(failure)) void this.parts.trimmer.trim(this.keys, this.about);
       }
       await this.#pause.pause();
     }
@@ -103,7 +105,8 @@ export class Outlet {
       args.push(notBeforeMs, dedupe === undefined ? count : `${count} ${dedupe.windowMs} ${dedupe.id}`);
       for (const field of fields) args.push(field);
     }
-    await writes.run(APPEND, [log, end, due, `${own}:sender:${this.sender}`, ids, groups], args);
+    const append = this.about.isEssential ? APPEND_WHEN_FULL : APPEND;
+    await writes.run(append, [log, end, due, `${own}:sender:${this.sender}`, ids, groups], args);
     this.#pause.reset();
     if (settings.waitAof > 0) await this.#onDisk();
   }

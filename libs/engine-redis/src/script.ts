@@ -107,8 +107,21 @@ local function expire(log, due, retention)
 end
 `;
 
-/** Builds a script from its body and the shared Lua functions. */
-export function script(lua: string): Script {
-  const whole = PRELUDE + lua;
-  return { lua: whole, sha: createHash('sha1').update(whole).digest('hex') };
+/** Builds a script that only reads, from its body and the shared Lua functions. */
+export function script(body: string): Script {
+  return withHash(PRELUDE + body);
+}
+
+/** Builds a script that may write at `maxmemory`: workers need it to drain their queues. */
+export function workerScript(body: string): Script {
+  return withHash(`#!lua flags=allow-oom\n${PRELUDE}${body}`);
+}
+
+/** Builds a script that Redis rejects at `maxmemory`. Without the shebang, Redis would check only its first write. */
+export function senderScript(body: string): Script {
+  return withHash(`#!lua\n${PRELUDE}${body}`);
+}
+
+function withHash(lua: string): Script {
+  return { lua, sha: createHash('sha1').update(lua).digest('hex') };
 }

@@ -1,4 +1,4 @@
-import { script } from './script.js';
+import { script, senderScript, workerScript } from './script.js';
 
 /** What a channel's hash holds, in the order of answers. */
 export const ABOUT_FIELDS = ['partitions', 'retentionMs', 'brief', 'work'] as const;
@@ -7,7 +7,7 @@ export const ABOUT_FIELDS = ['partitions', 'retentionMs', 'brief', 'work'] as co
  * Makes a channel if it is missing. Keys: about. Arguments: partitions, retention ms, `1` for one whose messages are worth
  * little once they were read, `1` for jobs. Answers the four as they are.
  */
-export const MAKE = script(`
+export const MAKE = workerScript(`
 for at, name in ipairs({ 'partitions', 'retentionMs', 'brief' }) do redis.call('HSETNX', KEYS[1], name, ARGV[at]) end
 -- Once a queue, always a queue: who made it may not have known.
 if ARGV[4] == '1' then redis.call('HSET', KEYS[1], 'work', 1) end
@@ -19,7 +19,7 @@ return redis.call('HMGET', KEYS[1], '${ABOUT_FIELDS.join("', '")}')`);
  * then for each message its time (0: now), the number of its fields (for one that is sent once also its window in ms, and its
  * id), its fields. Answers how many are delayed.
  */
-export const APPEND = script(`
+const APPEND_BODY = `
 if tonumber(ARGV[1]) <= tonumber(redis.call('GET', KEYS[4]) or 0) then
   redis.call('PEXPIRE', KEYS[4], 600000) -- A write: WAITAOF then waits for what was written before as well.
   return 0
@@ -55,7 +55,15 @@ end
 local word = late > 0 and 'delayed' or ''
 if place > before and place - before == tonumber(ARGV[4]) then word = cmsgpack.pack(text(before), text(now), ARGV) end
 redis.call('PUBLISH', KEYS[1], word)
-return late`);
+return late`;
+
+export const APPEND = senderScript(APPEND_BODY);
+
+/** {@link APPEND} for the messages that workers need in order to drain a full Redis. */
+export const APPEND_WHEN_FULL = workerScript(APPEND_BODY);
+
+/** Fails with `OOM` when Redis is at `maxmemory`. Keys: any key on the node in question. */
+export const CHECK_MEMORY = senderScript('return 1');
 
 /** Bytes before the fields of a delayed message: what keeps their order, and the sender. */
 export const SENDER_LENGTH = 12;
@@ -65,7 +73,7 @@ export const SENDER_LENGTH = 12;
  * the reader's cursor (offset, time). Returns the end of the log, the ms until the next one is due (-1: there is none), the
  * current time, and 1 if the log was truncated before the cursor.
  */
-export const FIRE = script(`
+export const FIRE = workerScript(`
 local now, place = now_ms(), end_of(KEYS[2])
 local due = redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', now, 'LIMIT', 0, 100)
 if #due > 0 then restore_groups(KEYS[1], KEYS[4], place) end
@@ -136,7 +144,7 @@ export const FIND = script(`
 return (find(KEYS[1], tonumber(ARGV[1])) or 0) - 1`);
 
 /** Makes a group known that is not. Keys: log, end, groups. Arguments: group, `earliest` or `latest`. */
-export const JOIN = script(`
+export const JOIN = workerScript(`
 restore_groups(KEYS[1], KEYS[3], end_of(KEYS[2]))
 local is_new = redis.call('SADD', KEYS[3], ARGV[1]) == 1
 local place = is_new and ARGV[2] == 'latest' and end_of(KEYS[2]) or 0
@@ -149,7 +157,7 @@ return 1`);
  * Answers fencing number (`0`: another has it), position, what is known behind it, and how many members died since it moved,
  * or its first message failed; then the cursor time of the position.
  */
-export const TAKE = script(`
+export const TAKE = workerScript(`
 local now = now_ms()
 local member, until_ms, fence, progress, died =
   unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'died'))
@@ -175,7 +183,7 @@ return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1],
  * as it was), where to tell that it is free, the reader's cursor (offset, time).
  * Returns 1; 0 if the lease is lost; -1 if the log was truncated, which releases the lease and commits nothing.
  */
-export const KEEP = script(`
+export const KEEP = workerScript(`
 local is_owner = redis.call('HGET', KEYS[2], 'fence') == ARGV[2]
 local function release()
   redis.call('HDEL', KEYS[2], 'member', 'untilMs')
@@ -201,7 +209,7 @@ return 1`);
  * Says that a member lives, or that it leaves; tells the others when that is new. Keys: members. Arguments: member, lease
  * ms (0: leaves). Answers who lives.
  */
-export const MEMBERS = script(`
+export const MEMBERS = workerScript(`
 local now = now_ms()
 local gone = redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now)
 if ARGV[2] == '0' then gone = gone + redis.call('ZREM', KEYS[1], ARGV[1])
@@ -218,7 +226,7 @@ return redis.call('ZRANGE', KEYS[1], 0, -1)`);
  * memory that these messages may take (0: any); of jobs: ms after which the log goes away once all are done (0: no jobs),
  * none of which is ever too old. Answers how many went.
  */
-export const TRIM = script(`
+export const TRIM = workerScript(`
 local first, groups = first_from(KEYS[1], 0), groups_of(KEYS[1])
 record_groups(KEYS[1], KEYS[4], groups)
 if not first then return 0 end
@@ -247,15 +255,18 @@ return redis.call('XTRIM', KEYS[1], 'MINID', text(keep) .. '-0')`);
  * Takes a key that nobody has, or keeps it. Keys: the key. Arguments: holder, lease ms. Answers `new` when it is the
  * holder's, `running` when it is another's, `done` when it was handled.
  */
-export const CLAIM = script(`
+export const CLAIM = workerScript(`
 local holder = redis.call('GET', KEYS[1])
 if holder == 'done' then return 'done' end
 if holder and holder ~= ARGV[1] then return 'running' end
 redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
 return 'new'`);
 
+/** Marks a key as handled. Keys: the key. Arguments: ms to remember it. */
+export const MARK_DONE = workerScript(`return redis.call('SET', KEYS[1], 'done', 'PX', ARGV[1])`);
+
 /** Gives a key back. Keys: the key. Arguments: holder. */
-export const UNCLAIM = script(`
+export const UNCLAIM = workerScript(`
 if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end
 return 1`);
 
@@ -263,7 +274,7 @@ return 1`);
  * Takes a place of a rate when fewer than `count` were taken in the last `perMs`. Keys: the times of the newest places, the
  * oldest first. Arguments: count, perMs. Answers whether it did (1), and in how many ms the next one is free (0: now).
  */
-export const TAKE_PLACE = script(`
+export const TAKE_PLACE = workerScript(`
 local now, count = now_ms(), tonumber(ARGV[1])
 local function left_ms()
   local oldest = redis.call('LINDEX', KEYS[1], -count)

@@ -20,9 +20,10 @@ export async function checkServer(connection: Connection, settings: RedisSetting
   }
   const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1] ?? 'noeviction';
   if (policy === 'noeviction') return;
-  logger.warn(`Redis at ${where} may throw messages away when its memory is full; set maxmemory-policy noeviction`, {
-    policy,
-  });
+  logger.warn(
+    `Redis at ${where} has maxmemory-policy ${policy} and may evict messages when its memory is full; set it to noeviction`,
+    { policy },
+  );
 }
 
 function isOlder(found: readonly number[], needed: readonly number[]): boolean {

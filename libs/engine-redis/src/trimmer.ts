@@ -1,9 +1,10 @@
 import type { Timer } from '@trunkline/kernel';
 import type { ChannelAbout } from './channels.js';
 import type { Connection } from './connection.js';
+import { isOutOfMemory } from './errors.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisSettings } from './options.js';
-import { TRIM } from './scripts.js';
+import { CHECK_MEMORY, TRIM } from './scripts.js';
 
 /** How often the partitions that this process uses are trimmed, ms. */
 const EVERY_MS = 10_000;
@@ -55,22 +56,28 @@ export class Trimmer {
     if (growing.messages < MESSAGES_MAX && !isLarge) return;
     growing.messages = 0;
     growing.bytes = 0;
-    void this.#trim(growing);
+    void this.trim(keys, about);
   }
 
   async #trimUsed(): Promise<void> {
     const used = [...this.#used.values()];
     this.#used.clear();
-    await Promise.all(used.map((growing) => this.#trim(growing)));
+    await Promise.all(used.map(({ keys, about }) => this.trim(keys, about)));
   }
 
-  async #trim({ keys, about: { retentionMs, isBrief, isWork } }: Growing): Promise<void> {
+  /** Trims one partition now. Never rejects: what cannot be trimmed now is trimmed next time. */
+  async trim(keys: PartitionKeys, { retentionMs, isBrief, isWork }: ChannelAbout): Promise<void> {
     const { replayMs, replayMessagesMax } = this.settings;
+    // Finished jobs are kept only for replay. On a full Redis they would block senders long after the queue is drained.
+    const replayMessages = isWork && (await this.#isFull(keys)) ? 0 : replayMessagesMax;
     const kept = isBrief
       ? [Math.min(BRIEF_MS, retentionMs), BRIEF_MESSAGES, 1, BRIEF_BYTES]
-      : [Math.min(replayMs, retentionMs), replayMessagesMax, 0, 0];
-    // What cannot be trimmed now is trimmed next time; that Redis is away is said by those who need it.
+      : [Math.min(replayMs, retentionMs), replayMessages, 0, 0];
     const args = [retentionMs, ...kept, isWork ? retentionMs : 0];
     await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args).catch(() => {});
+  }
+
+  #isFull({ log }: PartitionKeys): Promise<boolean> {
+    return this.connection.run(CHECK_MEMORY, [log], []).then(() => false, isOutOfMemory);
   }
 }

@@ -1,0 +1,50 @@
+import { expect, it } from '@jest/globals';
+import { Reject, queue, text } from '@trunkline/bus';
+import { redisDedupeStore } from '@trunkline/engine-redis';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { RedisFixture, numbered } from './redis-fixture.js';
+
+const Jobs = queue('renders', text(), { partitions: 1 });
+/** A rejected send is not retried for long. */
+const IMPATIENT = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 };
+
+function usedBytes(server: RedisServer): number {
+  return Number(/used_memory:(\d+)/.exec(server.cli('info', 'memory'))?.[1]);
+}
+
+describeUnless(whyLeftOut('redis-server'), 'the memory of Redis', () => {
+  const fixture = new RedisFixture();
+
+  it('when full, rejects senders while new workers drain the queue and dead-letter jobs', async () => {
+    const server = await fixture.server();
+    const sender = fixture.bus({ url: server.url, ...IMPATIENT });
+    await sender.start();
+    const jobs = numbered('x'.repeat(100_000), 100);
+    await Promise.all(['bad', ...jobs].map((job) => sender.enqueue(Jobs, job)));
+    await sender.enqueue(Jobs, 'delayed', { delayMs: 500 });
+    server.cli('config', 'set', 'maxmemory', '8mb');
+    expect(usedBytes(server)).toBeGreaterThan(10_000_000);
+    const sends = [sender.enqueue(Jobs, 'plain'), sender.enqueue(Jobs, 'once', { dedupeId: 'a', dedupeMs: 60_000 })];
+    await Promise.all(sends.map((send) => expect(send).rejects.toThrow('maxmemory')));
+
+    const store = redisDedupeStore({ url: server.url });
+    fixture.defer(() => store.close());
+    const worker = fixture.bus({ url: server.url });
+    let done = 0;
+    const handle = (job: string): void => {
+      if (job === 'bad') throw new Reject('cannot be rendered');
+      done += 1;
+    };
+    const lane = worker.work(Jobs, handle, { idempotent: { ttlMs: 60_000, store } });
+    await worker.start();
+    await until('the queue is drained', () => done === 101 && lane.health().deadLettered === 1);
+    await until('sending works again', () => sender.enqueue(Jobs, 'later').then(() => true));
+    await until('the new job is done', () => done === 102);
+  });
+
+  it('warns the application about an eviction policy', async () => {
+    const server = await fixture.server('--maxmemory-policy', 'volatile-lru');
+    await fixture.bus({ url: server.url }).start();
+    expect(fixture.warnings).toMatch(/volatile-lru.*noeviction/);
+  });
+});
