@@ -12,6 +12,8 @@ export interface ChannelAbout {
   readonly isWork: boolean;
   /** Requests and replies: read within moments or never. */
   readonly isBrief: boolean;
+  /** The source of a table: no message is ever trimmed. */
+  readonly isCompact: boolean;
   /** Dead letters, and pause and resume commands: a queue cannot drain without them, so a full Redis accepts them. */
   readonly isEssential: boolean;
 }
@@ -84,6 +86,7 @@ export class Channels {
       retentionMs: Number(retentionMs),
       isBrief: brief === '1',
       isWork: work === '1',
+      isCompact: Number(retentionMs) === FOR_EVER_MS,
       isEssential: channel.endsWith('.dead') || channel === 'trunkline.pauses',
     };
     if (this.#known.size >= CHANNELS_MAX) this.#known.clear();

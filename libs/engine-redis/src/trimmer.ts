@@ -66,15 +66,21 @@ export class Trimmer {
   }
 
   /** Trims one partition now. Never rejects: what cannot be trimmed now is trimmed next time. */
-  async trim(keys: PartitionKeys, { retentionMs, isBrief, isWork }: ChannelAbout): Promise<void> {
-    const { replayMs, replayMessagesMax } = this.settings;
-    // Finished jobs are kept only for replay. On a full Redis they would block senders long after the queue is drained.
-    const replayMessages = isWork && (await this.#isFull(keys)) ? 0 : replayMessagesMax;
-    const kept = isBrief
-      ? [Math.min(BRIEF_MS, retentionMs), BRIEF_MESSAGES, 1, BRIEF_BYTES]
-      : [Math.min(replayMs, retentionMs), replayMessages, 0, 0];
-    const args = [retentionMs, ...kept, isWork ? retentionMs : 0];
+  async trim(keys: PartitionKeys, about: ChannelAbout): Promise<void> {
+    const { retentionMs, isWork } = about;
+    const args = [retentionMs, ...(await this.#replayLimits(keys, about)), isWork ? retentionMs : 0];
     await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args).catch(() => {});
+  }
+
+  /** The arguments of {@link TRIM} for messages that every group has acknowledged. */
+  async #replayLimits(keys: PartitionKeys, about: ChannelAbout): Promise<readonly number[]> {
+    const { retentionMs, isBrief, isCompact, isWork } = about;
+    const { replayMs, replayMessagesMax } = this.settings;
+    if (isCompact) return [retentionMs, Number.MAX_SAFE_INTEGER, 0, 0];
+    if (isBrief) return [Math.min(BRIEF_MS, retentionMs), BRIEF_MESSAGES, 1, BRIEF_BYTES];
+    // Finished jobs are kept only for replay. On a full Redis they would block senders long after the queue is drained.
+    const messages = isWork && (await this.#isFull(keys)) ? 0 : replayMessagesMax;
+    return [Math.min(replayMs, retentionMs), messages, 0, 0];
   }
 
   #isFull({ log }: PartitionKeys): Promise<boolean> {

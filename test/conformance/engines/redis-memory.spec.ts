@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Reject, queue, text } from '@trunkline/bus';
 import { redisDedupeStore } from '@trunkline/engine-redis';
 import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
-import { RedisFixture, numbered } from './redis-fixture.js';
+import { RedisFixture, collect, numbered, publish } from './redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1 });
 /** A rejected send is not retried for long. */
@@ -46,5 +46,16 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis', () => {
     const server = await fixture.server('--maxmemory-policy', 'volatile-lru');
     await fixture.bus({ url: server.url }).start();
     expect(fixture.warnings).toMatch(/volatile-lru.*noeviction/);
+  });
+
+  it('keeps every message of a compacted topic, also when a group has read it', async () => {
+    const server = await fixture.server();
+    const engine = await fixture.engine({ url: server.url, replayMs: 0, replayMessagesMax: 0 });
+    await engine.ensure([{ channel: 'prices', compact: true }]);
+    const { values } = await collect(engine, 'prices', { kind: 'group', group: 'audit' });
+    await publish(engine, 'prices', ['tea', 'coffee']);
+    await until('the group has them', () => values.length === 2);
+    await engine.close();
+    expect(server.cli('xlen', 'tl:{prices/0}:log').trim()).toBe('2');
   });
 });
