@@ -166,7 +166,16 @@ export class RedisEngine implements Engine {
     const reads = new Connection(settings, 'reads');
     const channels = new Channels(reads, keys, settings);
     const wakes = new Wakes(settings);
-    const parts = { settings, logger, keys, channels, writes, reads, wakes, trimmer: new Trimmer(writes, settings) };
+    const parts = {
+      settings,
+      logger,
+      keys,
+      channels,
+      writes,
+      reads,
+      wakes,
+      trimmer: new Trimmer(writes, settings, logger),
+    };
     const aborted = new Promise<never>((_, reject) => (this.#abortStart = () => reject(this.#notRunning())));
     try {
       await Promise.race([Promise.all([writes.open(), reads.open(), wakes.open()]), aborted]);

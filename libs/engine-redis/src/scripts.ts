@@ -235,6 +235,16 @@ local function since(age)
   if time_of(first) >= now - age then return place_of(first) end
   return find(KEYS[1], now - age) or end_of(KEYS[2]) + 1
 end
+-- Some managed services have no MEMORY USAGE. The newest entries then serve as a sample.
+local function entry_bytes(log)
+  local total = redis.pcall('MEMORY', 'USAGE', log)
+  if type(total) == 'number' then return total / redis.call('XLEN', log) end
+  local sample, bytes = redis.call('XREVRANGE', log, '+', '-', 'COUNT', 8), 0
+  for _, entry in ipairs(sample) do
+    for _, field in ipairs(entry[2]) do bytes = bytes + #field end
+  end
+  return bytes / #sample
+end
 local had = end_of(KEYS[2])
 for _, group in ipairs(groups) do had = math.min(had, group.place) end
 if ARGV[6] == '0' then keep = math.max(keep, since(tonumber(ARGV[1])))
@@ -243,7 +253,7 @@ end
 if #groups > 0 or ARGV[4] == '1' then
   local most = tonumber(ARGV[3])
   if ARGV[5] ~= '0' then -- As many as fit if all are as large as the average.
-    local each = redis.call('MEMORY', 'USAGE', KEYS[1]) / redis.call('XLEN', KEYS[1])
+    local each = entry_bytes(KEYS[1])
     most = math.min(most, math.floor(tonumber(ARGV[5]) / each))
   end
   local free = math.max(since(tonumber(ARGV[2])), end_of(KEYS[2]) - most + 1)

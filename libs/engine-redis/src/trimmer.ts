@@ -1,4 +1,5 @@
-import type { Timer } from '@trunkline/kernel';
+import { TrunklineError } from '@trunkline/bus';
+import type { Logger, Timer } from '@trunkline/kernel';
 import type { ChannelAbout } from './channels.js';
 import type { Connection } from './connection.js';
 import { isOutOfMemory } from './errors.js';
@@ -27,10 +28,13 @@ interface Growing {
 export class Trimmer {
   readonly #used = new Map<string, Growing>();
   #timer: Timer | undefined;
+  /** Whether a rejected trim was logged in this round. */
+  #hasWarned = false;
 
   constructor(
     private readonly connection: Connection,
     private readonly settings: RedisSettings,
+    private readonly logger: Logger,
   ) {}
 
   begin(): void {
@@ -62,6 +66,7 @@ export class Trimmer {
   async #trimUsed(): Promise<void> {
     const used = [...this.#used.values()];
     this.#used.clear();
+    this.#hasWarned = false;
     await Promise.all(used.map(({ keys, about }) => this.trim(keys, about)));
   }
 
@@ -69,7 +74,15 @@ export class Trimmer {
   async trim(keys: PartitionKeys, about: ChannelAbout): Promise<void> {
     const { retentionMs, isWork } = about;
     const args = [retentionMs, ...(await this.#replayLimits(keys, about)), isWork ? retentionMs : 0];
-    await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args).catch(() => {});
+    try {
+      await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
+    } catch (reason) {
+      const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      // Senders and subscriptions report an outage themselves.
+      if (code !== 'ENGINE_REFUSED' || this.#hasWarned) return;
+      this.#hasWarned = true;
+      this.logger.warn(`cannot trim ${keys.log}, so it keeps growing: ${message}`);
+    }
   }
 
   /** The arguments of {@link TRIM} for messages that every group has acknowledged. */

@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { Reject, queue, text } from '@trunkline/bus';
 import { redisDedupeStore } from '@trunkline/engine-redis';
+import { utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import { RedisFixture, collect, numbered, publish } from './redis-fixture.js';
 
@@ -57,5 +58,24 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis', () => {
     await until('the group has them', () => values.length === 2);
     await engine.close();
     expect(server.cli('xlen', 'tl:{prices/0}:log').trim()).toBe('2');
+  });
+
+  it('is trimmed on a server without MEMORY USAGE', async () => {
+    const server = await fixture.server('--rename-command', 'MEMORY', '');
+    const engine = await fixture.engine({ url: server.url });
+    await engine.ensure([{ channel: 'replies', flush: 'os' }]);
+    const reply = { channel: 'replies', value: utf8('reply'), headers: new Map() };
+    await engine.publish(Array.from({ length: 10_500 }, () => reply));
+    await engine.close();
+    expect(server.cli('xlen', 'tl:{replies/0}:log').trim()).toBe('10000');
+  });
+
+  it('is reported when it cannot be trimmed', async () => {
+    const server = await fixture.server('--rename-command', 'XTRIM', '');
+    const engine = await fixture.engine({ url: server.url });
+    await engine.ensure([{ channel: 'orders' }]);
+    await publish(engine, 'orders', ['one']);
+    await engine.close();
+    expect(fixture.warnings).toContain('cannot trim tl:{orders/0}:log');
   });
 });
