@@ -1,12 +1,14 @@
-import type { AssignedPartition, PartitionDispatcher } from '@trunkline/bus';
+import type { AssignedPartition, Delivery, PartitionDispatcher } from '@trunkline/bus';
 import { Lease, type Taken } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionHolder } from './membership.js';
 import { type RedisParts, nameOf } from './parts.js';
 import { PartitionReader } from './reader.js';
+import { Redeliveries } from './redeliveries.js';
 
 /** The partitions that a member of a group reads, each with its lease. */
 export class GroupReaders implements PartitionHolder {
   readonly #membership: Membership;
+  readonly #redeliveries: Redeliveries;
   readonly #leases = new Map<string, Lease>();
   readonly #giving = new Set<Lease>();
 
@@ -17,6 +19,7 @@ export class GroupReaders implements PartitionHolder {
     private readonly readers: Map<string, PartitionReader>,
   ) {
     this.#membership = new Membership(parts, options, this);
+    this.#redeliveries = new Redeliveries(options.group, parts.logger);
   }
 
   get trouble(): string | undefined {
@@ -66,15 +69,16 @@ export class GroupReaders implements PartitionHolder {
     const name = nameOf(channel, partition);
     const assigned = this.dispatcher.assign(channel, partition, taken.position, taken.progress);
     const holder = { group, member: this.#membership.member, members: keys.members(channel, group) };
-    const lease = new Lease(this.parts, keys.partition(channel, partition), holder, taken, assigned, () => {
+    const lease = new Lease(this.parts, keys.partition(channel, partition), holder, taken, assigned, (cause) => {
+      this.#redeliveries.lost(assigned, cause);
       assigned.revoke();
       this.#forget(name, lease);
     });
     this.#leases.set(name, lease);
     const about = channels.get(channel)!;
-    const { cursor, died } = taken;
+    const first = (delivery: Delivery): Delivery => this.#redeliveries.count(delivery, taken);
     const onTruncation = { kind: 'stop', stopped: (): void => void lease.abandon() } as const;
-    const reader = new PartitionReader(this.parts, { assigned, about, cursor, died, onTruncation });
+    const reader = new PartitionReader(this.parts, { assigned, about, cursor: taken.cursor, first, onTruncation });
     this.readers.set(name, reader);
     try {
       await reader.begin();

@@ -9,6 +9,12 @@ import { KEEP, TAKE } from './scripts.js';
 /** Of the time after which others are to go on, so much passes before a partition counts as left. */
 const LEASE_PART = 0.75;
 
+/** How many times a lease is renewed per `leaseMs`. */
+export const RENEWALS_PER_LEASE = 5;
+
+/** Why a member no longer owns a partition. */
+export type LeaseLoss = 'taken-over' | 'not-renewed' | 'truncated';
+
 /** Results of {@link KEEP}. */
 const KEPT = 1;
 const TRUNCATED = -1;
@@ -31,6 +37,8 @@ export interface Taken {
   readonly progress: Progress;
   /** How many members died in a row over its first message. */
   readonly died: number;
+  /** This member had dropped the partition, and no other has owned it since. */
+  readonly isRetaken: boolean;
 }
 
 /** How long a lease lasts in Redis, ms. */
@@ -43,11 +51,18 @@ export async function take(parts: RedisParts, keys: PartitionKeys, holder: Holde
   const { group, member } = holder;
   const args = [group, member, leaseOf(parts.settings.leaseMs)];
   const answer = await parts.reads.run(TAKE, [keys.log, leaseKey(keys, group), keys.end, keys.groups], args);
-  const [fence, place, progress, died, timeMs] = answer as readonly [string, string, string, string, number];
+  const [fence, place, progress, died, timeMs, retaken] = answer as [string, string, string, string, number, number];
   if (fence === '0') return undefined;
   const position = Number(place);
   const cursor = { offset: position, timeMs };
-  return { fence, position, cursor, progress: progressOf(position, progress), died: Number(died) };
+  return {
+    fence,
+    position,
+    cursor,
+    progress: progressOf(position, progress),
+    died: Number(died),
+    isRetaken: retaken === 1,
+  };
 }
 
 /**
@@ -60,6 +75,8 @@ export class Lease {
   /** The progress that Redis has. */
   #known: string;
   #renewedMs: number;
+  /** When `renew` was last called. */
+  #tickMs: number;
   #isNoting = false;
   #isChanged = false;
   #isOver = false;
@@ -72,11 +89,12 @@ export class Lease {
     private readonly holder: Holder,
     private readonly taken: Taken,
     readonly assigned: AssignedPartition,
-    private readonly lost: () => void,
+    private readonly lost: (cause: LeaseLoss) => void,
   ) {
     this.#noted = taken.position;
     this.#known = textOfProgress(taken.position, taken.progress);
     this.#renewedMs = parts.settings.clock.monotonicMs();
+    this.#tickMs = this.#renewedMs;
   }
 
   get trouble(): string | undefined {
@@ -95,9 +113,19 @@ export class Lease {
   async renew(): Promise<void> {
     const { clock, leaseMs } = this.parts.settings;
     if (this.#isOver) return;
-    // Nobody told us; but by now another may have it.
-    if (clock.monotonicMs() - this.#renewedMs > leaseOf(leaseMs)) this.#lose();
-    else await this.#keep(leaseOf(leaseMs));
+    const nowMs = clock.monotonicMs();
+    const sinceTickMs = nowMs - this.#tickMs;
+    this.#tickMs = nowMs;
+    if (nowMs - this.#renewedMs <= leaseOf(leaseMs)) return await this.#keep(leaseOf(leaseMs));
+    if (sinceTickMs > (1.5 * leaseMs) / RENEWALS_PER_LEASE) {
+      // This process stalled, not Redis. The fencing number shows whether another member has taken over meanwhile.
+      if (this.assigned.busy) this.#warnBlocked(sinceTickMs);
+      return await this.#keep(leaseOf(leaseMs));
+    }
+    // Another member may own the partition by now. If none does, this last commit still counts.
+    const committed = this.#keep(1);
+    this.#lose('not-renewed');
+    await committed;
   }
 
   /** Notes what is finished, and lets another have it. What cannot be noted now is done again by that one. */
@@ -112,7 +140,7 @@ export class Lease {
     if (this.#isOver) return;
     reportTruncation(this.parts, this.assigned, this.taken.cursor);
     const released = this.#keep(0);
-    this.#lose();
+    this.#lose('truncated');
     await released;
   }
 
@@ -138,7 +166,7 @@ export class Lease {
       const result = await this.parts.reads.run(KEEP, [log, leaseKey(this.keys, group), end, groups], args);
       this.#trouble = undefined;
       if (result === TRUNCATED && !this.#isOver) reportTruncation(this.parts, this.assigned, cursor);
-      if (result !== KEPT) return this.#lose();
+      if (result !== KEPT) return this.#lose(result === TRUNCATED ? 'truncated' : 'taken-over');
       this.#noted = Math.max(this.#noted, position);
       this.#known = known;
       this.#renewedMs = sentMs;
@@ -153,9 +181,18 @@ export class Lease {
     return first?.offset === position && first.attempt !== (before?.offset === position ? before.attempt : 1);
   }
 
-  #lose(): void {
+  #warnBlocked(blockedMs: number): void {
+    const { logger, settings } = this.parts;
+    const { channel, partition } = this.assigned;
+    logger.warn(
+      `group ${this.holder.group}: the lease on ${channel}/${partition} expired while the event loop was blocked for up to ` +
+        `${Math.round(blockedMs)} ms; move the work to a worker thread, or raise leaseMs (${settings.leaseMs})`,
+    );
+  }
+
+  #lose(cause: LeaseLoss): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.lost();
+    this.lost(cause);
   }
 }

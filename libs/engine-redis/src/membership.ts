@@ -2,13 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { GrowingPause, hashOf } from '@trunkline/bus';
 import { type Timer, asError } from '@trunkline/kernel';
 import type { ChannelAbout } from './channels.js';
-import { type Taken, leaseOf, take } from './lease.js';
+import { RENEWALS_PER_LEASE, type Taken, leaseOf, take } from './lease.js';
 import type { RedisParts } from './parts.js';
 import { JOIN, MEMBERS } from './scripts.js';
 import { shareOf } from './share.js';
-
-/** So often in the time of a lease a member says that it lives. */
-const BEATS = 5;
 
 export interface MembershipOptions {
   readonly group: string;
@@ -86,7 +83,7 @@ export class Membership {
   }
 
   #beat(): void {
-    this.#timer = this.parts.settings.clock.after(this.parts.settings.leaseMs / BEATS, () => {
+    this.#timer = this.parts.settings.clock.after(this.parts.settings.leaseMs / RENEWALS_PER_LEASE, () => {
       this.holder.renew();
       for (const channel of this.options.channels.keys()) void this.#balance(channel);
       this.#beat();

@@ -26,8 +26,8 @@ export interface Reading {
   readonly cursor: Cursor;
   /** The offset before which to stop. Missing: reads on. */
   readonly until?: number;
-  /** How often the first message was begun by members that died. */
-  readonly died?: number;
+  /** Applied to the first message, which an earlier owner may have started. */
+  readonly first?: (delivery: Delivery) => Delivery;
   readonly onTruncation: TruncationPolicy;
 }
 
@@ -57,7 +57,7 @@ export class PartitionReader {
   #isMore = false;
   /** What came with the word that it is there. */
   #pushed: PushedBatch[] = [];
-  #died: number;
+  #first: Reading['first'];
   #batch = READ_FIRST;
   #isReading = false;
   #isAsked = false;
@@ -75,7 +75,7 @@ export class PartitionReader {
     this.#pause = new GrowingPause(parts.settings.clock);
     this.#cursor = reading.cursor;
     this.#assigned = reading.assigned;
-    this.#died = reading.died ?? 0;
+    this.#first = reading.first;
   }
 
   get trouble(): string | undefined {
@@ -155,9 +155,9 @@ export class PartitionReader {
   #offer(delivery: Delivery): void {
     this.#cursor.offset = delivery.offset + 1;
     this.#cursor.timeMs = delivery.timestampMs;
-    const deaths = this.#died;
-    this.#died = 0;
-    if (deaths > 0) this.#assigned.offer({ ...delivery, attempt: 1 + deaths, deaths });
+    const first = this.#first;
+    this.#first = undefined;
+    if (first !== undefined) this.#assigned.offer(first(delivery));
     else this.#assigned.offer(this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery);
   }
 

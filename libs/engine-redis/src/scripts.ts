@@ -155,7 +155,7 @@ return 1`);
 /**
  * Takes a partition for a member of a group, unless another has it. Keys: log, lease, end, groups. Arguments: group, member, lease ms.
  * Answers fencing number (`0`: another has it), position, what is known behind it, and how many members died since it moved,
- * or its first message failed; then the cursor time of the position.
+ * or its first message failed; then the cursor time of the position, and 1 if this member was also the previous owner.
  */
 export const TAKE = workerScript(`
 local now = now_ms()
@@ -175,7 +175,7 @@ end
 -- After a loss of data the group may be missing, or an older release may have committed a position past the end.
 local position = math.min(stored or 0, end_of(KEYS[3]))
 if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
-return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position) }`);
+return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position), member == ARGV[2] and 1 or 0 }`);
 
 /**
  * Keeps a partition, or gives it back, and notes what is finished; nothing of it for who lost it. Keys: log, lease, end, groups.
