@@ -1,13 +1,10 @@
 import { TrunklineError } from '@trunkline/bus';
 import { asError } from '@trunkline/kernel';
-import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
+import type { Cluster, Redis } from 'ioredis';
+import { createClient } from './client.js';
 import { asTrunklineError } from './errors.js';
-import { ioredis } from './ioredis.js';
 import type { RedisSettings } from './options.js';
 import type { Script } from './script.js';
-
-const PAUSE_FIRST_MS = 20;
-const PAUSE_MAX_MS = 1_000;
 
 /**
  * One connection (in a cluster: one to each node) that comes back by itself. A command is tried once: what was under way
@@ -17,12 +14,13 @@ export class Connection {
   readonly client: Redis | Cluster;
   #trouble: string | undefined = 'is not connected yet';
   #isClosed = false;
+  #isDemoted = false;
 
   constructor(
     private readonly settings: RedisSettings,
     name: string,
   ) {
-    this.client = clientOf(settings, `trunkline-${name}`);
+    this.client = createClient(settings, `trunkline-${name}`);
     this.client.on('ready', () => {
       if (isReady(this.client)) this.#trouble = undefined;
     });
@@ -51,6 +49,19 @@ export class Connection {
     if (isReady(this.client)) return;
     this.close();
     throw asTrunklineError(new Error(this.#trouble ?? `no answer within ${connectTimeoutMs} ms`), this.settings.where);
+  }
+
+  /** Calls `listener` whenever the connection is back after it has left a server that had become a replica. */
+  onFailover(listener: () => void): void {
+    this.client.on('ready', () => {
+      if (this.#isDemoted) listener();
+      this.#isDemoted = false;
+    });
+  }
+
+  /** Replaces a working connection to a single server, whose address may now lead to another one. */
+  reconnect(): void {
+    if (this.settings.nodes.length === 0 && this.client.status === 'ready') this.client.disconnect(true);
   }
 
   close(): void {
@@ -86,6 +97,7 @@ export class Connection {
 
   #told(reason: unknown): TrunklineError {
     if (this.#isClosed) return new TrunklineError('CLOSED', 'the engine is closed');
+    if (asError(reason).message.startsWith('READONLY')) this.#isDemoted = true;
     // What ioredis says of a connection that went is less than what was the matter with it.
     const isReply = asError(reason).name === 'ReplyError';
     return asTrunklineError(
@@ -109,32 +121,4 @@ function saidBy(reason: unknown): string {
   return last instanceof Error
     ? `${error.message} (${last.message})`
     : error.message || String(Reflect.get(error, 'code'));
-}
-
-function clientOf(settings: RedisSettings, connectionName: string): Redis | Cluster {
-  const { Cluster, Redis } = ioredis();
-  const { url, nodes, username, password, tls, connectTimeoutMs, requestTimeoutMs } = settings;
-  const pauseMs = (times: number): number => Math.min(PAUSE_MAX_MS, PAUSE_FIRST_MS * 2 ** Math.min(times, 10));
-  const shared = {
-    connectionName,
-    connectTimeout: connectTimeoutMs,
-    socketTimeout: requestTimeoutMs,
-    keepAlive: 10_000,
-    // ioredis keeps the process alive for this long after it closes a socket that was already closed.
-    disconnectTimeout: 250,
-    maxRetriesPerRequest: 0,
-    autoResendUnfulfilledCommands: false,
-    ...(username !== undefined && { username }),
-    ...(password !== undefined && { password }),
-    ...(tls !== undefined && { tls }),
-  } satisfies ClientOptions;
-  if (url !== undefined) {
-    return new Redis(url, { ...shared, lazyConnect: true, enableOfflineQueue: false, retryStrategy: pauseMs });
-  }
-  return new Cluster([...nodes], {
-    redisOptions: shared,
-    lazyConnect: true,
-    enableOfflineQueue: false,
-    clusterRetryStrategy: pauseMs,
-  });
 }

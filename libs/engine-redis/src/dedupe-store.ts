@@ -10,6 +10,7 @@ export type DedupeStoreOptions = Pick<
   RedisOptions,
   | 'url'
   | 'nodes'
+  | 'sentinel'
   | 'username'
   | 'password'
   | 'tls'

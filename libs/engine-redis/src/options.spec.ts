@@ -23,6 +23,9 @@ describe('the options of redis()', () => {
   it.each([
     [{}, 'give either url or nodes'],
     [{ url: URL, nodes: ['a:1'] }, 'give either url or nodes'],
+    [{ url: URL, sentinel: { name: 'bus', nodes: ['a'] } }, 'give either url or nodes, or sentinel'],
+    [{ sentinel: { name: '', nodes: ['a'], password: 'hunter2' } }, 'sentinel.name must be'],
+    [{ sentinel: { name: 'bus', nodes: [] } }, 'sentinel.nodes must list'],
     [{ url: 'http://user:hunter2@a' }, 'url cannot be read'],
     [{ url: 'user:hunter2@a' }, 'url cannot be read'],
     [{ nodes: ['redis://user:hunter2@a'] }, 'one of nodes is no address'],

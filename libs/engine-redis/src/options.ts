@@ -3,12 +3,30 @@ import { TrunklineError } from '@trunkline/bus';
 import type { Clock, Logger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 
-/** What `redis()` takes: `url` for one server, `nodes` for a Redis Cluster. Times are milliseconds. */
+/** A primary that is found through Redis Sentinel. */
+export interface SentinelOptions {
+  /** The name under which the sentinels monitor the primary. */
+  readonly name: string;
+  /** The sentinels, each a `host:port`. Default port: 26379. */
+  readonly nodes: readonly string[];
+  /** The login for the sentinels. The one for Redis is in {@link RedisOptions}. */
+  readonly username?: string;
+  readonly password?: string;
+}
+
+interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** What `redis()` takes: `url` for one server, `nodes` for a Redis Cluster, or `sentinel`. Times are milliseconds. */
 export interface RedisOptions {
   /** `redis://user:password@host:6379/0`; `rediss://` for TLS. */
   readonly url?: string;
   /** Some nodes of a Redis Cluster, each a `host:port`; the others are found through them. */
   readonly nodes?: readonly string[];
+  /** Finds the primary through Redis Sentinel, and follows its failovers. `tls` applies to the sentinels too. */
+  readonly sentinel?: SentinelOptions;
   /** Overrules that of the url. */
   readonly username?: string;
   /** Overrules that of the url. */
@@ -57,9 +75,10 @@ export interface RedisOptions {
 
 /** The options with their defaults, checked and frozen. */
 export type RedisSettings = Readonly<
-  Required<Omit<RedisOptions, 'url' | 'nodes' | 'username' | 'password' | 'tls' | 'logger'>> & {
+  Required<Omit<RedisOptions, 'url' | 'nodes' | 'sentinel' | 'username' | 'password' | 'tls' | 'logger'>> & {
     readonly url: string | undefined;
-    readonly nodes: readonly { readonly host: string; readonly port: number }[];
+    readonly nodes: readonly Address[];
+    readonly sentinel: (Omit<SentinelOptions, 'nodes'> & { readonly nodes: readonly Address[] }) | undefined;
     readonly username: string | undefined;
     readonly password: string | undefined;
     readonly tls: ConnectionOptions | undefined;
@@ -107,19 +126,24 @@ const RANGES = {
 
 /** Lays the options over the defaults. Throws `MISUSE` that names the option, the value and what is allowed. */
 export function redisSettings(options: RedisOptions): RedisSettings {
-  const { url, nodes = [], username, password, tls, logger: _logger, ...given } = options;
+  const { url, nodes = [], sentinel: sentinelOptions, username, password, tls, logger: _logger, ...given } = options;
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  const servers = nodes.map(addressOf);
-  const where = url === undefined ? servers.map(({ host, port }) => `${host}:${port}`).join(', ') : placeOf(url);
+  const servers = nodes.map((node) => addressOf(node, PORT));
+  const sentinel = sentinelOptions === undefined ? undefined : sentinelOf(sentinelOptions);
+  const listed = (sentinel?.nodes ?? servers).map(({ host, port }) => `${host}:${port}`).join(', ');
+  const where =
+    url === undefined ? listed + (sentinel === undefined ? '' : ` (sentinels of ${sentinel.name})`) : placeOf(url);
   const jobDeadlineMs = given.revokeDeadlineMs ?? REDIS_DEFAULTS.jobDeadlineMs;
   const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...set, jobDeadlineMs };
-  const settings = { ...all, url, nodes: servers, username, password, where };
+  const settings = { ...all, url, nodes: servers, sentinel, username, password, where };
   for (const [name, [least, most]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(settings, name);
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= least && value <= most) continue;
     throw misuse(`${name} is ${JSON.stringify(value)}; give a whole number from ${least} to ${most}`);
   }
-  if ((url === undefined) === (nodes.length === 0)) throw misuse('give either url or nodes');
+  if ([url, nodes[0], sentinel].filter((target) => target !== undefined).length !== 1) {
+    throw misuse('give either url or nodes, or sentinel');
+  }
   if (!/^[a-zA-Z0-9._:-]{1,64}$/.test(settings.prefix)) {
     throw misuse(`prefix is ${JSON.stringify(settings.prefix)}; give 1 to 64 of a-z A-Z 0-9 . _ : -`);
   }
@@ -146,11 +170,19 @@ function placeOf(url: string): string {
 }
 
 const PORT = 6_379;
+const SENTINEL_PORT = 26_379;
 
-function addressOf(node: string): { readonly host: string; readonly port: number } {
+function sentinelOf(options: SentinelOptions): NonNullable<RedisSettings['sentinel']> {
+  const { name, nodes } = options;
+  if (typeof name !== 'string' || name === '') throw misuse('sentinel.name must be the name of the monitored primary');
+  if (!Array.isArray(nodes) || nodes.length === 0) throw misuse('sentinel.nodes must list at least one "host:port"');
+  return { ...options, nodes: options.nodes.map((node) => addressOf(node, SENTINEL_PORT)) };
+}
+
+function addressOf(node: string, defaultPort: number): Address {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^\s:[\]/@]+))(?::(\d{1,5}))?$/.exec(node);
   const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3] ?? PORT);
+  const port = Number(match?.[3] ?? defaultPort);
   if (host !== undefined && port >= 1 && port <= 65_535) return { host, port };
   throw misuse('one of nodes is no address; give "host:port" or "[ipv6]:port"');
 }

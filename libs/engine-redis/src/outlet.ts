@@ -98,7 +98,7 @@ export class Outlet {
     const { writes, settings } = this.parts;
     const { log, end, due, ids, groups, own } = this.keys;
     // In a cluster every node hears each word.
-    const isSmall = bytesOf(batch) <= PUSHED_BYTES && settings.url !== undefined;
+    const isSmall = bytesOf(batch) <= PUSHED_BYTES && settings.nodes.length === 0;
     const args: Argument[] = [this.#number, this.sender, logLifeMs(this.about), isSmall ? batch.length : 0];
     for (const { notBeforeMs, dedupe, fields } of batch) {
       const count = fields.length;

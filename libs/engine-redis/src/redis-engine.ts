@@ -188,6 +188,7 @@ export class RedisEngine implements Engine {
       this.#abortStart = undefined;
     }
     reads.client.on('ready', () => void channels.restore());
+    reads.onFailover(() => wakes.reconnect()); // It only listens, so it cannot notice that its server was demoted.
     parts.trimmer.begin();
     this.#running = { parts, publisher: new Publisher(parts) };
   }

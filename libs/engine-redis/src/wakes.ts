@@ -35,6 +35,10 @@ export class Wakes {
     this.#tick();
   }
 
+  reconnect(): void {
+    this.#connection.reconnect();
+  }
+
   close(): void {
     this.#timer?.cancel();
     this.#connection.close();

@@ -1,0 +1,74 @@
+import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
+import { ioredis } from './ioredis.js';
+import type { RedisSettings } from './options.js';
+
+const BACKOFF_FIRST_MS = 20;
+const BACKOFF_MAX_MS = 1_000;
+
+/** Creates an ioredis client that is not connected yet, reconnects by itself, and never resends a command. */
+export function createClient(settings: RedisSettings, connectionName: string): Redis | Cluster {
+  const { Cluster, Redis } = ioredis();
+  const { url, nodes, sentinel, username, password, tls, connectTimeoutMs, requestTimeoutMs } = settings;
+  const shared = {
+    connectionName,
+    connectTimeout: connectTimeoutMs,
+    socketTimeout: requestTimeoutMs,
+    keepAlive: 10_000,
+    // ioredis keeps the process alive for this long after it closes a socket that was already closed.
+    disconnectTimeout: 250,
+    maxRetriesPerRequest: 0,
+    autoResendUnfulfilledCommands: false,
+    ...(username !== undefined && { username }),
+    ...(password !== undefined && { password }),
+    ...(tls !== undefined && { tls }),
+  } satisfies ClientOptions;
+  const single = {
+    ...shared,
+    lazyConnect: true,
+    enableOfflineQueue: false,
+    retryStrategy: backoffMs,
+    // A failover has demoted this server. A new connection finds the new primary.
+    reconnectOnError: ({ message }: Error): boolean => message.startsWith('READONLY'),
+  } satisfies ClientOptions;
+  if (url !== undefined) return new Redis(withCredentials(url, settings), single);
+  if (sentinel !== undefined) {
+    return new Redis({
+      ...single,
+      name: sentinel.name,
+      sentinels: [...sentinel.nodes],
+      sentinelCommandTimeout: requestTimeoutMs,
+      sentinelRetryStrategy: backoffMs,
+      failoverDetector: true,
+      ...(sentinel.username !== undefined && { sentinelUsername: sentinel.username }),
+      ...(sentinel.password !== undefined && { sentinelPassword: sentinel.password }),
+      ...(tls !== undefined && { enableTLSForSentinelMode: true, sentinelTLS: tls }),
+    });
+  }
+  return new Cluster([...nodes], {
+    redisOptions: shared,
+    lazyConnect: true,
+    enableOfflineQueue: false,
+    clusterRetryStrategy: backoffMs,
+    // By default ioredis connects to the resolved address, which a certificate for a host name does not match.
+    ...(tls !== undefined && { dnsLookup: (host, resolved): void => resolved(null, host) }),
+  });
+}
+
+function backoffMs(attempts: number): number {
+  return Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(attempts, 10));
+}
+
+/** Puts the `username` and `password` options into the URL, because ioredis prefers the URL to its options. */
+function withCredentials(url: string, { username, password }: RedisSettings): string {
+  if (username === undefined && password === undefined) return url;
+  const parsed = new URL(url);
+  for (const [name, value] of [
+    ['username', username],
+    ['password', password],
+  ] as const) {
+    if (value === undefined) continue;
+    parsed[name] = encodeURIComponent(value);
+    parsed.searchParams.delete(name);
+  }
+  return parsed.href;
+}

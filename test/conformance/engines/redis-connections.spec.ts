@@ -1,0 +1,110 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+import type { Engine } from '@trunkline/bus';
+import { LOCAL_CERTIFICATE, LOCAL_KEY, describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { RedisFixture, collect, publish } from './redis-fixture.js';
+
+describeUnless(whyLeftOut('redis-server'), 'connecting to Redis', () => {
+  const fixture = new RedisFixture();
+
+  const roundTrip = async (engine: Engine) => {
+    await engine.ensure([{ channel: 'orders' }]);
+    const { values } = await collect(engine, 'orders', { kind: 'group', group: 'billing' });
+    await publish(engine, 'orders', ['before']);
+    await until('the message arrives', () => values.length === 1);
+    return values;
+  };
+
+  const replicated = async () => {
+    const primary = await fixture.server();
+    const replica = await fixture.server('--replicaof', '127.0.0.1', String(primary.port));
+    await until('the replica is in sync', () => replica.cli('info', 'replication').includes('master_link_status:up'));
+    return { primary, replica };
+  };
+
+  const tempFile = (content: string): string => {
+    const dir = mkdtempSync(join(tmpdir(), 'trunkline-redis-'));
+    fixture.defer(() => rmSync(dir, { recursive: true, force: true }));
+    writeFileSync(join(dir, 'file'), content);
+    return join(dir, 'file');
+  };
+
+  it('leaves a demoted primary when its endpoint points to the new one', async () => {
+    const { primary, replica } = await replicated();
+    let target = primary.port;
+    const endpoint = createServer((client) => {
+      const upstream = connect(target, '127.0.0.1');
+      client.on('error', () => upstream.destroy()).pipe(upstream);
+      upstream.on('error', () => client.destroy()).pipe(client);
+    });
+    await once(endpoint.listen(0, '127.0.0.1'), 'listening');
+    fixture.defer(() => void endpoint.close());
+    const url = `redis://127.0.0.1:${(endpoint.address() as AddressInfo).port}`;
+    const values = await roundTrip(await fixture.engine({ url }));
+    const sender = await fixture.engine({ url, deliveryTimeoutMs: 15_000 });
+    replica.cli('replicaof', 'no', 'one');
+    target = replica.port;
+    primary.cli('replicaof', '127.0.0.1', String(replica.port));
+    await publish(sender, 'orders', ['after']);
+    await until('the message arrives', () => values.includes('after'));
+    expect(replica.cli('xrange', 'tl:{orders/0}:log', '-', '+')).toContain('after');
+    await until('notifications come from the new primary', () => replica.cli('pubsub', 'channels').includes('orders'));
+  });
+
+  it('follows a Sentinel failover', async () => {
+    const { primary, replica } = await replicated();
+    const port = await freePort();
+    const config = tempFile(`port ${port}\nbind 127.0.0.1\nsentinel monitor bus 127.0.0.1 ${primary.port} 1\n`);
+    const sentinel = spawn('redis-server', [config, '--sentinel'], { stdio: 'ignore' });
+    const exited = once(sentinel, 'exit');
+    fixture.defer(() => (sentinel.kill('SIGKILL'), exited));
+    const command = (...args: string[]): string => primary.cli('-p', String(port), 'sentinel', ...args);
+    await until('the sentinel knows the replica', () => command('replicas', 'bus').includes(String(replica.port)));
+    const engine = await fixture.engine({ sentinel: { name: 'bus', nodes: [`127.0.0.1:${port}`] } });
+    const values = await roundTrip(engine);
+    await until('the failover starts', () => command('failover', 'bus').startsWith('OK'));
+    await until('the engine is on the new primary', () => replica.cli('client', 'list').includes('trunkline-writes'));
+    await publish(engine, 'orders', ['after']);
+    await until('the message arrives', () => values.includes('after'));
+    expect(replica.cli('xrange', 'tl:{orders/0}:log', '-', '+')).toContain('after');
+  });
+
+  it('prefers the username and password options to those in the URL', async () => {
+    const server = await fixture.server();
+    server.cli('acl', 'setuser', 'a@pp', 'on', '>p@ss', '~*', '&*', '+@all');
+    const at = `127.0.0.1:${server.port}`;
+    for (const options of [
+      { url: `redis://a%40pp:outdated@${at}`, password: 'p@ss' },
+      { url: `redis://a%40pp@${at}`, password: 'p@ss' },
+      { url: `redis://other:p%40ss@${at}`, username: 'a@pp' },
+    ]) {
+      expect(await (await fixture.engine(options)).native().call('acl', 'whoami')).toBe('a@pp');
+    }
+  });
+
+  it('verifies the certificates of a cluster against host names', async () => {
+    const [port, busPort] = [String(await freePort()), String(await freePort())];
+    const certificate = tempFile(LOCAL_CERTIFICATE);
+    const server = await fixture.server(
+      ...`--cluster-enabled yes --cluster-port ${busPort} --tls-cluster yes --tls-port ${port}`.split(' '),
+      ...'--tls-auth-clients no --cluster-announce-hostname localhost'.split(' '),
+      ...'--cluster-preferred-endpoint-type hostname --tls-cert-file'.split(' '),
+      certificate,
+      '--tls-ca-cert-file',
+      certificate,
+      '--tls-key-file',
+      tempFile(LOCAL_KEY),
+    );
+    server.cli('cluster', 'addslotsrange', '0', '16383');
+    await until('the cluster is up', () => server.cli('cluster', 'info').includes('cluster_state:ok'));
+    // The test certificate also lists 127.0.0.1; those of managed services list host names only.
+    const checkServerIdentity = (host: string) => (host === 'localhost' ? undefined : new Error(`not for ${host}`));
+    const tls = { ca: LOCAL_CERTIFICATE, checkServerIdentity };
+    expect(await roundTrip(await fixture.engine({ nodes: [`localhost:${port}`], tls }))).toEqual(['before']);
+  });
+});
