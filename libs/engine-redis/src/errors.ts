@@ -31,6 +31,11 @@ export function isOutOfMemory(reason: unknown): boolean {
   return asError(reason).message.includes(': OOM ');
 }
 
+/** Whether the ACL of Redis denied a command to a user who is logged in. */
+export function isPermissionError(reason: unknown): boolean {
+  return asError(reason).message.includes(': NOPERM ');
+}
+
 function refused(where: string, said: string, advice: string): TrunklineError {
   return told('ENGINE_REFUSED', where, said, advice);
 }

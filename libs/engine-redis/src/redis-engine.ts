@@ -20,6 +20,7 @@ import { ioredis } from './ioredis.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { type ChannelOverview, overviewOf } from './overview.js';
 import type { RedisParts } from './parts.js';
+import { checkPermissions } from './permissions.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './redis-subscription.js';
 import { LAG, MEMBERS, TAKE_PLACE } from './scripts.js';
@@ -180,6 +181,7 @@ export class RedisEngine implements Engine {
     try {
       await Promise.race([Promise.all([writes.open(), reads.open(), wakes.open()]), aborted]);
       await Promise.race([checkServer(reads, settings, logger), aborted]);
+      await Promise.race([checkPermissions(reads, settings, logger), aborted]);
     } catch (reason) {
       closeAll(parts);
       this.#starting = undefined; // It may be there when it is tried again.

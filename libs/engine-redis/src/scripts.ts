@@ -24,6 +24,11 @@ if tonumber(ARGV[1]) <= tonumber(redis.call('GET', KEYS[4]) or 0) then
   redis.call('PEXPIRE', KEYS[4], 600000) -- A write: WAITAOF then waits for what was written before as well.
   return 0
 end
+-- Checked before the first write: an error does not undo what a script has written.
+if not redis.acl_check_cmd('PUBLISH', KEYS[1], '') then
+  return redis.error_reply('NOPERM this user may not publish to the channel ' .. KEYS[1] .. ' (ACL rule: +publish &'
+    .. string.match(KEYS[1], '^[^{]*') .. '*)')
+end
 local now, place = now_ms(), end_of(KEYS[2])
 local before, late, at, time = place, 0, 5, '-' .. text(now)
 while at <= #ARGV do

@@ -1,6 +1,7 @@
 import { TrunklineError } from '@trunkline/bus';
 import type { Logger } from '@trunkline/kernel';
 import type { Connection } from './connection.js';
+import { isPermissionError } from './errors.js';
 import type { RedisSettings } from './options.js';
 
 const NEEDED = [7, 0];
@@ -8,8 +9,12 @@ const NEEDED_FOR_WAITAOF = [7, 2];
 
 /** Throws `ENGINE_REFUSED` when the server is too old; warns when it may throw our keys away. */
 export async function checkServer(connection: Connection, settings: RedisSettings, logger: Logger): Promise<void> {
-  const info = String(await connection.ask('info', []));
   const { where, waitAof } = settings;
+  const info = await connection.ask('info', []).then(String, (reason: unknown) => {
+    if (!isPermissionError(reason)) throw reason;
+    logger.warn(`Redis at ${where}: the user may not run INFO, so check yourself that maxmemory-policy is noeviction`);
+    return '';
+  });
   // Valkey says which Redis it stands in for.
   const version = /^redis_version:(\d+)\.(\d+)/m.exec(info);
   const found = [Number(version?.[1]), Number(version?.[2])];

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import type { Engine } from '@trunkline/bus';
 import { LOCAL_CERTIFICATE, LOCAL_KEY, describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
 import { RedisFixture, collect, publish } from './redis-fixture.js';
@@ -72,6 +72,27 @@ describeUnless(whyLeftOut('redis-server'), 'connecting to Redis', () => {
     await publish(engine, 'orders', ['after']);
     await until('the message arrives', () => values.includes('after'));
     expect(replica.cli('xrange', 'tl:{orders/0}:log', '-', '+')).toContain('after');
+  });
+
+  it('works for an ACL user without dangerous commands', async () => {
+    const printed = jest.spyOn(console, 'warn').mockImplementation(() => {}); // ioredis reports that it skips INFO.
+    fixture.defer(() => printed.mockRestore());
+    const server = await fixture.server();
+    server.cli('acl', 'setuser', 'app', 'on', '>secret', '~tl:*', '&tl:*', '+@all', '-@dangerous');
+    const engine = await fixture.engine({ url: server.url, username: 'app', password: 'secret' });
+    expect(await roundTrip(engine)).toEqual(['before']);
+    expect(fixture.warnings).toContain('maxmemory-policy');
+    expect(fixture.warnings).not.toContain('lacks');
+  });
+
+  it('names missing permissions at start-up, and writes nothing for a send that it rejects', async () => {
+    const server = await fixture.server();
+    await (await fixture.engine({ url: server.url })).ensure([{ channel: 'orders' }]);
+    server.cli('acl', 'setuser', 'app', 'on', '>secret', '~tl:*', 'resetchannels', '+@all', '-xtrim');
+    const engine = await fixture.engine({ url: server.url, username: 'app', password: 'secret' });
+    await expect(publish(engine, 'orders', ['rejected'])).rejects.toThrow('&tl:*');
+    expect(server.cli('xlen', 'tl:{orders/0}:log').trim()).toBe('0');
+    expect(fixture.warnings).toMatch(/lacks permission for PUBLISH, SUBSCRIBE, XTRIM/);
   });
 
   it('prefers the username and password options to those in the URL', async () => {
