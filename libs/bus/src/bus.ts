@@ -12,7 +12,7 @@ import { healthOf } from './health.js';
 import { Inbox } from './inbox.js';
 import type { Items } from './iterators.js';
 import type { Lane } from './lane.js';
-import { Lifecycle } from './lifecycle.js';
+import { type HandlerControl, Lifecycle } from './lifecycle.js';
 import { booleanOption, makeParts } from './make-parts.js';
 import { type ClassOf, nativeOf } from './native.js';
 import type {
@@ -312,6 +312,11 @@ export class Bus implements BusVerbs {
     return this.#lifecycle.start();
   }
 
+  /** For framework integrations: starts and stops the handlers separately from the connection. */
+  get handlerControl(): HandlerControl {
+    return this.#lifecycle;
+  }
+
   /** Stops fetching, lets what runs finish (at most `deadlineMs`), acknowledges, leaves, closes. Handlers may still send. */
   drain(deadlineMs: number): Promise<void> {
     return this.#lifecycle.close(deadlineMs);
@@ -366,7 +371,7 @@ export class Bus implements BusVerbs {
     const namesakes = [...this.#lanes].filter(([, other]) => other.spec.name === lane.spec.name);
     if (namesakes.length > 1) for (const [registered, other] of namesakes) other.name = registered;
     lane.onClose(() => this.#lanes.delete(name));
-    if (state !== 'new') this.#lifecycle.startLate(lane);
+    this.#lifecycle.add(lane);
     return lane;
   }
 }

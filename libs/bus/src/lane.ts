@@ -25,6 +25,8 @@ export interface LaneSpec {
   readonly isRepeated?: boolean;
   /** See `SubscriptionOptions`. */
   readonly isWork?: boolean;
+  /** Runs no application code, so it keeps reading until the bus closes. */
+  readonly isTable?: boolean;
   /** Channels that must be there before it reads. */
   readonly channels: readonly ChannelSpec[];
   /** Calls whose callers may give up. */
@@ -64,6 +66,8 @@ export class Lane implements HandlerLane {
   #failure: Error | undefined;
   #paused = false;
   #isGroupPaused = false;
+  #isHeld = false;
+  #deferredStart: (() => Promise<void>) | undefined;
   #closed = false;
 
   constructor(
@@ -88,9 +92,19 @@ export class Lane implements HandlerLane {
 
   /** Reads when it resolves. With a `retrier`, failed attempts are repeated until the lane is closed. */
   start(retrier?: StartRetrier): Promise<void> {
-    this.#starting ??= retrier === undefined ? this.#start() : this.#startWithRetries(retrier);
     this.#begin();
+    // A held group member would block its partitions. Only a lane that would otherwise miss messages subscribes, paused.
+    if (this.#isHeld && this.spec.mode.kind === 'group' && this.spec.from === 'earliest') {
+      this.#deferredStart = () => this.start(retrier);
+      return Promise.resolve();
+    }
+    this.#starting ??= retrier === undefined ? this.#start() : this.#startWithRetries(retrier);
     return this.#starting;
+  }
+
+  /** Delivers nothing until `ready` is called. Has no effect on a lane that has started. */
+  hold(): void {
+    if (this.#starting === undefined) this.#isHeld = true;
   }
 
   /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
@@ -100,6 +114,7 @@ export class Lane implements HandlerLane {
   }
 
   async ready(): Promise<void> {
+    this.#release();
     await this.#begun;
     await this.#starting;
   }
@@ -119,14 +134,14 @@ export class Lane implements HandlerLane {
 
   resume(): void {
     this.#paused = false;
-    if (!this.#isGroupPaused) this.#subscription?.resume();
+    if (!this.#mustPause) this.#subscription?.resume();
   }
 
   /** Its group was paused everywhere, or is no more. Its own button stays as it is. */
   groupPaused(isPaused: boolean): void {
     this.#isGroupPaused = isPaused;
     if (isPaused) this.#subscription?.pause();
-    else if (!this.#paused) this.#subscription?.resume();
+    else if (!this.#mustPause) this.#subscription?.resume();
   }
 
   /** Whether it reads, is paused, and nothing of it runs any more. */
@@ -179,7 +194,8 @@ export class Lane implements HandlerLane {
     const status = this.#subscription?.status();
     const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
     const failure = this.#failure?.message ?? blocked;
-    const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : (status?.state ?? this.#before());
+    const current = this.#isHeld ? 'waiting' : (status?.state ?? this.#before());
+    const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused everywhere' : undefined;
     const reason = failure ?? status?.reason ?? pausedBy;
     return {
@@ -218,6 +234,17 @@ export class Lane implements HandlerLane {
     }
   };
 
+  get #mustPause(): boolean {
+    return this.#paused || this.#isGroupPaused || this.#isHeld;
+  }
+
+  #release(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    if (!this.#mustPause && !this.#closed) this.#subscription?.resume();
+    this.#deferredStart?.().catch(() => {}); // `ready` reports it.
+  }
+
   #before(): 'waiting' | 'starting' {
     return this.#starting === undefined ? 'waiting' : 'starting';
   }
@@ -239,7 +266,7 @@ export class Lane implements HandlerLane {
     try {
       await this.spec.prepare?.();
       await this.parts.channels.make(channels);
-      const paused = this.#paused || this.#isGroupPaused;
+      const paused = this.#mustPause;
       const { engine } = this.parts;
       this.checkTransactions();
       const reading = {
@@ -256,7 +283,7 @@ export class Lane implements HandlerLane {
       this.#subscription = await engine.subscribe(options, this.deliver);
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;
-      if (this.#paused || this.#isGroupPaused) this.#subscription.pause();
+      if (this.#mustPause) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
     } catch (reason) {
       this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');

@@ -22,8 +22,21 @@ export interface BusComponents {
   readonly callers: Open['asking'];
 }
 
+/** Lets a framework run handlers for a shorter time than the bus is connected. */
+export interface HandlerControl {
+  /**
+   * Keeps handlers from consuming until `release`, including those registered later; `start` does not wait for them. A
+   * handler that the application waits for, through `ready()` or a request from this bus, is released early.
+   */
+  hold(): void;
+  /** Resolves when every handler is consuming, and rejects as `start` does. Does not wait with `connectInBackground`. */
+  release(): Promise<void>;
+  /** Closes every handler, waiting at most `deadlineMs` for running ones. Sending and tables keep working. */
+  stop(deadlineMs: number): Promise<void>;
+}
+
 /** The state of a bus. Connects its engine, starts its handlers, and closes them again. */
-export class Lifecycle {
+export class Lifecycle implements HandlerControl {
   readonly #parts: BusParts;
   readonly #components: BusComponents;
   readonly #background: BackgroundStart | undefined;
@@ -31,6 +44,8 @@ export class Lifecycle {
   #connected: Promise<void> | undefined;
   #started: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
+  /** Set while handlers are held. */
+  #held: { readonly released: Promise<void>; readonly release: () => void } | undefined;
 
   constructor(parts: BusParts, components: BusComponents, connectInBackground: boolean) {
     this.#parts = parts;
@@ -52,8 +67,33 @@ export class Lifecycle {
     return this.#started;
   }
 
-  /** Starts a handler that was registered after `start` began. */
-  startLate(lane: Lane): void {
+  hold(): void {
+    let release = (): void => {};
+    const released = new Promise<void>((resolve) => (release = resolve));
+    this.#held ??= { released, release };
+    for (const lane of this.#components.lanes.values()) lane.hold();
+  }
+
+  async release(): Promise<void> {
+    const held = this.#held;
+    if (held === undefined) return;
+    if (this.#parts.engine.negotiatesTransactions !== true) this.#checkTransactions();
+    this.#held = undefined;
+    held.release();
+    const consuming = this.#allReady();
+    if (this.#background === undefined) await consuming;
+    else consuming.catch(() => {}); // The background start reports it.
+  }
+
+  async stop(deadlineMs: number): Promise<void> {
+    const handlers = [...this.#components.lanes.values()].filter(({ spec }) => spec.isTable !== true);
+    await Promise.allSettled(handlers.map((lane) => lane.close(deadlineMs)));
+  }
+
+  /** Takes on a new handler, and starts it if `start` has already begun. */
+  add(lane: Lane): void {
+    if (this.#held !== undefined) lane.hold();
+    if (this.#state === 'new') return;
     this.#startLanes([lane], []).catch((reason: unknown) => {
       lane.failed(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
       if (this.#closed !== undefined) return;
@@ -68,6 +108,12 @@ export class Lifecycle {
 
   /** The promise that a send must wait for, or undefined if it can proceed. Throws `CLOSED` if the bus is not running. */
   beforeSend(contract: Contract, options: RequestOptions | undefined): Promise<void> | undefined {
+    if (this.#held !== undefined && isCall(contract)) {
+      // Otherwise a start-up hook would wait for a response that can only come after the hook.
+      const responding = this.#components.lanes.get(`respond ${contract.name}`)?.ready();
+      if (responding !== undefined && this.#state === 'running') return responding;
+      responding?.catch(() => {}); // The start reports it.
+    }
     if (this.#state === 'running' || this.#state === 'draining') return undefined;
     if (this.#state !== 'starting') throw this.notRunning(contract.name);
     if (this.#background === undefined) return this.#connected;
@@ -98,12 +144,18 @@ export class Lifecycle {
   async #connectAndBind(): Promise<void> {
     const { engine, logger } = this.#parts;
     const options = { logger: engineLogger(logger), willRetry: this.#background !== undefined };
+    const wasHeld = this.#held !== undefined;
     try {
       this.#connected = this.#step(() => engine.start(options));
       await this.#connected;
       if (this.#background !== undefined) this.#checkTransactions();
       this.#background?.sends.open();
       await this.#startLanes([...this.#components.lanes.values()], this.#components.declared);
+      if (this.#background !== undefined && wasHeld) {
+        // No caller waits for the held handlers of a background start, so their errors are reported here.
+        await this.#step(async () => await this.#held?.released);
+        await this.#allReady();
+      }
       if (this.#state === 'starting') this.#state = 'running';
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
@@ -122,6 +174,10 @@ export class Lifecycle {
       if (lane.health().state === 'waiting') lane.failed(error);
       if (this.#state === 'failed') lane.close(0).catch(() => {});
     }
+  }
+
+  async #allReady(): Promise<void> {
+    await Promise.all([...this.#components.lanes.values()].map((lane) => lane.ready()));
   }
 
   #checkTransactions(): void {

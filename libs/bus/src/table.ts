@@ -45,7 +45,16 @@ export class Table<T> {
     const mode = { kind: 'broadcast' } as const;
     this.lane = new Lane(
       parts,
-      { name: `table ${name}`, channel: name, mode, order: 'partition', concurrency: 1, from: 'latest', channels },
+      {
+        name: `table ${name}`,
+        channel: name,
+        mode,
+        order: 'partition',
+        concurrency: 1,
+        from: 'latest',
+        channels,
+        isTable: true,
+      },
       (delivery) => this.#take(delivery),
     );
   }

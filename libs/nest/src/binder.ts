@@ -1,15 +1,6 @@
+import type { Type } from '@nestjs/common';
 import {
-  Inject,
-  Injectable,
-  type OnApplicationBootstrap,
-  type OnApplicationShutdown,
-  type OnModuleDestroy,
-  type Type,
-} from '@nestjs/common';
-import { DiscoveryService, MetadataScanner, ModulesContainer } from '@nestjs/core';
-import { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
-import {
-  Bus,
+  type Bus,
   type Call,
   type Codec,
   type Contract,
@@ -24,94 +15,65 @@ import {
 import { DEFAULT_BUS } from './contract-metadata.js';
 import { dto } from './dto.js';
 import { misuse, outcomeOf } from './errors.js';
-import { type FoundHandler, exploreHandlers } from './explorer.js';
+import type { FoundHandler } from './explorer.js';
 import { logDisabled, logWhenBound } from './handler-log.js';
-import { HandlerRunner } from './handler-runner.js';
-import { configured } from './handler-settings.js';
+import type { HandlerRunner } from './handler-runner.js';
+import { checkSettingNames, configured } from './handler-settings.js';
 import { payloadIndex } from './parameters.js';
-import { MODULE_OPTIONS } from './module-options.js';
 import type { TrunklineModuleOptions } from './module-options.js';
-import { type RunHandler, WIRING, type Wiring } from './wiring.js';
+import type { RunHandler, Wiring } from './wiring.js';
 
-/** Any time will do: the timer is there, it has nothing to do. */
-const AWAKE_MS = 60_000;
 /** How long running handlers may take to finish when the application closes, ms, when the module does not say. */
 const DRAIN_MS = 10_000;
 
-/**
- * Binds decorated methods to the bus when the application starts, and lets them finish when it closes.
- *
- * Handlers stop in `onModuleDestroy`, while HTTP requests under way may still send; the bus closes in
- * `onApplicationShutdown`, behind them.
- */
-@Injectable()
-export class HandlerBinder implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
-  readonly #lanes: HandlerLane[] = [];
-  readonly #runner: HandlerRunner;
+/** Registers decorated methods with one bus. `AppLifecycle` decides when. */
+export class HandlerBinder {
+  readonly #own: FoundHandler[] = [];
+  /** The steps that `finish` has yet to run. */
+  readonly #pending: (() => void)[] = [];
 
   constructor(
-    private readonly bus: Bus,
-    @Inject(MODULE_OPTIONS) private readonly options: TrunklineModuleOptions,
-    @Inject(WIRING) private readonly wiring: Wiring,
-    private readonly discovery: DiscoveryService,
-    private readonly scanner: MetadataScanner,
-    modules: ModulesContainer,
-    contexts: ExternalContextCreator,
-  ) {
-    this.#runner = new HandlerRunner(contexts, modules);
-  }
-
-  async onApplicationBootstrap(): Promise<void> {
-    const handlers = exploreHandlers(this.discovery, this.scanner);
-    this.#checkBuses(handlers);
-    const own = handlers.filter((handler) => busOf(handler) === this.name);
-    for (const handler of configured(own, this.options.handlers)) {
-      if (handler.isEnabled) {
-        const lane = this.#bind(handler);
-        this.#lanes.push(lane);
-        logWhenBound(this.bus.logger, handler, lane);
-      } else {
-        logDisabled(this.bus.logger, handler);
-      }
-    }
-    // No timer of a bus keeps the process alive: waiting for a broker that is gone, it would end without a word.
-    const awake = setInterval(() => {}, AWAKE_MS);
-    try {
-      await this.bus.start();
-    } finally {
-      clearInterval(awake);
-    }
-  }
+    readonly bus: Bus,
+    private readonly options: TrunklineModuleOptions,
+    readonly wiring: Wiring,
+    private readonly runner: HandlerRunner,
+  ) {}
 
   /** The name of the bus that this one binds handlers to. */
   get name(): string {
     return this.options.name ?? DEFAULT_BUS;
   }
 
-  /** A handler of a bus that is not there would never run, and nobody would notice. */
-  #checkBuses(handlers: readonly FoundHandler[]): void {
-    const names = new Set<string>();
-    for (const { instance } of this.discovery.getProviders())
-      if (instance instanceof HandlerBinder) names.add(instance.name);
-    const lost = handlers.find((handler) => !names.has(busOf(handler)));
-    if (lost === undefined) return;
-    const wanted = busOf(lost) === DEFAULT_BUS ? 'a bus without a name' : `the bus "${busOf(lost)}"`;
-    throw misuse(`${lost.where} wants ${wanted}, and there is none; import TrunklineModule.forRoot with that name`);
+  get drainMs(): number {
+    return this.options.drainMs ?? DRAIN_MS;
   }
 
-  async onModuleDestroy(): Promise<void> {
-    this.wiring.closing();
-    const deadlineMs = this.options.drainMs ?? DRAIN_MS;
-    await Promise.all(this.#lanes.map((lane) => lane.close(deadlineMs)));
+  /** Registers those of the handlers that belong to this bus. */
+  bind(handlers: readonly FoundHandler[]): void {
+    const own = handlers.filter((handler) => busOf(handler) === this.name);
+    this.#own.push(...own);
+    for (const handler of configured(own, this.options.handlers)) {
+      if (handler.isEnabled) {
+        const lane = this.#bind(handler);
+        this.#pending.push(() => logWhenBound(this.bus.logger, handler, lane));
+      } else {
+        logDisabled(this.bus.logger, handler);
+      }
+    }
   }
 
-  async onApplicationShutdown(): Promise<void> {
-    await this.bus.drain(this.options.drainMs ?? DRAIN_MS);
+  /**
+   * Builds the pipelines of the registered handlers and lets them consume. This is a separate step because start-up hooks
+   * may add global enhancers or wrap methods.
+   */
+  finish(): void {
+    checkSettingNames(this.#own, this.options.handlers);
+    for (const step of this.#pending.splice(0)) step();
   }
 
   #bind(handler: FoundHandler): HandlerLane {
-    const { metadata, where } = handler;
-    try {
+    const { metadata } = handler;
+    return located(handler, () => {
       switch (metadata.verb) {
         case 'subscribe': {
           const contract =
@@ -131,10 +93,7 @@ export class HandlerBinder implements OnApplicationBootstrap, OnModuleDestroy, O
         case 'schedule':
           return this.bus.schedule(metadata.name, metadata.when, this.#void(handler), metadata.options);
       }
-    } catch (reason) {
-      if (reason instanceof Error) reason.message += ` (at ${where})`;
-      throw reason;
-    }
+    });
   }
 
   #respond(
@@ -156,13 +115,35 @@ export class HandlerBinder implements OnApplicationBootstrap, OnModuleDestroy, O
   }
 
   #run(handler: FoundHandler, isCall: boolean): RunHandler {
-    return this.wiring.handler(this.#runner.runner(handler, isCall), handler);
+    let run: RunHandler | undefined;
+    const build = (): RunHandler => (run = located(handler, () => this.runner.runner(handler, isCall)));
+    this.#pending.push(build);
+    // A responder that a start-up hook calls runs before `finish`.
+    return this.wiring.handler((payload, message) => (run ?? build())(payload, message), handler);
   }
 
   /** The bus does not look at what it resolves with; to drop that would cost a promise a message. */
   #void(handler: FoundHandler) {
     return this.#run(handler, false) as (...args: Parameters<RunHandler>) => Promise<void>;
   }
+}
+
+/** Adds the handler's name to the errors of `step`. */
+function located<T>({ where }: FoundHandler, step: () => T): T {
+  try {
+    return step();
+  } catch (reason) {
+    if (reason instanceof Error) reason.message += ` (at ${where})`;
+    throw reason;
+  }
+}
+
+/** Throws `MISUSE` for a handler whose bus does not exist. It would never run. */
+export function checkBuses(handlers: readonly FoundHandler[], binders: readonly HandlerBinder[]): void {
+  const lost = handlers.find((handler) => !binders.some(({ name }) => name === busOf(handler)));
+  if (lost === undefined) return;
+  const wanted = busOf(lost) === DEFAULT_BUS ? 'a bus without a name' : `the bus "${busOf(lost)}"`;
+  throw misuse(`${lost.where} wants ${wanted}, and there is none; import TrunklineModule.forRoot with that name`);
 }
 
 function busOf({ metadata }: FoundHandler): string {

@@ -15,27 +15,36 @@ export interface FoundHandler {
   readonly where: string;
 }
 
-/** Every handler, on any provider or controller of the application. */
-export function exploreHandlers(discovery: DiscoveryService, scanner: MetadataScanner): FoundHandler[] {
-  const found: FoundHandler[] = [];
-  const seen = new Set<object>();
-  const wrappers = [...discovery.getProviders(), ...discovery.getControllers()];
-  // A factory may return another provider's instance. The enhancers belong to the provider that Nest constructed.
-  const constructed = new Set<unknown>(wrappers.filter((one) => !one.isNotMetatype).map((one) => one.instance));
-  for (const wrapper of wrappers) {
-    if (wrapper.isNotMetatype && constructed.has(wrapper.instance)) continue;
-    const prototype = prototypeOf(wrapper);
-    if (prototype === undefined || wrapper.isAlias || seen.has(wrapper.instance)) continue;
-    seen.add(wrapper.instance);
-    for (const methodName of scanner.getAllMethodNames(prototype)) {
-      const method: unknown = Reflect.get(prototype, methodName);
-      if (typeof method !== 'function') continue;
-      for (const metadata of handlersOf(method)) {
-        found.push({ wrapper, methodName, metadata, where: `${prototype.constructor.name}.${methodName}` });
+/** Finds the handlers on the providers and controllers of an application. */
+export class HandlerExplorer {
+  readonly #seen = new Set<object>();
+
+  constructor(
+    private readonly discovery: DiscoveryService,
+    private readonly scanner: MetadataScanner,
+  ) {}
+
+  /** The handlers that no earlier call has returned. */
+  newHandlers(): FoundHandler[] {
+    const found: FoundHandler[] = [];
+    const wrappers = [...this.discovery.getProviders(), ...this.discovery.getControllers()];
+    // A factory may return another provider's instance. The enhancers belong to the provider that Nest constructed.
+    const constructed = new Set<unknown>(wrappers.filter((one) => !one.isNotMetatype).map((one) => one.instance));
+    for (const wrapper of wrappers) {
+      if (wrapper.isNotMetatype && constructed.has(wrapper.instance)) continue;
+      const prototype = prototypeOf(wrapper);
+      if (prototype === undefined || wrapper.isAlias || this.#seen.has(wrapper.instance)) continue;
+      this.#seen.add(wrapper.instance);
+      for (const methodName of this.scanner.getAllMethodNames(prototype)) {
+        const method: unknown = Reflect.get(prototype, methodName);
+        if (typeof method !== 'function') continue;
+        for (const metadata of handlersOf(method)) {
+          found.push({ wrapper, methodName, metadata, where: `${prototype.constructor.name}.${methodName}` });
+        }
       }
     }
+    return found;
   }
-  return found;
 }
 
 function prototypeOf({ instance }: InstanceWrapper): object | undefined {

@@ -37,8 +37,8 @@ export interface ConfiguredHandler extends FoundHandler {
 
 /**
  * The handlers of a bus with their settings, by the names of topics, queues, calls and schedules; a subscriber with a group
- * of its own is `orders.placed mail`, a broadcast `orders.placed broadcast`. Throws `MISUSE` for a name that no handler has,
- * and for what a handler cannot take.
+ * of its own is `orders.placed mail`, a broadcast `orders.placed broadcast`. Throws `MISUSE` for what
+ * a handler cannot take.
  */
 export function configured(
   handlers: readonly FoundHandler[],
@@ -48,14 +48,8 @@ export function configured(
   if (typeof settings !== 'object') {
     throw misuse(`handlers must be true, false or an object of settings by name, got ${JSON.stringify(settings)}`);
   }
-  const names = handlers.map(({ metadata }) => nameOf(metadata));
-  const lost = Object.keys(settings).find((name) => !names.includes(name));
-  if (lost !== undefined) {
-    const known = names.length === 0 ? 'there is none' : `there are ${names.toSorted().join(', ')}`;
-    throw misuse(`handlers["${lost}"]: no handler has that name; ${known}`);
-  }
-  return handlers.map((handler, at) => {
-    const name = names[at] ?? '';
+  return handlers.map((handler) => {
+    const name = nameOf(handler.metadata);
     const own = Object.hasOwn(settings, name) ? settings[name] : undefined;
     if (own === undefined) return { ...handler, isEnabled: true };
     if (typeof own !== 'object') {
@@ -67,6 +61,18 @@ export function configured(
     }
     return { ...handler, metadata: withSettings(handler.metadata, rest, name), isEnabled: enabled };
   });
+}
+
+/** Throws `MISUSE` for a name in the settings that no handler has. */
+export function checkSettingNames(
+  handlers: readonly FoundHandler[],
+  settings: boolean | Readonly<Record<string, HandlerSettings>> = true,
+): void {
+  const names = handlers.map(({ metadata }) => nameOf(metadata));
+  const lost = Object.keys(settings).find((name) => !names.includes(name));
+  if (lost === undefined) return;
+  const known = names.length === 0 ? 'there is none' : `there are ${names.toSorted().join(', ')}`;
+  throw misuse(`handlers["${lost}"]: no handler has that name; ${known}`);
 }
 
 function nameOf(metadata: HandlerMetadata): string {

@@ -1,12 +1,14 @@
 import { type DynamicModule, Module, type Provider } from '@nestjs/common';
-import { DiscoveryModule, DiscoveryService, HttpAdapterHost, MetadataScanner, ModulesContainer } from '@nestjs/core';
+import { DiscoveryModule, HttpAdapterHost, ModulesContainer } from '@nestjs/core';
 import { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
 import { Bus, type BusOptions, type Contract, TrunklineError } from '@trunkline/bus';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
 import { ServedDocument } from './async-api/served-document.js';
 import { HandlerBinder } from './binder.js';
 import { DEFAULT_BUS } from './contract-metadata.js';
+import { HandlerRunner } from './handler-runner.js';
 import { TrunklineHealthIndicator } from './health.js';
+import { TrunklineConsumersModule } from './lifecycle-modules.js';
 import {
   type ASYNC_OPTIONS_TYPE,
   ConfigurableModuleClass,
@@ -26,9 +28,10 @@ import { DIRECT, WIRING, type Wiring } from './wiring.js';
  * Trunkline in a Nest application. Import it once with `forRoot` or `forRootAsync`, or once for each `name` of several
  * buses. `Bus` is then injectable everywhere, and `@Subscribe`, `@Work` and `@Respond` work on providers and controllers.
  *
- * The bus starts when all modules are initialised (`onApplicationBootstrap`), before the application listens; start-up
- * fails when a handler is misused or, without `connectInBackground`, when the engine is unreachable. It drains when the
- * application closes: call `app.enableShutdownHooks()`, or SIGTERM ends the process without it.
+ * The bus sends from every lifecycle hook. Handlers start after the last `onApplicationBootstrap`, before the application
+ * listens, and have stopped before the first `onModuleDestroy`. Start-up fails when a handler is misused or, without
+ * `connectInBackground`, when the engine is unreachable. Call `app.enableShutdownHooks()`, or SIGTERM ends the process
+ * without waiting for handlers.
  */
 @Module({})
 export class TrunklineModule extends ConfigurableModuleClass {
@@ -74,24 +77,14 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
   };
   const binder: Provider = {
     provide: HandlerBinder,
-    inject: [
-      token,
-      MODULE_OPTIONS,
-      WIRING,
-      DiscoveryService,
-      MetadataScanner,
-      ModulesContainer,
-      ExternalContextCreator,
-    ],
+    inject: [token, MODULE_OPTIONS, WIRING, ModulesContainer, ExternalContextCreator],
     useFactory: (
       of: Bus,
       options: TrunklineModuleOptions,
       wiring: Wiring,
-      discovery: DiscoveryService,
-      scanner: MetadataScanner,
       modules: ModulesContainer,
       contexts: ExternalContextCreator,
-    ) => new HandlerBinder(of, { ...options, name }, wiring, discovery, scanner, modules, contexts),
+    ) => new HandlerBinder(of, { ...options, name }, wiring, new HandlerRunner(contexts, modules)),
   };
   const page: Provider = {
     provide: ServedDocument,
@@ -102,7 +95,7 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
   return {
     ...definition,
     global: isGlobal,
-    imports: [...(definition.imports ?? []), DiscoveryModule],
+    imports: [...(definition.imports ?? []), DiscoveryModule, TrunklineConsumersModule],
     providers: [
       ...(definition.providers ?? []),
       { provide: WIRING, useValue: DIRECT },

@@ -80,6 +80,11 @@ export class TrunklineServer
     this._status$.next('disconnected');
   }
 
+  /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
+  stopConsuming(): Promise<void> {
+    return this.bus.handlerControl.stop(this.#options.drainMs ?? DRAIN_MS);
+  }
+
   health(): BusHealth {
     return this.bus.health();
   }

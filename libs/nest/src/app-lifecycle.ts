@@ -1,0 +1,102 @@
+import { Inject, Injectable } from '@nestjs/common';
+import { DiscoveryService, MetadataScanner, ModulesContainer } from '@nestjs/core';
+import { Bus } from '@trunkline/bus';
+import { HandlerBinder, checkBuses } from './binder.js';
+import { HandlerExplorer } from './explorer.js';
+
+/** The interval of a timer that only keeps the process alive. */
+const KEEP_ALIVE_MS = 60_000;
+
+/** A `TrunklineServer`. Importing the class would load `@nestjs/microservices`, which is optional. */
+interface TransportServer {
+  readonly bus: Bus;
+  stopConsuming(): Promise<void>;
+}
+
+/**
+ * Connects, starts, stops and closes all buses of an application. Each step may be repeated, because Nest calls the hooks
+ * of a microservice twice.
+ */
+@Injectable()
+export class AppLifecycle {
+  readonly #discovery: DiscoveryService;
+  readonly #explorer: HandlerExplorer;
+  readonly #servers = new Set<TransportServer>();
+  #binders: readonly HandlerBinder[] = [];
+  #connected: Promise<void> | undefined;
+  #consuming: Promise<void> | undefined;
+
+  constructor(
+    @Inject(DiscoveryService) discovery: DiscoveryService,
+    @Inject(MetadataScanner) scanner: MetadataScanner,
+    @Inject(ModulesContainer) modules: ModulesContainer,
+  ) {
+    this.#discovery = discovery;
+    this.#explorer = new HandlerExplorer(discovery, scanner);
+    // Early Nest 11 has no such registry.
+    if (typeof modules.getRpcTargetRegistry !== 'function') return;
+    modules.getRpcTargetRegistry<Partial<TransportServer>>().subscribe((server) => {
+      if (server.bus instanceof Bus && server.stopConsuming !== undefined) this.#servers.add(server as TransportServer);
+    });
+  }
+
+  /** Registers the handlers without letting them consume, and connects. */
+  connect(): Promise<void> {
+    this.#connected ??= this.#startUpStep(async () => {
+      this.#findBinders();
+      for (const { bus } of this.#binders) bus.handlerControl.hold();
+      this.#bindNewHandlers();
+      for (const { bus } of this.#binders) await bus.start();
+    });
+    return this.#connected;
+  }
+
+  startConsuming(): Promise<void> {
+    this.#consuming ??= this.#startUpStep(async () => {
+      this.#bindNewHandlers(); // A hook may have loaded a module.
+      for (const binder of this.#binders) binder.finish();
+      await Promise.all(this.#binders.map(({ bus }) => bus.handlerControl.release()));
+    });
+    return this.#consuming;
+  }
+
+  async stopConsuming(): Promise<void> {
+    this.#findBinders(); // An application can be closed without having been initialized.
+    for (const { wiring } of this.#binders) wiring.closing();
+    await Promise.all([
+      ...this.#binders.map(({ bus, drainMs }) => bus.handlerControl.stop(drainMs)),
+      ...[...this.#servers].map((server) => server.stopConsuming()),
+    ]);
+  }
+
+  async close(): Promise<void> {
+    const results = await Promise.allSettled(this.#binders.map(({ bus, drainMs }) => bus.drain(drainMs)));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  #findBinders(): void {
+    const instances = this.#discovery.getProviders().map(({ instance }): unknown => instance);
+    this.#binders = instances.filter((instance) => instance instanceof HandlerBinder);
+  }
+
+  #bindNewHandlers(): void {
+    const handlers = this.#explorer.newHandlers();
+    checkBuses(handlers, this.#binders);
+    for (const binder of this.#binders) binder.bind(handlers);
+  }
+
+  /** Closes the buses if the step fails: Nest runs no shutdown hook then, and a connection would keep the process alive. */
+  async #startUpStep(step: () => Promise<void>): Promise<void> {
+    // No timer of a bus keeps the process alive, so it could exit silently while it waits for a broker.
+    const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS);
+    try {
+      await step();
+    } catch (reason) {
+      for (const { wiring } of this.#binders) wiring.closing();
+      await this.close().catch(() => {});
+      throw reason;
+    } finally {
+      clearInterval(keepAlive);
+    }
+  }
+}
