@@ -1,4 +1,3 @@
-import { AsyncResource } from 'node:async_hooks';
 import type { ExternalContextCreator } from '@nestjs/core';
 import { type Message, isPromise } from '@trunkline/bus';
 import { type NestInternals, withOverrides } from './nest-internals.js';
@@ -63,8 +62,7 @@ export class Enhancers {
       try {
         const args: unknown[] = [undefined, undefined];
         for (const parameter of parameters) args[parameter.index] = parameter.extractValue(payload, message);
-        // A scope of its own: what it enters into an AsyncLocalStorage must not reach the next message.
-        const result = resultOf(new AsyncResource('TrunklineHandler').runInAsyncScope(method, undefined, ...args));
+        const result = resultOf(method(...args));
         return isPromise(result) ? settled(result, payload, message) : result;
       } catch (reason) {
         return filtered(reason, payload, message).catch(failed);

@@ -1,4 +1,5 @@
 import { type Engine, engineLogger } from '@trunkline/bus';
+import { isolated } from './async-context.js';
 import { nestLogger } from './nest-logger.js';
 
 /** How many have started an engine and not closed it. */
@@ -8,7 +9,8 @@ const users = new WeakMap<Engine, number>();
  * The same engine for one of several users in a process: a bus, a `TrunklineServer`, clients. The first `start` connects
  * it, the last `close` closes it. Each user takes one of these for itself, and closes its own subscriptions before.
  *
- * The engine logs through the logger of the user that starts it, or through Nest's if that user passes none.
+ * The engine logs through the logger of the user that starts it, or through Nest's if that user passes none. Each
+ * delivery gets a clean async context.
  */
 export function sharedEngine(engine: Engine): Engine {
   let isMine = false;
@@ -18,7 +20,7 @@ export function sharedEngine(engine: Engine): Engine {
     users.set(engine, now);
     return now;
   };
-  const own: Pick<Engine, 'start' | 'close'> = {
+  const own: Pick<Engine, 'start' | 'close' | 'subscribe'> = {
     start: async (options = { logger: engineLogger(nestLogger()) }) => {
       if (!isMine) count(1);
       try {
@@ -33,10 +35,11 @@ export function sharedEngine(engine: Engine): Engine {
       const left = isMine ? count(-1) : (users.get(engine) ?? 0);
       if (left === 0) await engine.close();
     },
+    subscribe: (options, deliver) => engine.subscribe(options, isolated(deliver)),
   };
   return new Proxy(engine, {
     get(target, name) {
-      if (name === 'start' || name === 'close') return own[name];
+      if (name === 'start' || name === 'close' || name === 'subscribe') return own[name];
       const value: unknown = Reflect.get(target, name, target);
       return typeof value === 'function' ? (value.bind(target) as unknown) : value;
     },
