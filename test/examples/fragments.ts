@@ -33,6 +33,9 @@ export const withClaims = (engine: Engine) =>
 export const withPage = (engine: Engine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, asyncApi: { path: '/asyncapi' } });
 
+export const withoutGlobalGuards = (engine: Engine) =>
+  TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: { guards: false } });
+
 /** Of `@nestjs/config`, which is not installed here. */
 abstract class ConfigService {
   abstract get<T = string>(name: string): T | undefined;

@@ -3,10 +3,10 @@ import type { Message } from '@trunkline/bus';
 import { PARAMETERS_METADATA } from './contract-metadata.js';
 import { Enhancers } from './enhancers.js';
 import type { FoundHandler } from './explorer.js';
-import { type NestInternals, internalsOf, withOverrides } from './nest-internals.js';
-import { outcomeFilters } from './outcome-filters.js';
+import { type NestInternals, internalsOf, whileOverridden, withOverrides } from './nest-internals.js';
+import { filterRunner, isOutcome, outcomeFilters } from './outcome-filters.js';
 import { parametersFactory } from './parameters.js';
-import { resultOf, shortcuts } from './shortcuts.js';
+import { shortcuts } from './shortcuts.js';
 import type { RunHandler } from './wiring.js';
 
 /** `ExecutionContext.getType()` of handlers. */
@@ -14,6 +14,7 @@ export const CONTEXT_TYPE = 'trunkline';
 
 type Method = (...args: unknown[]) => unknown;
 type Run = (payload: unknown, message: Message) => Promise<unknown>;
+type Stages = Parameters<ExternalContextCreator['create']>[7];
 type Failed = (reason: unknown) => never;
 
 /** Wraps one handler method in its guards, interceptors, pipes and filters. */
@@ -49,7 +50,7 @@ function optimizedPipeline(
   const optimized = withOverrides(contexts, {
     getContextModuleKey: () => moduleKey,
     handlerMetadataStorage: singleEntryCache(),
-    filtersContextCreator: outcomeFilters(internals.filtersContextCreator),
+    filtersContextCreator: outcomeFilters(internals.filtersContextCreator, filterRunner(handler.where)),
     ...shortcuts(contexts, internals),
   });
   return {
@@ -65,19 +66,17 @@ function optimizedPipeline(
 
 /** Uses only public methods, called on Nest's own object, so it also works if the fields become `#private`. */
 function publicPipeline(contexts: ExternalContextCreator, handler: FoundHandler, moduleKey: string): HandlerPipeline {
-  const create = (instance: object, contextId?: ContextId): Run => {
-    // `create` is synchronous, so no other user of this object sees the override.
-    const own = Object.getOwnPropertyDescriptor(contexts, 'getContextModuleKey');
-    contexts.getContextModuleKey = () => moduleKey;
-    try {
-      const run = wrap(contexts, handler, instance, contextId);
-      // Microservice filters return observables, and rethrow through them.
-      return (payload, message) => run(payload, message).then(resultOf);
-    } finally {
-      if (own === undefined) Reflect.deleteProperty(contexts, 'getContextModuleKey');
-      else Object.defineProperty(contexts, 'getContextModuleKey', own);
-    }
-  };
+  const runFilters = filterRunner(handler.where);
+  const create = (instance: object, contextId?: ContextId): Run =>
+    whileOverridden(contexts, { getContextModuleKey: () => moduleKey }, () => {
+      const run = wrap(contexts, handler, instance, contextId, { guards: true, interceptors: true, filters: false });
+      const filters = filtersOnly(contexts, handler, instance, contextId);
+      return (payload, message) =>
+        run(payload, message).catch((reason: unknown) => {
+          if (isOutcome(reason)) throw reason;
+          return runFilters(reason, () => filters(payload, message, reason));
+        });
+    });
   return {
     singleton: (instance, failed) => {
       const run = create(instance);
@@ -87,7 +86,13 @@ function publicPipeline(contexts: ExternalContextCreator, handler: FoundHandler,
   };
 }
 
-function wrap(contexts: ExternalContextCreator, handler: FoundHandler, instance: object, contextId?: ContextId): Run {
+function wrap(
+  contexts: ExternalContextCreator,
+  handler: FoundHandler,
+  instance: object,
+  contextId?: ContextId,
+  stages?: Stages,
+): Run {
   return contexts.create(
     instance,
     methodOf(handler, instance),
@@ -96,7 +101,33 @@ function wrap(contexts: ExternalContextCreator, handler: FoundHandler, instance:
     parametersFactory,
     contextId,
     handler.wrapper.id,
+    stages,
+    CONTEXT_TYPE,
+  );
+}
+
+/** A pipeline that only gives its third argument to the handler's filters. */
+function filtersOnly(
+  contexts: ExternalContextCreator,
+  handler: FoundHandler,
+  instance: object,
+  contextId?: ContextId,
+): (payload: unknown, message: Message, reason: unknown) => Promise<unknown> {
+  const rethrow = (...args: unknown[]): never => {
+    throw args[2];
+  };
+  Object.setPrototypeOf(rethrow, methodOf(handler, instance)); // It inherits the method's `@UseFilters`.
+  const stages = { guards: false, interceptors: false, filters: true };
+  const name = `${handler.methodName}:filters`; // Nest caches parameter metadata by this name.
+  return contexts.create(
+    instance,
+    rethrow,
+    name,
     undefined,
+    undefined,
+    contextId,
+    handler.wrapper.id,
+    stages,
     CONTEXT_TYPE,
   );
 }

@@ -3,6 +3,7 @@ import type { Message } from '@trunkline/bus';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { outcomeOf } from './errors.js';
 import type { FoundHandler, HostModule } from './explorer.js';
+import type { WithGlobals } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from './wiring.js';
 
@@ -18,8 +19,10 @@ export interface TrunklineRequest {
 export class HandlerRunner {
   readonly #contexts: ExternalContextCreator;
   readonly #modules: ModulesContainer;
+  readonly #withGlobals: WithGlobals;
 
-  constructor(contexts: ExternalContextCreator, modules: ModulesContainer) {
+  constructor(contexts: ExternalContextCreator, modules: ModulesContainer, withGlobals: WithGlobals) {
+    this.#withGlobals = withGlobals;
     this.#contexts = contexts;
     this.#modules = modules;
   }
@@ -33,8 +36,8 @@ export class HandlerRunner {
     const [moduleKey, host] = this.#hostOf(handler);
     checkDeclaredEnhancers(handler, host);
     const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
-    if (wrapper.isDependencyTreeStatic()) return pipeline.singleton(wrapper.instance, failed);
-    const run = requestScoped(handler, host, pipeline);
+    if (wrapper.isDependencyTreeStatic()) return this.#withGlobals(() => pipeline.singleton(wrapper.instance, failed));
+    const run = requestScoped(handler, host, pipeline, this.#withGlobals);
     return (payload, message) => run(payload, message).catch(failed);
   }
 
@@ -49,6 +52,7 @@ function requestScoped(
   { wrapper }: FoundHandler,
   host: HostModule,
   pipeline: HandlerPipeline,
+  withGlobals: WithGlobals,
 ): (payload: unknown, message: Message) => Promise<unknown> {
   // The ModuleRef of the handler's own module: another module may provide the same token.
   const moduleRef = host.getProviderByKey<ModuleRef>(ModuleRef).instance;
@@ -59,6 +63,6 @@ function requestScoped(
     const parent: unknown = contextId.payload;
     moduleRef.registerRequestByContextId(isDurable ? parent : Object.assign(request, parent), contextId);
     const instance = await moduleRef.resolve<object>(wrapper.token, contextId, { strict: true });
-    return pipeline.scoped(instance, contextId)(payload, message);
+    return withGlobals(() => pipeline.scoped(instance, contextId))(payload, message);
   };
 }

@@ -9,6 +9,7 @@ export { proto } from './proto.js';
 export { nestLogger } from './nest-logger.js';
 export type { OnBus } from './contract-metadata.js';
 export type { MetricsRegistry } from './metrics/prometheus.js';
+export type { GlobalEnhancers } from './global-enhancers.js';
 export type { HandlerSettings } from './handler-settings.js';
 export type { AsyncApiPage, ModuleExtras, TrunklineModuleOptions } from './module-options.js';
 export { busToken, InjectBus } from './tokens.js';

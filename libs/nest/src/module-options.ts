@@ -1,6 +1,7 @@
 import { ConfigurableModuleBuilder } from '@nestjs/common';
 import type { BusOptions } from '@trunkline/bus';
 import type { Clock, Random } from '@trunkline/kernel';
+import type { GlobalEnhancers } from './global-enhancers.js';
 import type { HandlerSettings } from './handler-settings.js';
 import type { MetricsRegistry } from './metrics/prometheus.js';
 
@@ -31,6 +32,11 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
    * bus still sends. Default: `true`, every handler as its decorator declares it.
    */
   readonly handlers?: boolean | Readonly<Record<string, HandlerSettings>>;
+  /**
+   * Whether the application's global guards, interceptors, pipes and filters run on this bus's handlers. `false` turns off all
+   * of them, `{ guards: false }` one kind. Enhancers on a handler's class or method always run. Default: true.
+   */
+  readonly globalEnhancers?: boolean | GlobalEnhancers;
   /** Shows what messages this bus handles and sends, on the application's own HTTP server. Missing: nothing is served. */
   readonly asyncApi?: AsyncApiPage;
 }

@@ -5,6 +5,8 @@ type AsyncFunction = (...args: unknown[]) => Promise<unknown>;
 
 /** The exception filters of one handler. */
 export interface FilterChain {
+  /** A private field. */
+  readonly filters?: readonly { readonly exceptionMetatypes?: readonly object[] }[];
   next(reason: unknown, host: ArgumentsHost): unknown;
   invokeCustomFilters(reason: unknown, host: ArgumentsHost): unknown;
   setCustomFilters(filters: unknown[]): void;
@@ -47,4 +49,18 @@ export function internalsOf(contexts: ExternalContextCreator): NestInternals | u
 /** Returns a view of `contexts` with some members replaced. Nest's own object, which other libraries share, is unchanged. */
 export function withOverrides(contexts: ExternalContextCreator, overrides: object): ExternalContextCreator {
   return Object.assign(Object.create(contexts) as ExternalContextCreator, overrides);
+}
+
+/** Replaces members of one of Nest's objects during `run`, which must be synchronous so that nothing else sees them. */
+export function whileOverridden<T>(target: object, overrides: object, run: () => T): T {
+  const before = Object.keys(overrides).map((name) => [name, Object.getOwnPropertyDescriptor(target, name)] as const);
+  Object.assign(target, overrides);
+  try {
+    return run();
+  } finally {
+    for (const [name, own] of before) {
+      if (own === undefined) Reflect.deleteProperty(target, name);
+      else Object.defineProperty(target, name, own);
+    }
+  }
 }

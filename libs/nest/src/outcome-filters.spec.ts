@@ -1,28 +1,27 @@
 import type { ArgumentsHost } from '@nestjs/common';
 import { describe, expect, it } from '@jest/globals';
-import { Reject } from '@trunkline/bus';
-import { outcomeFilters } from './outcome-filters.js';
+import { filterRunner, outcomeFilters } from './outcome-filters.js';
 
 const host = {} as ArgumentsHost;
-const rejection = new Reject('invalid');
+const rejection = new Error('invalid');
 
 function chainOf(unmatched: unknown, ...filters: (() => unknown)[]) {
   const chain = {
-    filters,
+    list: filters,
     next: () => {
-      throw new Error('an outcome was logged');
+      throw new Error('Nest logged the error');
     },
     setCustomFilters(given: unknown[]) {
-      this.filters = given as typeof filters;
+      this.list = given as typeof filters;
     },
     invokeCustomFilters() {
-      return this.filters.length === 0 ? unmatched : this.filters[0]!();
+      return this.list.length === 0 ? unmatched : this.list[0]!();
     },
   };
-  return outcomeFilters({ create: () => chain }).create();
+  return outcomeFilters({ create: () => chain }, filterRunner('Worker.work')).create();
 }
 
-describe('a Reject', () => {
+describe('an error', () => {
   it.each([null, undefined])('is rethrown when Nest reports an unmatched filter as %s', async (unmatched) => {
     await expect(chainOf(unmatched).next(rejection, host)).rejects.toBe(rejection);
   });

@@ -1,6 +1,7 @@
 import type { ExternalContextCreator } from '@nestjs/core';
 import { isObservable, lastValueFrom } from 'rxjs';
 import type { NestInternals } from './nest-internals.js';
+import { keepingOutcome } from './outcome-interceptors.js';
 
 /** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
 export interface NestParameter {
@@ -18,7 +19,9 @@ type Intercept = NestInternals['interceptorsConsumer']['intercept'];
  */
 export function shortcuts(contexts: ExternalContextCreator, { interceptorsConsumer: consumer }: NestInternals): object {
   const intercept: Intercept = (interceptors, args, instance, callback, next, type) =>
-    interceptors.length === 0 ? next() : consumer.intercept(interceptors, args, instance, callback, next, type);
+    interceptors.length === 0
+      ? next()
+      : keepingOutcome((watched) => consumer.intercept(interceptors, args, instance, callback, watched, type), next);
   return {
     createPipesFn: (pipes: readonly unknown[], parameters: readonly NestParameter[]): unknown =>
       needNoPipes(pipes, parameters)

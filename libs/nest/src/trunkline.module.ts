@@ -1,11 +1,12 @@
 import { type DynamicModule, Module, type Provider } from '@nestjs/common';
-import { DiscoveryModule, HttpAdapterHost, ModulesContainer } from '@nestjs/core';
+import { ApplicationConfig, DiscoveryModule, HttpAdapterHost, ModulesContainer } from '@nestjs/core';
 import { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
 import { Bus, type BusOptions, type Contract, TrunklineError } from '@trunkline/bus';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
 import { ServedDocument } from './async-api/served-document.js';
 import { HandlerBinder } from './binder.js';
 import { DEFAULT_BUS } from './contract-metadata.js';
+import { selectGlobals } from './global-enhancers.js';
 import { HandlerRunner } from './handler-runner.js';
 import { TrunklineHealthIndicator } from './health.js';
 import { TrunklineConsumersModule } from './lifecycle-modules.js';
@@ -77,14 +78,18 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
   };
   const binder: Provider = {
     provide: HandlerBinder,
-    inject: [token, MODULE_OPTIONS, WIRING, ModulesContainer, ExternalContextCreator],
+    inject: [token, MODULE_OPTIONS, WIRING, ModulesContainer, ExternalContextCreator, ApplicationConfig],
     useFactory: (
       of: Bus,
       options: TrunklineModuleOptions,
       wiring: Wiring,
       modules: ModulesContainer,
       contexts: ExternalContextCreator,
-    ) => new HandlerBinder(of, { ...options, name }, wiring, new HandlerRunner(contexts, modules)),
+      config: ApplicationConfig,
+    ) => {
+      const runner = new HandlerRunner(contexts, modules, selectGlobals(config, options.globalEnhancers));
+      return new HandlerBinder(of, { ...options, name }, wiring, runner);
+    },
   };
   const page: Provider = {
     provide: ServedDocument,
@@ -113,7 +118,7 @@ export function makeBus(options: TrunklineModuleOptions): Bus {
   const fault = nodeVersionFault(); // Or the first thing that is missing fails somewhere, and says nothing of it.
   if (fault !== undefined) throw new TrunklineError('MISUSE', fault);
   const { name: _name, drainMs: _drainMs, handlers: _handlers, asyncApi: _page, traces, metrics, ...given } = options;
-  const { logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
+  const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
   const bus = new Bus(api === undefined ? all : traced(all, new Traces(api, all.engine.name)));

@@ -1,0 +1,38 @@
+import { Reject, RetryLater } from '@trunkline/bus';
+import { isObservable, lastValueFrom, tap } from 'rxjs';
+
+type Next = () => Promise<unknown>;
+
+/**
+ * Runs a handler's interceptors so that its `Reject` or `RetryLater` stands. Interceptors written for HTTP often replace
+ * every error, or turn it into a response. An interceptor can still throw an outcome of its own, or call the handler again.
+ */
+export async function keepingOutcome(intercept: (next: Next) => Promise<unknown>, next: Next): Promise<unknown> {
+  let outcome: Reject | RetryLater | undefined;
+  const record = (reason: unknown): void => {
+    if (isFinal(reason)) outcome = reason;
+  };
+  const watched: Next = () => {
+    outcome = undefined;
+    return next().then(
+      (result) => (isObservable(result) ? result.pipe(tap({ error: record })) : result),
+      (reason: unknown) => {
+        record(reason);
+        throw reason;
+      },
+    );
+  };
+  let result: unknown;
+  try {
+    result = await intercept(watched);
+    if (isObservable(result)) result = await lastValueFrom(result, { defaultValue: undefined });
+  } catch (reason) {
+    throw isFinal(reason) ? reason : (outcome ?? reason);
+  }
+  if (outcome !== undefined) throw outcome;
+  return result;
+}
+
+function isFinal(reason: unknown): reason is Reject | RetryLater {
+  return reason instanceof Reject || reason instanceof RetryLater;
+}
