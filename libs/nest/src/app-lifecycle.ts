@@ -1,8 +1,9 @@
-import { Inject, Injectable } from '@nestjs/common';
-import { DiscoveryService, MetadataScanner, ModulesContainer } from '@nestjs/core';
+import { Inject, Injectable, Logger } from '@nestjs/common';
+import { LazyModuleLoader, ModulesContainer } from '@nestjs/core';
 import { Bus } from '@trunkline/bus';
 import { HandlerBinder, checkBuses } from './binder.js';
-import { HandlerExplorer } from './explorer.js';
+import { type FoundHandler, HandlerExplorer } from './explorer.js';
+import { LoadedModules } from './loaded-modules.js';
 
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 60_000;
@@ -19,20 +20,16 @@ interface TransportServer {
  */
 @Injectable()
 export class AppLifecycle {
-  readonly #discovery: DiscoveryService;
-  readonly #explorer: HandlerExplorer;
+  readonly #modules: LoadedModules;
+  readonly #explorer = new HandlerExplorer((text) => new Logger('Trunkline').warn(text));
   readonly #servers = new Set<TransportServer>();
   #binders: readonly HandlerBinder[] = [];
   #connected: Promise<void> | undefined;
   #consuming: Promise<void> | undefined;
+  #isStopping = false;
 
-  constructor(
-    @Inject(DiscoveryService) discovery: DiscoveryService,
-    @Inject(MetadataScanner) scanner: MetadataScanner,
-    @Inject(ModulesContainer) modules: ModulesContainer,
-  ) {
-    this.#discovery = discovery;
-    this.#explorer = new HandlerExplorer(discovery, scanner);
+  constructor(@Inject(LazyModuleLoader) loader: LazyModuleLoader, @Inject(ModulesContainer) modules: ModulesContainer) {
+    this.#modules = new LoadedModules(modules, loader, () => this.#bindLazyHandlers());
     // Early Nest 11 has no such registry.
     if (typeof modules.getRpcTargetRegistry !== 'function') return;
     modules.getRpcTargetRegistry<Partial<TransportServer>>().subscribe((server) => {
@@ -61,6 +58,7 @@ export class AppLifecycle {
   }
 
   async stopConsuming(): Promise<void> {
+    this.#isStopping = true;
     this.#findBinders(); // An application can be closed without having been initialized.
     for (const { wiring } of this.#binders) wiring.closing();
     await Promise.all([
@@ -75,14 +73,26 @@ export class AppLifecycle {
   }
 
   #findBinders(): void {
-    const instances = this.#discovery.getProviders().map(({ instance }): unknown => instance);
+    const instances = this.#modules.all().map(({ providers }): unknown => providers.get(HandlerBinder)?.instance);
     this.#binders = instances.filter((instance) => instance instanceof HandlerBinder);
   }
 
   #bindNewHandlers(): void {
-    const handlers = this.#explorer.newHandlers();
-    checkBuses(handlers, this.#binders);
+    const handlers = this.#newHandlers();
     for (const binder of this.#binders) binder.bind(handlers);
+  }
+
+  /** Until start-up ends, `startConsuming` binds the handlers of lazy modules. */
+  async #bindLazyHandlers(): Promise<void> {
+    if (this.#consuming === undefined || this.#isStopping) return;
+    const handlers = this.#newHandlers();
+    if (handlers.length > 0) await Promise.all(this.#binders.map((binder) => binder.bindLate(handlers)));
+  }
+
+  #newHandlers(): FoundHandler[] {
+    const handlers = this.#explorer.newHandlers(this.#modules.all());
+    checkBuses(handlers, this.#binders);
+    return handlers;
   }
 
   /** Closes the buses if the step fails: Nest runs no shutdown hook then, and a connection would keep the process alive. */

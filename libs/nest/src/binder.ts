@@ -29,6 +29,7 @@ const DRAIN_MS = 10_000;
 /** Registers decorated methods with one bus. `AppLifecycle` decides when. */
 export class HandlerBinder {
   readonly #own: FoundHandler[] = [];
+  readonly #lanes: HandlerLane[] = [];
   /** The steps that `finish` has yet to run. */
   readonly #pending: (() => void)[] = [];
 
@@ -55,6 +56,7 @@ export class HandlerBinder {
     for (const handler of configured(own, this.options.handlers)) {
       if (handler.isEnabled) {
         const lane = this.#bind(handler);
+        this.#lanes.push(lane);
         this.#pending.push(() => logWhenBound(this.bus.logger, handler, lane));
       } else {
         logDisabled(this.bus.logger, handler);
@@ -69,6 +71,21 @@ export class HandlerBinder {
   finish(): void {
     checkSettingNames(this.#own, this.options.handlers);
     for (const step of this.#pending.splice(0)) step();
+  }
+
+  /** Binds the handlers of a module that was loaded after start-up: all of them, or none if one is misused. */
+  async bindLate(handlers: readonly FoundHandler[]): Promise<void> {
+    const first = this.#lanes.length;
+    try {
+      this.bind(handlers);
+      this.finish();
+    } catch (reason) {
+      this.#pending.length = 0;
+      await Promise.allSettled(this.#lanes.splice(first).map((lane) => lane.close(0)));
+      throw reason;
+    }
+    if (this.options.connectInBackground !== true)
+      await Promise.all(this.#lanes.slice(first).map((lane) => lane.ready()));
   }
 
   #bind(handler: FoundHandler): HandlerLane {
@@ -159,10 +176,9 @@ type AnyUpload = UploadCall<unknown, unknown, unknown, unknown, unknown, unknown
 /** The contract of a handler that was given by name: the payload's class is the type of the method's parameter. */
 function named<Made>(
   name: string,
-  { wrapper, methodName, where }: FoundHandler,
+  { prototype, methodName, where }: FoundHandler,
   make: (name: string, codec: Codec<object>) => Made,
 ): Made {
-  const prototype: object = Object.getPrototypeOf(wrapper.instance);
   const index = payloadIndex(prototype.constructor, methodName) ?? 0;
   const types: unknown = Reflect.getMetadata('design:paramtypes', prototype, methodName);
   const type: unknown = Array.isArray(types) ? types[index] : undefined;

@@ -30,7 +30,7 @@ export type HandlerMetadata = OnBus &
       }
   );
 
-/** Where handler decorators write, on the method itself. */
+/** Where handler decorators write: on the method itself, and on its prototype under its name. */
 export const HANDLERS_METADATA = 'trunkline:handlers';
 
 /** Where parameter decorators write, on the class under the method's name, in the form that Nest's contexts read. */

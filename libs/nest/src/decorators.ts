@@ -17,7 +17,8 @@ import type {
   WorkOptions,
 } from '@trunkline/bus';
 import type { Observable } from 'rxjs';
-import { type HandlerMetadata, HANDLERS_METADATA, type OnBus } from './contract-metadata.js';
+import type { HandlerMetadata, OnBus } from './contract-metadata.js';
+import { declareHandler } from './declarations.js';
 import { defaultParameters } from './parameters.js';
 
 /** What a handler may answer with: the value, a promise of it, or an Observable whose last value counts. */
@@ -118,8 +119,7 @@ function marked(metadata: HandlerMetadata): MethodDecorator {
   return (target, key, descriptor) => {
     const method: unknown = descriptor.value;
     if (typeof method !== 'function') throw new TypeError(`${String(key)}: a handler decorator belongs on a method`);
-    const before = handlersOf(method);
-    Reflect.defineMetadata(HANDLERS_METADATA, [...before, metadata], method);
+    declareHandler(target, key, method, metadata);
     defaultParameters(target, key);
     untypedImports(target, key);
   };
@@ -134,10 +134,4 @@ function untypedImports(target: object, key: string | symbol): void {
   if (!Array.isArray(types)) return;
   const known = types.map((type: unknown) => (type === Function ? Object : type));
   Reflect.defineMetadata('design:paramtypes', known, target, key);
-}
-
-/** What the decorators wrote on a method; empty for any other. */
-export function handlersOf(method: object): readonly HandlerMetadata[] {
-  const found: unknown = Reflect.getMetadata(HANDLERS_METADATA, method);
-  return Array.isArray(found) ? (found as HandlerMetadata[]) : [];
 }

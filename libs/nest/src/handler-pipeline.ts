@@ -3,6 +3,7 @@ import type { Message } from '@trunkline/bus';
 import { PARAMETERS_METADATA } from './contract-metadata.js';
 import { Enhancers } from './enhancers.js';
 import type { FoundHandler } from './explorer.js';
+import { methodOf } from './handler-method.js';
 import { type NestInternals, internalsOf, whileOverridden, withOverrides } from './nest-internals.js';
 import { filterRunner, isOutcome, outcomeFilters } from './outcome-filters.js';
 import { parametersFactory } from './parameters.js';
@@ -12,7 +13,6 @@ import type { RunHandler } from './wiring.js';
 /** `ExecutionContext.getType()` of handlers. */
 export const CONTEXT_TYPE = 'trunkline';
 
-type Method = (...args: unknown[]) => unknown;
 type Run = (payload: unknown, message: Message) => Promise<unknown>;
 type Stages = Parameters<ExternalContextCreator['create']>[7];
 type Failed = (reason: unknown) => never;
@@ -130,10 +130,6 @@ function filtersOnly(
     stages,
     CONTEXT_TYPE,
   );
-}
-
-function methodOf({ methodName }: FoundHandler, instance: object): Method {
-  return Reflect.get(instance, methodName) as Method;
 }
 
 /** Nest 11 caches parameter metadata by class name, which mixes up classes that share a name. Each handler gets its own cache. */

@@ -2,7 +2,7 @@ import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesC
 import type { Message } from '@trunkline/bus';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { outcomeOf } from './errors.js';
-import type { FoundHandler, HostModule } from './explorer.js';
+import { type FoundHandler, type HostModule, isSingleton } from './explorer.js';
 import type { WithGlobals } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from './wiring.js';
@@ -36,7 +36,7 @@ export class HandlerRunner {
     const [moduleKey, host] = this.#hostOf(handler);
     checkDeclaredEnhancers(handler, host);
     const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
-    if (wrapper.isDependencyTreeStatic()) return this.#withGlobals(() => pipeline.singleton(wrapper.instance, failed));
+    if (isSingleton(wrapper)) return this.#withGlobals(() => pipeline.singleton(wrapper.instance, failed));
     const run = requestScoped(handler, host, pipeline, this.#withGlobals);
     return (payload, message) => run(payload, message).catch(failed);
   }
@@ -47,7 +47,7 @@ export class HandlerRunner {
   }
 }
 
-/** Resolves the handler's class, and its request-scoped dependencies, for each message. */
+/** Resolves a request-scoped or transient handler, with its dependencies, for each message. */
 function requestScoped(
   { wrapper }: FoundHandler,
   host: HostModule,

@@ -7,11 +7,11 @@ import {
   type OnModuleDestroy,
   type OnModuleInit,
 } from '@nestjs/common';
-import { DiscoveryModule, ModulesContainer } from '@nestjs/core';
+import { ModulesContainer } from '@nestjs/core';
 import { AppLifecycle } from './app-lifecycle.js';
 
 /** Its hooks run before those of all other modules at start-up, and after them at shutdown. */
-@Module({ imports: [DiscoveryModule], providers: [AppLifecycle], exports: [AppLifecycle] })
+@Module({ providers: [AppLifecycle], exports: [AppLifecycle] })
 export class TrunklineConnectionModule implements OnModuleInit, OnApplicationShutdown {
   constructor(
     @Inject(AppLifecycle) private readonly lifecycle: AppLifecycle,
