@@ -168,6 +168,11 @@ describe('the programs', () => {
     await broker.stop();
   });
 
+  it('trunkline names ioredis, without a stack trace, for a Redis target', async () => {
+    const listing = project.run('trunkline', 'queues', 'list', '--brokers', `redis://127.0.0.1:${await freePort()}`);
+    await expect(listing).rejects.toThrow(/\ntrunkline: The Redis engine .* npm install ioredis\s*$/);
+  });
+
   it('trunkline dev shows the three patterns', async () => {
     const dev = project.start('trunkline', ['dev', '--port', '0']);
     const [, brokers = ''] = await dev.printed(/^ready (\S+)\n/m);

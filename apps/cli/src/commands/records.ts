@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { PLACES } from '../core/time.js';
 import { FORMAT_HELP, type Template, parseTemplate } from '../records/template.js';
-import { contractsOption, count, duration, pairs, place, running } from './run.js';
+import { contractsOption, count, duration, pairList, place, running } from './run.js';
 
 const LAST = 10;
 
@@ -18,7 +18,7 @@ export function addRecords(program: Command): void {
     .description('send messages: the given values, or the lines of a file or of standard input')
     .option('-k, --key <key>', 'key of the messages')
     .option('-K, --key-separator <text>', 'split each line into key and value at this text')
-    .option('-H, --header <name=value>', 'add a header; repeatable', pairs)
+    .option('-H, --header <name=value>', 'add a header; repeatable', pairList)
     .option('-p, --partition <number>', 'partition to send to (default: chosen by the key)', count(0))
     .option('-f, --file <path>', 'read the messages from a file')
     .addOption(

@@ -78,9 +78,17 @@ export function count(least: number, most = 1_000_000_000): (text: string) => nu
 
 /** `name=value`, as often as it is said. */
 export function pairs(text: string, before: Readonly<Record<string, string>> = {}): Record<string, string> {
+  return { ...before, ...Object.fromEntries(pairList(text)) };
+}
+
+/** Like `pairs`, but a name may repeat. */
+export function pairList(
+  text: string,
+  before: readonly (readonly [string, string])[] = [],
+): (readonly [string, string])[] {
   const at = text.indexOf('=');
   if (at < 1) throw new InvalidArgumentError('Expected name=value.');
-  return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
+  return [...before, [text.slice(0, at), text.slice(at + 1)]];
 }
 
 /** As often as it is said. */

@@ -51,6 +51,8 @@ export function lastWords(reason: unknown): LastWords {
     const said = reason.message.replace(/^\[\w+\] /, '').replace('the broker refused', sentence);
     return { text: `${said} (${String(code)})`, exitCode: code === 'MISUSE' ? WRONG_USAGE : FAILED };
   }
+  // An optional peer, such as ioredis, is missing. The message has the install command.
+  if (code === 'MODULE_NOT_FOUND' && reason.cause !== undefined) return { text: reason.message, exitCode: FAILED };
   // The system's own: a file that is not there, a port that is taken.
   if (typeof code === 'string' && /^E[A-Z]+$/.test(code)) return { text: reason.message, exitCode: FAILED };
   return { text: `internal error: ${reason.stack ?? reason.message}`, exitCode: DEFECT };

@@ -31,7 +31,7 @@ export function letterText(letter: DeadLetter): string {
   const from = `${origin.channel} ${origin.partition}/${origin.offset}`;
   const said = key === null ? '' : `, key ${plainText(payloadText(key) ?? '')}`;
   return [
-    `${offset}  ${showTime(diedAtMs)}  ${plainText(error.code)}: ${plainText(error.text)}${isRedriven ? ' (sent back)' : ''}`,
+    `${offset}  ${showTime(diedAtMs)}  ${plainText(error.code)}: ${plainText(error.text.replace(`[${error.code}] `, ''))}${isRedriven ? ' (sent back)' : ''}`,
     `  from ${plainText(from)}${said}, attempts: ${attempts}`,
     `  ${plainText(payloadText(value) ?? '(tombstone)')}`,
     ...stack.map((line) => `    ${plainText(line, true)}`),

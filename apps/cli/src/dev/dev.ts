@@ -40,7 +40,8 @@ function isAddressInUse(reason: unknown): boolean {
 /** Example commands for each messaging pattern. */
 export function whatToTry(bootstrap: string): string {
   const setup = bootstrap === BROKER_DEFAULT ? '' : `\n  export TRUNKLINE_BROKERS=${bootstrap}\n`;
-  return `A sample service is running and logs here what it handles. In another terminal:
+  return `A sample service is running and logs here what it handles. Try these in another terminal.
+If trunkline is not on your PATH, put "npm exec --no --" before each.
 ${setup}
 Topic: every subscribing service gets each event
   trunkline produce sample.events '{"order":1}'

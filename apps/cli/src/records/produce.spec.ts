@@ -144,6 +144,11 @@ it('names the message that the broker rejects', async () => {
   expect([code, stderr]).toEqual([1, expect.stringMatching(/input.txt, line 1: .*MESSAGE_TOO_LARGE/)]);
 });
 
+it('keeps a header that is given twice', async () => {
+  await cli.output('produce', topic, 'a', '-H', 'via=1', '-H', 'via=2');
+  expect(await cli.output('consume', topic, '--format', '%h')).toBe('via=1,via=2');
+});
+
 it('sets the content-type header only when asked', async () => {
   await cli.output('produce', topic, 'a', '--content-type', 'text/plain', '-H', 'source=shell');
   await cli.output('produce', topic, 'b');

@@ -9,7 +9,7 @@ import { failure, sendAll } from './send-all.js';
 import { mustBeThere } from './there.js';
 
 export interface ProduceOptions extends InputOptions, ContractsOption {
-  readonly header?: Readonly<Record<string, string>>;
+  readonly header?: readonly (readonly [name: string, value: string])[];
   readonly partition?: number;
   readonly keepPartitions?: boolean;
   readonly keepTimestamps?: boolean;
@@ -26,18 +26,17 @@ export async function produce(
 ): Promise<void> {
   checkOptions(values, options);
   const { print, host } = session;
-  const { file, header = {} } = options;
+  const { file, header = [] } = options;
   const converter = await messageConverter(topic, options);
-  const contentType = options.contentType ?? converter?.contentType ?? header['content-type'];
-  if (contentType !== (header['content-type'] ?? contentType)) {
-    throw new UsageFault(
-      `the header content-type=${header['content-type']} contradicts the content type ${contentType}`,
-    );
+  const typeHeader = new Map(header).get('content-type');
+  const contentType = options.contentType ?? converter?.contentType ?? typeHeader;
+  if (contentType !== (typeHeader ?? contentType)) {
+    throw new UsageFault(`the header content-type=${typeHeader} contradicts the content type ${contentType}`);
   }
-  const given = new Map(
-    Object.entries({ ...header, ...(contentType !== undefined && { 'content-type': contentType }) }),
-  );
-  const headers = [...given].map(([key, value]) => ({ key, value: utf8(value) }));
+  const headers = header.map(([key, value]) => ({ key, value: utf8(value) }));
+  if (typeHeader === undefined && contentType !== undefined)
+    headers.push({ key: 'content-type', value: utf8(contentType) });
+  const given = new Set(headers.map(({ key }) => key));
   const partitions = await mustBeThere(session, topic, options.partition);
   const destination = await destinationOf(session, topic, options, contentType);
 
