@@ -9,6 +9,7 @@ import {
   type SubscriptionStatus,
   historyOffset,
 } from '@trunkline/bus';
+import { soon } from '@trunkline/kernel';
 import { type MemoryGroup, type Member } from './group.js';
 import type { MemorySettings } from './options.js';
 import type { MemoryPartition } from './partition.js';
@@ -94,7 +95,8 @@ export class MemorySubscription implements Subscription, Member {
     const wake = (): void => {
       if (isQueued) return;
       isQueued = true;
-      queueMicrotask(() => {
+      // Not queueMicrotask, which Jest's fake timers replace.
+      soon(() => {
         isQueued = false;
         this.#read(partition);
       });

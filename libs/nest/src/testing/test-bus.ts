@@ -180,6 +180,11 @@ async function readable<T>(read: () => Promise<T>): Promise<T | undefined> {
  */
 export async function createTestBus({ engine, seed = 1, startAt, logger }: TestBusOptions = {}): Promise<TestBus> {
   if (engine !== undefined) {
+    // Jest and Vitest mark their fake timer functions with this property.
+    if ('clock' in setTimeout) {
+      const remedy = 'turn fake timers off, or leave out the engine and move time with bus.time.pass()';
+      throw new TrunklineError('MISUSE', `createTestBus: the ${engine.name} engine needs real timers; ${remedy}`);
+    }
     if (startAt === undefined) return new TestBus(engine, nodeClock, seed, logger);
     throw new TrunklineError('MISUSE', `startAt: the engine ${engine.name} lives in real time; leave one of them out`);
   }
