@@ -20,7 +20,10 @@ export async function startBroker(values: ReadonlyMap<string, string>, world: Br
 /** A start's failure as the bus tells it. */
 export function asStartError(reason: unknown): Error {
   if (reason instanceof ConfigFault) return new TrunklineError('MISUSE', reason.message, { cause: reason });
-  if (reason instanceof StartFault) return new TrunklineError('ENGINE_UNAVAILABLE', reason.message, { cause: reason });
+  if (reason instanceof StartFault) {
+    const message = reason.message.replace('--data-dir (log.dirs)', 'the option dataDir');
+    return new TrunklineError('ENGINE_UNAVAILABLE', message, { cause: reason });
+  }
   return asError(reason);
 }
 
