@@ -83,6 +83,7 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
     partitions: 1,
     retentionMs: REQUEST_RETENTION_MS,
     flush: 'os' as const,
+    isInternal: true,
   };
   return [own, control];
 }

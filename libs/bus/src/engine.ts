@@ -106,6 +106,8 @@ export interface ChannelSpec {
   readonly isWork?: boolean;
   /** The newest message of each key is kept for ever if the channel is made now; older ones may go. Overrules `retentionMs`. */
   readonly compact?: boolean;
+  /** The bus needs it for itself. If it is deleted while a subscription reads it, the engine may create it again. */
+  readonly isInternal?: boolean;
 }
 
 export type SubscriptionMode =
@@ -149,6 +151,8 @@ export interface SubscriptionOptions {
   readonly from: 'earliest' | 'latest';
   /** Told when a partition goes while some of its deliveries still run: whoever has it now gets those messages again. */
   readonly lost?: (channel: string, partition: number) => void;
+  /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
+  readonly recreated?: (channel: string) => void;
   /** Its messages are jobs, which may take long: a partition that moves waits longer for those that run. */
   readonly isWork?: boolean;
   /** Wants `Delivery.deaths`: a message that ends its process again and again is given up. For groups. */

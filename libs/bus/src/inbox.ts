@@ -75,7 +75,7 @@ export class Inbox {
         throw new TrunklineError('UNSUPPORTED', detail);
       }
       const { inboxPartitions: partitions, inboxRetentionMs: retentionMs } = limits;
-      await channels.make([{ channel, partitions, retentionMs, flush: 'os' }]);
+      await channels.make([{ channel, partitions, retentionMs, flush: 'os', isInternal: true }]);
       this.#subscription = await engine.subscribe(
         {
           channels: [channel],

@@ -27,6 +27,8 @@ export interface LaneSpec {
   readonly isWork?: boolean;
   /** Runs no application code, so it keeps reading until the bus closes. */
   readonly isTable?: boolean;
+  /** See `SubscriptionOptions`. */
+  readonly recreated?: (channel: string) => void;
   /** Channels that must be there before it reads. */
   readonly channels: readonly ChannelSpec[];
   /** Calls whose callers may give up. */
@@ -278,6 +280,7 @@ export class Lane implements HandlerLane {
         from,
         paused,
         ...repeated,
+        ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
       };
       const options = transactional ? { ...reading, transactional } : reading;
       this.#subscription = await engine.subscribe(options, this.deliver);

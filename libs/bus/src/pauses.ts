@@ -8,7 +8,7 @@ import type { BusParts } from './parts.js';
 import { readHistory } from './reading.js';
 
 /** Which groups are paused: the key is the group, the value {@link PAUSED}, or null once it goes on. */
-export const PAUSES: ChannelSpec = { channel: 'trunkline.pauses', partitions: 1, compact: true };
+export const PAUSES: ChannelSpec = { channel: 'trunkline.pauses', partitions: 1, compact: true, isInternal: true };
 export const PAUSED = utf8('paused');
 
 /** Beyond that the oldest are forgotten, for handlers that are registered later. */
@@ -61,7 +61,14 @@ export class Pauses {
     try {
       await channels.make([PAUSES]);
       this.#subscription = await engine.subscribe(
-        { channels: [PAUSES.channel], mode: { kind: 'broadcast' }, order: 'partition', concurrency: 1, from: 'latest' },
+        {
+          channels: [PAUSES.channel],
+          mode: { kind: 'broadcast' },
+          order: 'partition',
+          concurrency: 1,
+          from: 'latest',
+          recreated: () => this.#reset(),
+        },
         (delivery) => this.#receive(delivery),
       );
       if (!engine.features.replay) return;
@@ -88,6 +95,12 @@ export class Pauses {
       if (lane.isDrained) this.#answer(headers);
     }
     return DONE;
+  }
+
+  /** The pauses were deleted with their channel, so a process that starts now would not be paused either. */
+  #reset(): void {
+    this.#groups.clear();
+    for (const lane of this.lanes()) lane.groupPaused(false);
   }
 
   #remember(group: string, said: Said): void {

@@ -15,7 +15,7 @@ export interface TableOptions {
   readonly keysMax?: number;
 }
 
-interface Row<T> extends LogPosition {
+interface Row<T> extends LogPosition, Pick<Delivery, 'partition' | 'timestampMs'> {
   /** null: deleted. Remembered until the past is read, or an older value would come back. */
   readonly value: T | null;
 }
@@ -31,6 +31,8 @@ export class Table<T> {
   readonly #keysMax: number;
   #reading: Promise<void> | undefined;
   #isRead = false;
+  /** How often the topic was re-created. A record that was read before the last time is discarded. */
+  #generation = 0;
   #failure: TrunklineError | undefined;
 
   constructor(
@@ -54,6 +56,7 @@ export class Table<T> {
         from: 'latest',
         channels,
         isTable: true,
+        recreated: () => this.#reset(),
       },
       (delivery) => this.#take(delivery),
     );
@@ -95,7 +98,13 @@ export class Table<T> {
     }
   }
 
+  #reset(): void {
+    this.#generation += 1;
+    this.#rows.clear();
+  }
+
   async #take(delivery: Delivery): Promise<void> {
+    const generation = this.#generation;
     if (delivery.key === null) return;
     const key = fromUtf8(delivery.key);
     let value: T | null = null;
@@ -107,10 +116,11 @@ export class Table<T> {
       this.parts.logger.warn(`${this.lane.name}: left out`, { place: `${channel}/${partition}/${offset}`, error });
       return;
     }
-    if (!isNewer(delivery, this.#rows.get(key))) return;
+    const row = this.#rows.get(key);
+    if (generation !== this.#generation || (row !== undefined && !replaces(delivery, row))) return;
+    const { partition, offset, epoch = 0, timestampMs } = delivery;
     this.#rows.delete(key);
-    if (value !== null || !this.#isRead)
-      this.#rows.set(key, { offset: delivery.offset, epoch: delivery.epoch ?? 0, value });
+    if (value !== null || !this.#isRead) this.#rows.set(key, { partition, offset, epoch, timestampMs, value });
     if (this.#rows.size <= this.#keysMax) return;
     this.#rows.clear();
     const detail = `${this.lane.name}: more than ${this.#keysMax} keys; raise keysMax if the memory is there`;
@@ -121,4 +131,11 @@ export class Table<T> {
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.#isRead) throw new TrunklineError('MISUSE', `${this.lane.name}: is not read yet; await ready() first`);
   }
+}
+
+/** A key moves when partitions are added. Offsets of different partitions cannot be compared, so timestamps decide there. */
+function replaces(record: Delivery, known: Row<unknown>): boolean {
+  if (record.partition === known.partition) return isNewer(record, known);
+  if (record.timestampMs !== known.timestampMs) return record.timestampMs > known.timestampMs;
+  return record.partition > known.partition;
 }

@@ -4,7 +4,7 @@ import { ZERO_UUID, silentLogger } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import { CreateTopics, Metadata, errorCode } from '@trunkline/protocol';
 import { ManualClock, ScriptedCluster, SimRandom } from '@trunkline/testing';
-import { Channels, partitionCount } from './channels.js';
+import { Channels, existingTopic } from './channels.js';
 import { kafkaSettings } from './options.js';
 
 const LED = { epoch: 1 };
@@ -42,7 +42,10 @@ class World {
   }
 
   count(then?: Readonly<Record<number, () => void>>): Promise<{ said: string; afterMs: number }> {
-    return this.#watch(partitionCount(this.#client.cluster, 'mail'), then);
+    return this.#watch(
+      existingTopic(this.#client.cluster, 'mail').then(({ partitions }) => partitions.length),
+      then,
+    );
   }
 
   /** Lets time go on; `then`: what happens meanwhile, by milliseconds. Answers how it ended, and when. */

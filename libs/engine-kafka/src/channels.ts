@@ -1,6 +1,6 @@
 import { type ChannelSpec, TrunklineError } from '@trunkline/bus';
-import { Admin, type Cluster, type KafkaError, type NewTopic } from '@trunkline/client';
-import type { Logger } from '@trunkline/kernel';
+import { Admin, type Cluster, type KafkaError, type NewTopic, type TopicImage } from '@trunkline/client';
+import { type Logger, asError } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
@@ -21,13 +21,13 @@ const JOBS_KEPT_MS = 604_800_000;
 /** How long a broker may take to hear of a topic that another has made. */
 const HEARD_MS = 5_000;
 
-/** The partitions of a topic that was made before. Rejects with ENGINE_REFUSED when no broker knows of it. */
-export async function partitionCount(cluster: Cluster, channel: string): Promise<number> {
+/** A topic that was created earlier. Rejects with ENGINE_REFUSED when no broker knows of it. */
+export async function existingTopic(cluster: Cluster, channel: string): Promise<TopicImage> {
   const { clock } = cluster.ports;
   const untilMs = clock.monotonicMs() + HEARD_MS;
   for (;;) {
     const topic = await cluster.topic(channel);
-    if (topic !== undefined && topic.partitions.length > 0) return topic.partitions.length;
+    if (topic !== undefined && topic.partitions.length > 0) return topic;
     if (clock.monotonicMs() >= untilMs) {
       throw new TrunklineError('ENGINE_REFUSED', `topic ${channel} does not exist; make it before (ensure)`);
     }
@@ -40,6 +40,10 @@ export class Channels {
   /** Whether the brokers know our flush mode per topic; undefined until one of them was asked. */
   #knowsFlush: boolean | undefined;
   readonly #admin: Admin;
+  /** The specs of the topics that `ensure` has created or found. */
+  readonly #ensured = new Map<string, ChannelSpec>();
+  readonly #restoring = new Set<string>();
+  #isClosed = false;
 
   constructor(
     private readonly cluster: Cluster,
@@ -50,7 +54,25 @@ export class Channels {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#admin.close();
+  }
+
+  /** Creates a topic again, in the background, if it was ensured earlier and has been deleted since. */
+  restore(channel: string): void {
+    const spec = this.#ensured.get(channel);
+    if (spec === undefined || this.#restoring.has(channel)) return;
+    this.#restoring.add(channel);
+    void this.#createMissing([spec])
+      .catch((reason: unknown) => {
+        if (!this.#isClosed) this.logger.warn(`cannot restore topic ${channel}`, { error: asError(reason).message });
+      })
+      .finally(() => this.#restoring.delete(channel));
+  }
+
+  /** The same, but only for the bus's own topics: a subscriber does not undo the deletion of an application's topic. */
+  restoreInternal(channel: string): void {
+    if (this.#ensured.get(channel)?.isInternal === true) this.restore(channel);
   }
 
   /**
@@ -59,6 +81,11 @@ export class Channels {
    * does not help.
    */
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
+    await this.#createMissing(specs);
+    for (const spec of specs) if (!this.#ensured.has(spec.channel)) this.#ensured.set(spec.channel, spec);
+  }
+
+  async #createMissing(specs: readonly ChannelSpec[]): Promise<void> {
     const { clock } = this.cluster.ports;
     const deadlineMs = clock.monotonicMs() + this.settings.deliveryTimeoutMs;
     const shortage = new BrokerShortage(this.cluster);
@@ -139,6 +166,7 @@ export class Channels {
       const name = spec.channel;
       const error = made.get(name)?.error;
       if (error === undefined) {
+        if (this.#ensured.has(name)) this.logger.warn(`topic ${name} was deleted and has been created again, empty`);
         if (withFlush && spec.flush === 'os') this.#knowsFlush = true;
         const keptMs = Number(made.get(name)?.value?.configs?.get('retention.ms') ?? -1);
         if (spec.isWork === true && keptMs >= 0 && keptMs < JOBS_KEPT_MS) brief.push(name);

@@ -87,7 +87,12 @@ export class KafkaEngine implements Engine {
     this.#ownLogger = options.logger;
     this.messageBytesMax = this.#settings.messageBytesMax;
     const { clock = nodeClock, random = nodeRandom } = ports;
-    this.#shared = { open: new Set(), solitude: new Solitude(clock), self: random.uuid() };
+    this.#shared = {
+      open: new Set(),
+      solitude: new Solitude(clock),
+      self: random.uuid(),
+      restoreInternal: (channel) => this.#running?.channels.restoreInternal(channel),
+    };
   }
 
   get features(): EngineFeatures {
@@ -175,8 +180,8 @@ export class KafkaEngine implements Engine {
     } finally {
       this.#connecting = undefined;
     }
-    const publisher = new Publisher(client.cluster, this.#settings);
     const channels = new Channels(client.cluster, this.#settings, logger);
+    const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
     this.#running = { client, publisher, channels, features: Object.freeze({ ...FEATURES, transactions }) };
   }
 

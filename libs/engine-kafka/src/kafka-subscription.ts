@@ -10,14 +10,16 @@ import {
   TrunklineError,
   historyOffset,
 } from '@trunkline/bus';
-import { type Cluster, type OffsetSpec, type TopicPartition, offsetsFor } from '@trunkline/client';
-import { partitionCount } from './channels.js';
+import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, offsetsFor } from '@trunkline/client';
+import { existingTopic } from './channels.js';
 import { DeathWatch } from './death-watch.js';
 import { asTrunklineError } from './errors.js';
+import { coveredPartitions } from './group-coverage.js';
 import { Membership } from './member.js';
 import type { KafkaSettings } from './options.js';
 import { PartitionReader } from './reader.js';
 import type { Solitude } from './solitude.js';
+import { TopicWatch } from './topic-watch.js';
 import { TransactionalDeliveries } from './transactional.js';
 
 /** How long a subscription may take to read for the first time. */
@@ -32,6 +34,8 @@ export interface Shared {
   readonly solitude: Solitude;
   /** Which process this is: see `DeathWatch`. */
   readonly self: string;
+  /** Creates a deleted topic again if it is one of the bus's own. */
+  readonly restoreInternal: (channel: string) => void;
 }
 
 /** A running subscribe, of a group's member or of a reader of its own. */
@@ -41,6 +45,7 @@ export class KafkaSubscription implements Subscription {
   readonly #transactions: TransactionalDeliveries | undefined;
   readonly #watch: DeathWatch | undefined;
   #member: Membership | undefined;
+  #topics: TopicWatch | undefined;
   #state: 'starting' | 'running' | 'paused' | 'closed' = 'starting';
   #closing: Promise<void> | undefined;
   #end: () => void = () => {};
@@ -84,7 +89,14 @@ export class KafkaSubscription implements Subscription {
     });
     const isFromStart = mode.kind === 'history' || (mode.kind === 'group' && from === 'earliest');
     const reset = isFromStart ? 'start' : 'end';
-    this.#reader = new PartitionReader(cluster, this.#dispatcher, settings, reset, history);
+    this.#reader = new PartitionReader(
+      cluster,
+      this.#dispatcher,
+      settings,
+      reset,
+      (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
+      history,
+    );
     if (watch !== undefined) shared.solitude.add(this.#dispatcher);
   }
 
@@ -125,7 +137,12 @@ export class KafkaSubscription implements Subscription {
   #missing(): string | undefined {
     const { topics } = this.cluster.image;
     const missing = this.#state === 'starting' ? undefined : this.options.channels.find((name) => !topics.has(name));
-    return missing === undefined ? undefined : `topic ${missing} does not exist any more`;
+    if (missing !== undefined) return `topic ${missing} does not exist any more`;
+    const { mode, channels } = this.options;
+    const only = mode.kind === 'broadcast' && this.#topics !== undefined ? mode.partition : undefined;
+    const shrunk =
+      only === undefined ? undefined : channels.find((topic) => !this.#reader.has({ topic, partition: only }));
+    return shrunk === undefined ? undefined : `topic ${shrunk} was re-created without partition ${only}`;
   }
 
   pause(): void {
@@ -147,22 +164,57 @@ export class KafkaSubscription implements Subscription {
 
   async #begin(): Promise<void> {
     const { channels, mode, from, isWork } = this.options;
-    const counts = await Promise.all(channels.map((channel) => partitionCount(this.cluster, channel)));
-    if (mode.kind !== 'group') {
-      const partitions = partitionsOf(channels, counts, mode.partition);
-      return await (mode.kind === 'history' ? this.#readHistory(partitions, mode) : this.#readOn(partitions));
+    await this.cluster.refresh(channels, true); // With a cached count, old partitions would later look new.
+    const topics = await Promise.all(channels.map((channel) => existingTopic(this.cluster, channel)));
+    if (mode.kind === 'history') return await this.#readHistory(partitionsOf(topics, mode.partition), mode);
+    if (mode.kind === 'broadcast') {
+      await this.#readOn(partitionsOf(topics, mode.partition));
+      return this.#watchTopics(topics);
     }
+    const covered =
+      from === 'latest' ? await coveredPartitions(this.cluster, mode.group, topics, READY_TIMEOUT_MS) : undefined;
+    if (this.#state === 'closed') return;
+    this.#watchTopics(topics);
     const { revokeDeadlineMs, jobDeadlineMs } = this.settings;
     const member = new Membership(this.cluster, this.settings, this.#reader, {
       group: mode.group,
       topics: channels,
       from,
+      isNew: (partition) =>
+        this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
       revokeDeadlineMs: isWork === true ? jobDeadlineMs : revokeDeadlineMs,
       transactions: this.#transactions,
       watch: this.#watch,
     });
     this.#member = member;
     await this.#within(READY_TIMEOUT_MS, member.ready, () => member.trouble);
+  }
+
+  #watchTopics(topics: readonly TopicImage[]): void {
+    if (this.#state === 'closed') return;
+    this.#topics = new TopicWatch(this.cluster, topics, {
+      changed: (topic, isRecreated) => this.#topicChanged(topic, isRecreated),
+      abandoned: this.shared.restoreInternal,
+    });
+    this.#topics.check();
+  }
+
+  /** A group gets its new partitions by a rebalance. A broadcast subscription adds them itself, from their start. */
+  #topicChanged({ name: topic, partitions }: TopicImage, isRecreated: boolean): void {
+    const { mode, recreated } = this.options;
+    if (isRecreated) {
+      this.cluster.ports.logger.warn(`topic ${topic} was deleted and re-created; reading the new topic from its start`);
+      recreated?.(topic);
+    }
+    if (mode.kind !== 'broadcast') return;
+    if (isRecreated) {
+      const old = [...this.#reader.assigned()].filter(([, { channel }]) => channel === topic);
+      this.#reader.revoke(old.map(([, { partition }]) => ({ topic, partition })));
+    }
+    for (const { partition } of partitions) {
+      const isWanted = (mode.partition ?? partition) === partition;
+      if (isWanted && !this.#reader.has({ topic, partition })) this.#reader.add({ topic, partition }, 0);
+    }
   }
 
   #watched(deliver: Deliver): DeathWatch {
@@ -228,6 +280,7 @@ export class KafkaSubscription implements Subscription {
 
   async #close(deadlineMs: number): Promise<void> {
     this.#state = 'closed';
+    this.#topics?.close();
     this.#watch?.leave();
     try {
       await this.#dispatcher.drain(deadlineMs);
@@ -244,13 +297,8 @@ export class KafkaSubscription implements Subscription {
 }
 
 /** The partitions of some topics: all of them, or one of each. */
-function partitionsOf(
-  topics: readonly string[],
-  counts: readonly number[],
-  only: number | undefined,
-): readonly TopicPartition[] {
-  return topics.flatMap((topic, at) => {
-    const count = counts[at]!;
+function partitionsOf(topics: readonly TopicImage[], only: number | undefined): readonly TopicPartition[] {
+  return topics.flatMap(({ name: topic, partitions: { length: count } }) => {
     if (only !== undefined && only >= count) {
       throw new TrunklineError('ENGINE_REFUSED', `${topic} has ${count} partitions; there is no partition ${only}`);
     }

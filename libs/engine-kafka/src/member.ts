@@ -10,11 +10,12 @@ import {
   nameOfPartition,
   offsetsFor,
 } from '@trunkline/client';
-import { type Timer, asError } from '@trunkline/kernel';
+import { type Timer, type Uuid, ZERO_UUID, asError } from '@trunkline/kernel';
 import type { DeathWatch } from './death-watch.js';
 import type { KafkaSettings } from './options.js';
 import { progressOf, withProgress } from './progress-text.js';
 import type { PartitionReader } from './reader.js';
+import { isRecreated } from './topic-watch.js';
 import type { TransactionalDeliveries, TransactionalMember } from './transactional.js';
 
 /** What a membership needs to know. */
@@ -23,6 +24,8 @@ export interface MembershipOptions {
   readonly topics: readonly string[];
   /** Where a group without a committed offset starts. */
   readonly from: 'earliest' | 'latest';
+  /** Whether a partition was created after the group first ran. It is read from its start, whatever `from` is. */
+  readonly isNew: (partition: TopicPartition) => boolean;
   /** How long a partition that is taken away waits for what runs. */
   readonly revokeDeadlineMs: number;
   /** They commit what is finished, not the member. */
@@ -54,6 +57,8 @@ export class Membership implements TransactionalMember {
   readonly ready: Promise<void>;
   readonly #member: GroupMember;
   readonly #committed = new Map<string, Place>();
+  /** By partition, the ID of the topic that its offsets belong to. */
+  readonly #topicIds = new Map<string, Uuid>();
   /** What it is to read, and under which grant; a grant that has ended adds nothing any more. */
   readonly #granted = new Map<string, object>();
   #isReady: () => void = () => {};
@@ -132,6 +137,20 @@ export class Membership implements TransactionalMember {
     });
   }
 
+  /** The reader went back to an earlier offset. The committed offset must follow, or the next owner would skip messages. */
+  rewound(partition: TopicPartition, isOtherTopic: boolean): void {
+    const name = nameOfPartition(partition);
+    const assigned = this.reader.assignedOf(partition);
+    if (assigned === undefined || !this.#committed.has(name)) return;
+    if (isOtherTopic) {
+      this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
+      this.options.watch?.take(partition, assigned.position, '');
+    }
+    // No commit has this text, so the next one includes the partition.
+    this.#committed.set(name, { ...this.#placeOf(assigned), text: 'rewound' });
+    this.moved();
+  }
+
   /** Commits once more, leaves the group and ends. Whoever calls this has stopped the reader and drained its work. */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
@@ -154,10 +173,12 @@ export class Membership implements TransactionalMember {
         this.#addTrouble = undefined;
       } catch (reason) {
         this.#addTrouble = asError(reason).message;
+        for (const { topic, partition } of left()) this.cluster.doubt(topic, partition);
         await pause.pause();
       }
     }
     this.#adding -= 1;
+    if (this.#adding === 0) this.#addTrouble = undefined;
     this.#settle();
   }
 
@@ -167,14 +188,9 @@ export class Membership implements TransactionalMember {
 
   async #add(added: readonly TopicPartition[], left: () => readonly TopicPartition[]): Promise<void> {
     await this.options.transactions?.take(added); // Nothing of the one before is open then.
+    const topicIds = added.map(({ topic }) => this.cluster.image.topics.get(topic)?.topicId ?? ZERO_UUID);
     const committed = await this.#member.committed(added);
-    const fresh = added.filter((_, index) => committed[index] === undefined);
-    const starts = new Map<string, number>();
-    if (fresh.length > 0) {
-      const found = await offsetsFor(this.cluster, fresh, this.options.from, { timeoutMs: LOOK_TIMEOUT_MS });
-      for (const { error } of found) if (error !== undefined) throw error;
-      for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
-    }
+    const starts = await this.#startsOf(added.filter((_, index) => committed[index] === undefined));
     const wanted = new Set(left());
     const first: GroupOffset[] = [];
     added.forEach((partition, index) => {
@@ -183,6 +199,7 @@ export class Membership implements TransactionalMember {
       const { offset = starts.get(name)!, metadata = '' } = committed[index] ?? {};
       const place = this.#placeOf({ position: offset, progress: progressOf(offset, metadata) });
       this.#committed.set(name, place);
+      this.#topicIds.set(name, topicIds[index]!);
       const words = this.options.watch?.take(partition, offset, metadata);
       // From now on the group has read nothing but what is written later, whoever reads the partition then.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
@@ -191,9 +208,32 @@ export class Membership implements TransactionalMember {
     await this.#commit(first);
     for (const partition of left()) {
       if (!wanted.has(partition)) continue;
+      if (this.#isObsolete(partition)) throw new Error(`topic ${partition.topic} was re-created during the assignment`);
       const { offset, progress } = this.#committed.get(nameOfPartition(partition))!;
       this.reader.add(partition, offset, progress);
     }
+  }
+
+  /** Where partitions without a committed offset start, by `topic/partition`. */
+  async #startsOf(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>> {
+    const { from, isNew } = this.options;
+    const starts = new Map<string, number>();
+    for (const edge of ['earliest', 'latest'] as const) {
+      const some = partitions.filter((partition) => (isNew(partition) ? 'earliest' : from) === edge);
+      if (some.length === 0) continue;
+      const found = await offsetsFor(this.cluster, some, edge, { timeoutMs: LOOK_TIMEOUT_MS });
+      for (const { error } of found) if (error !== undefined) throw error;
+      for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
+    }
+    return starts;
+  }
+
+  /** Whether the offsets held for a partition belong to a deleted topic, or the re-created topic lacks the partition. */
+  #isObsolete(partition: TopicPartition): boolean {
+    const topic = this.cluster.image.topics.get(partition.topic);
+    const topicId = this.#topicIds.get(nameOfPartition(partition));
+    if (topic === undefined || topicId === undefined) return false;
+    return isRecreated(topicId, topic) || partition.partition >= topic.partitions.length;
   }
 
   /** Those that are through soon go together, and none waits for the long job of another. */
@@ -221,6 +261,7 @@ export class Membership implements TransactionalMember {
     if (transactions !== undefined && words === undefined) return; // They have committed all there is to say.
     const now = assigned === undefined ? before : this.#placeOf(assigned);
     const last = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
+    if (this.#isObsolete(partition)) return;
     if (last === undefined || isInDoubt || (words === undefined && !isNews(last, before))) return;
     // Not known to be committed: another handles it again.
     await this.#commit([this.#offsetOf(partition, last, words ?? '')]).catch(() => {});
@@ -235,7 +276,8 @@ export class Membership implements TransactionalMember {
   #offsetOf(partition: TopicPartition, place: Place, words = this.options.watch?.words(partition)): GroupOffset {
     const { topic, partition: index } = partition;
     const metadata = withProgress(words ?? '', place.offset, place.progress);
-    return { topic, partition: index, offset: place.offset, metadata };
+    const topicId = this.#topicIds.get(nameOfPartition(partition));
+    return { topic, partition: index, offset: place.offset, metadata, topicId };
   }
 
   #lost(partitions: readonly TopicPartition[]): void {
@@ -277,7 +319,7 @@ export class Membership implements TransactionalMember {
       this.#commitTrouble = undefined;
     } catch (reason) {
       // Fenced: it is somebody else's by now, and the membership says so itself.
-      const isPassing = reason instanceof KafkaError && reason.is(...FENCED);
+      const isPassing = reason instanceof KafkaError && reason.is(...FENCED, 'INCONSISTENT_TOPIC_ID');
       if (!isPassing) this.#commitTrouble = asError(reason).message;
       throw reason;
     }
@@ -285,19 +327,22 @@ export class Membership implements TransactionalMember {
 
   async #commitMoved(): Promise<void> {
     const moved: GroupOffset[] = [];
-    const places = new Map<string, Place>();
+    const places = new Map<AssignedPartition, Place>();
     for (const [name, assigned] of this.reader.assigned()) {
       const before = this.#committed.get(name);
       if (before === undefined || assigned.position < before.offset) continue;
       const place = this.#placeOf(assigned);
-      if (!isNews(place, before)) continue;
-      moved.push(this.#offsetOf({ topic: assigned.channel, partition: assigned.partition }, place));
-      places.set(name, place);
+      const partition = { topic: assigned.channel, partition: assigned.partition };
+      if (!isNews(place, before) || this.#isObsolete(partition)) continue;
+      moved.push(this.#offsetOf(partition, place));
+      places.set(assigned, place);
     }
     if (moved.length === 0) return;
     try {
       await this.#commitHeld(moved);
-      for (const [name, place] of places) {
+      for (const [name, assigned] of this.reader.assigned()) {
+        const place = places.get(assigned); // Missing for a partition that was rewound meanwhile.
+        if (place === undefined) continue;
         if ((this.#committed.get(name)?.offset ?? Infinity) <= place.offset) this.#committed.set(name, place);
       }
     } catch {

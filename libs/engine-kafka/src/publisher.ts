@@ -7,6 +7,15 @@ import type { KafkaSettings } from './options.js';
 const UNKNOWN_TOPIC_MS = 3_000;
 const NO_HEADERS: readonly ProducerHeader[] = [];
 
+interface TopicState {
+  /** Its messages are not flushed to disk before they are acknowledged. */
+  isOs: boolean;
+  /** Counts the messages without a key, for round-robin partitioning. */
+  keyless: number;
+  /** Messages that are not acknowledged yet. */
+  pending: number;
+}
+
 /**
  * Writes with acks=all, idempotently. Messages without a key go round the partitions, so that workers share them evenly.
  *
@@ -16,13 +25,15 @@ const NO_HEADERS: readonly ProducerHeader[] = [];
 export class Publisher {
   readonly #flushed: Producer;
   readonly #os: Producer;
-  readonly #osTopics = new Set<string>();
-  readonly #turns = new Map<string, number>();
+  readonly #topics = new Map<string, TopicState>();
+  readonly #unsubscribe: () => void;
   #isClosed = false;
 
+  /** `restore` is called for a topic that is missing while messages wait for it. */
   constructor(
     private readonly cluster: Cluster,
     private readonly settings: KafkaSettings,
+    restore: (topic: string) => void,
   ) {
     const { requestTimeoutMs, deliveryTimeoutMs, bufferBytesMax } = settings;
     const options = {
@@ -34,11 +45,14 @@ export class Publisher {
     };
     this.#flushed = new Producer(cluster, options);
     this.#os = new Producer(cluster, { ...options, lane: 'produce-os' });
+    this.#unsubscribe = cluster.onImage(({ topics }) => {
+      for (const [topic, { pending }] of this.#topics) if (pending > 0 && !topics.has(topic)) restore(topic);
+    });
   }
 
   /** Messages of this topic do not wait behind those that are flushed to disk. */
   markOs(topic: string): void {
-    this.#osTopics.add(topic);
+    this.#stateOf(topic).isOs = true;
   }
 
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
@@ -51,6 +65,7 @@ export class Publisher {
   /** Sends what waits; each message settles by its delivery timeout at the latest. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#unsubscribe();
     const { deliveryTimeoutMs: timeoutMs } = this.settings;
     await Promise.all([this.#flushed.close({ timeoutMs }), this.#os.close({ timeoutMs })]);
   }
@@ -59,11 +74,14 @@ export class Publisher {
     const { channel, partition, key, value, headers } = message;
     const refused = this.#refusal(message);
     if (refused !== undefined) return call.done(index, refused);
+    const state = this.#stateOf(channel);
     // Only replies name their partition: whoever waits for one has a timeout, and no interest in the disk.
-    const producer = partition !== undefined || this.#osTopics.has(channel) ? this.#os : this.#flushed;
-    const chosen = partition ?? (key === undefined ? this.#turn(channel) : undefined);
+    const producer = partition !== undefined || state.isOs ? this.#os : this.#flushed;
+    const chosen = partition ?? (key === undefined ? this.#turn(channel, state) : undefined);
     const record = { topic: channel, key: key ?? null, value, headers: headersOf(headers) };
+    state.pending += 1;
     producer.enqueue(chosen === undefined ? record : { ...record, partition: chosen }, (error) => {
+      state.pending -= 1;
       call.done(index, error === undefined ? undefined : this.#told(error, channel));
     });
   }
@@ -84,12 +102,16 @@ export class Publisher {
   }
 
   /** The next partition in turn; undefined while the topic is not known: the producer chooses then. */
-  #turn(channel: string): number | undefined {
+  #turn(channel: string, state: TopicState): number | undefined {
     const count = this.#count(channel);
     if (count === 0) return undefined;
-    const turn = this.#turns.get(channel) ?? 0;
-    this.#turns.set(channel, turn + 1);
-    return turn % count;
+    return state.keyless++ % count;
+  }
+
+  #stateOf(topic: string): TopicState {
+    let state = this.#topics.get(topic);
+    if (state === undefined) this.#topics.set(topic, (state = { isOs: false, keyless: 0, pending: 0 }));
+    return state;
   }
 
   #count(channel: string): number {

@@ -21,6 +21,9 @@ const RETRY_MS = 500;
 /** Where reading goes on when the position is beyond the end of the log. */
 export type ResetPolicy = 'start' | 'end';
 
+/** Called when a partition is read from an earlier offset again, because its log was truncated or its topic re-created. */
+export type Rewound = (partition: TopicPartition, isRecreated: boolean) => void;
+
 interface Reading extends TopicPartition {
   assigned: AssignedPartition;
   /** Where reading goes on. */
@@ -40,6 +43,7 @@ export class PartitionReader {
     private readonly dispatcher: PartitionDispatcher,
     settings: KafkaSettings,
     private readonly reset: ResetPolicy,
+    private readonly rewound: Rewound,
     private readonly history?: HistoryWatch,
   ) {
     const sink: FetchSink = {
@@ -170,11 +174,14 @@ export class PartitionReader {
     // It is the same log without its begin: what is known of the rest is still true.
     const isShorter = error.code === 'OFFSET_OUT_OF_RANGE' && target > reading.nextOffset;
     const known = isShorter ? reading.assigned.progress : undefined;
+    const isRecreated = error.code === 'UNKNOWN_TOPIC_ID';
+    const isRewound = isRecreated || target < reading.assigned.position;
     reading.assigned.revoke();
     reading.assigned = this.dispatcher.assign(reading.topic, reading.partition, target, known);
     reading.nextOffset = target;
     this.#fetcher.seek(reading.topic, reading.partition, target);
     this.history?.moved(reading.topic, reading.partition, target);
+    if (isRewound) this.rewound({ topic: reading.topic, partition: reading.partition }, isRecreated);
   }
 
   /**

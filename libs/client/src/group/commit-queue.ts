@@ -183,7 +183,7 @@ export class CommitQueue {
 
   #isWorthAnotherTry(error: KafkaError, standing: CommitStanding): boolean {
     if (error.is('REBALANCE_IN_PROGRESS', 'STALE_MEMBER_EPOCH')) return true;
-    if (error.is('FENCED_INSTANCE_ID')) return false;
+    if (error.is('FENCED_INSTANCE_ID', 'INCONSISTENT_TOPIC_ID')) return false;
     // It joined again while the commit was on its way, or the answer of its join is not here yet: the next generation may
     // make it. A member that is none hears so from its join or its next beat.
     if (isFencing(error)) {

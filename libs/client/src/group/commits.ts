@@ -1,4 +1,4 @@
-import { type Timer, ZERO_UUID } from '@trunkline/kernel';
+import { type Timer, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { OffsetCommit } from '@trunkline/protocol';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
@@ -6,7 +6,7 @@ import { type CommitBatch, CommitQueue } from './commit-queue.js';
 import type { GroupSettings } from './group-options.js';
 import { verdictOf } from './membership.js';
 import type { CommitStanding, GroupOffset } from './offsets.js';
-import type { TopicPartition } from '../topic-partition.js';
+import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 
 /** How long one OffsetCommit may take, ms. */
 const REQUEST_TIMEOUT_MS = 30_000;
@@ -18,6 +18,8 @@ const STATIC_SINCE = 7;
 /** Sends what a {@link CommitQueue} lets go. One for each member. */
 export class Commits {
   readonly #queue: CommitQueue;
+  /** The last known ID of each topic. It outlives the topic's metadata, which is dropped when the topic is deleted. */
+  readonly #lastIds = new Map<string, Uuid>();
   #timer: Timer | undefined;
   #isClosed = false;
   #leaving: { readonly partitions: readonly TopicPartition[]; readonly resolve: () => void }[] = [];
@@ -42,7 +44,8 @@ export class Commits {
       return Promise.reject(new KafkaError('MISUSE', detail, { advice: 'give a whole number from 0 on' }));
     }
     return new Promise((resolve, reject) => {
-      this.#queue.add(offsets, this.standing(), this.#nowMs(), (error) => {
+      const bound = offsets.map((offset) => ({ ...offset, topicId: offset.topicId ?? this.#lastId(offset.topic) }));
+      this.#queue.add(bound, this.standing(), this.#nowMs(), (error) => {
         if (error === undefined) resolve();
         else reject(error);
       });
@@ -64,6 +67,10 @@ export class Commits {
 
   /** These are this member's own from now on. */
   given(partitions: readonly TopicPartition[]): void {
+    for (const { topic } of partitions) {
+      this.#lastIds.delete(topic);
+      this.#lastId(topic);
+    }
     this.#queue.given(partitions);
   }
 
@@ -95,7 +102,7 @@ export class Commits {
   async #send(batch: CommitBatch): Promise<void> {
     let errors: ReadonlyMap<string, KafkaError> | KafkaError;
     try {
-      errors = await this.#ask(batch);
+      errors = await this.#askForCurrentTopics(batch);
     } catch (reason) {
       errors = KafkaError.from(reason, 'DISCONNECTED', this.#about);
     }
@@ -111,6 +118,44 @@ export class Commits {
     }
     if (fenced !== undefined) this.fenced(batch.generation, fenced);
     this.pump();
+  }
+
+  #lastId(topic: string): Uuid | undefined {
+    const topicId = this.cluster.image.topics.get(topic)?.topicId;
+    if (topicId !== undefined) this.#lastIds.set(topic, topicId);
+    return this.#lastIds.get(topic);
+  }
+
+  /** An offset of a deleted topic must not be committed to its successor: the group would skip that many records. */
+  async #askForCurrentTopics(batch: CommitBatch): Promise<ReadonlyMap<string, KafkaError>> {
+    const isUnknown = (offset: GroupOffset): boolean => isBound(offset) && !this.cluster.image.topics.has(offset.topic);
+    const unknown = batch.offsets.filter(isUnknown).map(({ topic }) => topic);
+    if (unknown.length > 0) await this.cluster.refresh(unknown);
+    const errors = new Map<string, KafkaError>();
+    const offsets = batch.offsets.filter((offset) => {
+      const error = this.#topicError(offset);
+      if (error !== undefined) errors.set(nameOfPartition(offset), error);
+      return error === undefined;
+    });
+    if (offsets.length === 0) return errors;
+    for (const [name, error] of await this.#ask({ ...batch, offsets })) errors.set(name, error);
+    const rejected = offsets.filter((offset) => {
+      return errors.get(nameOfPartition(offset))?.is('UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID') === true;
+    });
+    // The retry must know whether the topic is still the same.
+    if (rejected.length > 0) await this.cluster.refresh(rejected.map(({ topic }) => topic));
+    return errors;
+  }
+
+  #topicError(offset: GroupOffset): KafkaError | undefined {
+    if (!isBound(offset)) return undefined;
+    const topicId = this.cluster.image.topics.get(offset.topic)?.topicId;
+    if (topicId === offset.topicId || topicId === ZERO_UUID) return undefined;
+    const about = `${this.#about} of ${nameOfPartition(offset)}`;
+    if (topicId === undefined)
+      return new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic does not exist', { about });
+    const detail = `the topic was deleted and re-created, and offset ${offset.offset} belongs to the deleted one`;
+    return new KafkaError('INCONSISTENT_TOPIC_ID', detail, { about });
   }
 
   async #ask({ memberId, generation, instanceId, offsets }: CommitBatch): Promise<ReadonlyMap<string, KafkaError>> {
@@ -178,6 +223,10 @@ export class Commits {
   #nowMs(): number {
     return this.cluster.ports.clock.monotonicMs();
   }
+}
+
+function isBound({ topicId }: GroupOffset): boolean {
+  return topicId !== undefined && topicId !== ZERO_UUID;
 }
 
 interface WirePartition {

@@ -1,3 +1,4 @@
+import type { Uuid } from '@trunkline/kernel';
 import type { TopicPartition } from '../topic-partition.js';
 
 /** What a group has done with a partition up to now. */
@@ -8,6 +9,11 @@ export interface GroupOffset extends TopicPartition {
   readonly leaderEpoch?: number | undefined;
   /** Anything, up to the broker's `offset.metadata.max.bytes` (4,096). */
   readonly metadata?: string | undefined;
+  /**
+   * The topic that the offset was read from. If the name belongs to another topic by the time the commit is sent, the commit
+   * is rejected with INCONSISTENT_TOPIC_ID. Default: the topic that was last known under this name.
+   */
+  readonly topicId?: Uuid | undefined;
 }
 
 /** A committed offset as the coordinator told it. */

@@ -1,0 +1,166 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { type Bus, call, json, queue, topic } from '@trunkline/bus';
+import { GroupMember } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/engine-kafka';
+import { until } from '@trunkline/testing';
+import { EmbeddedWorld } from './embedded-world.js';
+
+const Prices = topic('prices', json<number>(), { partitions: 2 });
+
+let world: EmbeddedWorld;
+beforeEach(async () => {
+  world = await EmbeddedWorld.start();
+});
+afterEach(() => world.close());
+
+const range = (from: number, count: number) => Array.from({ length: count }, (_, index) => from + index);
+const sorted = (numbers: Iterable<number>) => [...numbers].toSorted((a, b) => a - b);
+const isCaughtUp = async (bus: Bus) => (await bus.figures().handlers[0]!.lag()) === 0;
+
+/** Publishes with a new bus, which knows the current partitions. The key of a price is its last two digits. */
+async function publish(prices: readonly number[]): Promise<void> {
+  const bus = world.bus('catalog');
+  await bus.start();
+  await Promise.all(prices.map((price) => bus.publish(Prices, price, { key: String(price % 100) })));
+  await bus.close();
+}
+
+async function grow(): Promise<void> {
+  (await world.admin.topics.createPartitions([{ topic: 'prices', total: 6 }])).check();
+}
+
+async function recreate(name: string, partitions: number): Promise<void> {
+  (await world.admin.topics.delete([name])).check();
+  (await world.admin.topics.create([{ name, partitions }])).check();
+}
+
+describe('after partitions are added', () => {
+  it.each([[{ broadcast: true }], [{ from: 'latest' }]] as const)(
+    'a subscriber with %j receives what was written to them before it noticed',
+    async (options) => {
+      await publish([99]);
+      const bus = world.bus('shop', { metadataMaxAgeMs: 60_000 });
+      const seen = new Set<number>();
+      bus.subscribe(Prices, (price) => void seen.add(price), options);
+      await bus.start();
+      await grow();
+      await publish(range(0, 30));
+      await bus.native(KafkaClient).cluster.refresh(['prices']);
+      await until('all prices have arrived', () => seen.size >= 30);
+      expect(sorted(seen)).toEqual(range(0, 30));
+    },
+  );
+
+  it("a group with from: 'latest' that was stopped meanwhile reads them from the start", async () => {
+    const seen = new Set<number>();
+    const start = async () => {
+      const bus = world.bus();
+      bus.subscribe(Prices, (price) => void seen.add(price), { from: 'latest' });
+      await bus.start();
+      return bus;
+    };
+    await publish([99]);
+    await (await start()).close();
+    await grow();
+    await publish(range(0, 30));
+    await start();
+    await until('all prices have arrived', () => seen.size >= 30);
+    expect(sorted(seen)).toEqual(range(0, 30));
+  });
+
+  it('a table holds the newest value of a key that moved to another partition', async () => {
+    await publish(range(0, 30));
+    await grow();
+    await publish(range(100, 30));
+    const bus = world.bus();
+    const table = bus.table(Prices);
+    await bus.start();
+    await table.ready();
+    expect(sorted([...table].map(([, price]) => price))).toEqual(range(100, 30));
+  });
+});
+
+describe('after a topic is re-created', () => {
+  it.each([1, 2, 4])('with %i partitions, subscribers and tables read all of the new one', async (partitions) => {
+    const bus = world.bus();
+    const [group, broadcast] = [new Set<number>(), new Set<number>()];
+    bus.subscribe(Prices, (price) => void group.add(price), { from: 'latest' });
+    bus.subscribe(Prices, (price) => void broadcast.add(price), { broadcast: true });
+    const table = bus.table(Prices);
+    await bus.start();
+    await table.ready();
+    await publish(range(0, 40));
+    await until('the old topic is consumed', async () => broadcast.size + table.size === 80 && (await isCaughtUp(bus)));
+
+    await recreate('prices', partitions);
+    await publish(range(100, 10));
+    await until('the new topic is consumed', () => group.size === 50 && broadcast.size === 50 && table.size === 10);
+    expect(sorted([...table].map(([, price]) => price))).toEqual(range(100, 10));
+    await until('the new offsets are committed', () => isCaughtUp(bus));
+    await until('the bus is healthy', () => bus.health().status === 'up');
+  });
+
+  it('a commit that waited for the deleted topic is rejected', async () => {
+    await publish([1]);
+    const bus = world.bus();
+    await bus.start();
+    const listener = { onAssigned: () => {}, onRevoked: () => {}, onLost: () => {} };
+    const { cluster } = bus.native(KafkaClient);
+    await cluster.topic('prices');
+    const member = new GroupMember(cluster, { groupId: 'readers', topics: ['other'] }, listener);
+    try {
+      await member.ready;
+      await member.commit([{ topic: 'prices', partition: 0, offset: 1 }]);
+      (await world.admin.topics.delete(['prices'])).check();
+      await cluster.refresh(['prices']);
+      const outcome = member.commit([{ topic: 'prices', partition: 0, offset: 20 }]).catch(String);
+      (await world.admin.topics.create([{ name: 'prices', partitions: 2 }])).check();
+      await cluster.refresh(['prices']);
+      expect(await outcome).toMatch(/INCONSISTENT_TOPIC_ID.*deleted and re-created/);
+      expect(await member.committed([{ topic: 'prices', partition: 0 }])).toEqual([undefined]);
+    } finally {
+      await member.close();
+    }
+  });
+
+  it('a pause applies although its offset is lower than that of the last one', async () => {
+    const Mail = queue('mail', json<number>());
+    const bus = world.bus();
+    bus.work(Mail, () => {});
+    await bus.start();
+    const isIn = (state: string) => () => bus.health().lanes[0]!.state === state;
+    await bus.group(Mail).pause();
+    await until('the worker is paused', isIn('paused'));
+    await recreate('trunkline.pauses', 1);
+    await until('the pause has ended with its topic', isIn('running'));
+    await bus.group(Mail).pause();
+    await until('the worker is paused again', isIn('paused'));
+    expect(bus.health().lanes[0]!.reason).toBe('its group is paused everywhere');
+  });
+});
+
+describe('after a topic is deleted', () => {
+  it('the next send creates it again', async () => {
+    const bus = world.bus();
+    await bus.start();
+    await bus.publish(Prices, 1);
+    (await world.admin.topics.delete(['prices'])).check();
+    await bus.publish(Prices, 2);
+    const stored: number[] = [];
+    for await (const { payload } of bus.history(Prices)) stored.push(payload);
+    expect(stored).toEqual([2]);
+    expect(world.logged).toContainEqual(expect.stringContaining('topic prices was deleted'));
+  });
+
+  it('a caller restores its inbox', async () => {
+    const Double = call('double', { request: json<number>(), reply: json<number>() });
+    const [caller, responder] = [world.bus(), world.bus('math')];
+    responder.respond(Double, (number) => 2 * number);
+    await Promise.all([caller.start(), responder.start()]);
+    expect(await caller.request(Double, 1)).toBe(2);
+    (await world.admin.topics.delete(['shop.inbox'])).check();
+    await until('health reports it', () => caller.health().status === 'down');
+    await until('the inbox is back', () => caller.health().status === 'up', 15_000);
+    expect(await caller.request(Double, 2)).toBe(4);
+  });
+});
