@@ -3,7 +3,6 @@ import { Bus, call, queue, text, topic } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { KafkaClient } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
 
 const Placed = topic('orders.placed', text());
 const Send = queue('email.send', text(), { priorities: true });
@@ -21,12 +20,10 @@ it('requests and replies are flushed by the operating system, events and jobs as
     bus.respondUpload(Sum, (unit) => unit);
     await bus.start();
     expect(await bus.request(Price, 'anvil')).toBe('anvil');
+    await bus.enqueue(Send, 'later', { delayMs: 60_000 });
 
     const admin = bus.native(KafkaClient).admin();
-    const names = await until('the delays have their channel', async () => {
-      const found = (await admin.topics.list()).map(({ name }) => name).filter((name) => !name.startsWith('__'));
-      return found.includes('trunkline.delays') && found;
-    });
+    const names = (await admin.topics.list()).map(({ name }) => name).filter((name) => !name.startsWith('__'));
     const configs = await admin.configs.describe(
       names.map((name) => ({ type: 'topic', name }) as const),
       { names: ['trunkline.flush'] },
@@ -47,7 +44,7 @@ it('requests and replies are flushed by the operating system, events and jobs as
       'email.send': 'group-commit',
       'email.send.high': 'group-commit',
       'email.send.workers.dead': 'group-commit',
-      'trunkline.delays': 'group-commit',
+      'email.send.tl-delays': 'group-commit',
       'trunkline.pauses': 'group-commit',
     });
   } finally {

@@ -28,7 +28,14 @@ describe('names of the bus', () => {
 
   it("a user's topic is not hidden for its suffix", () => {
     const users = ['orders', 'air.control', 'tv.schedule', 'pixels.dead', 'scores.high'];
-    const own = ['orders.mail.dead', 'orders.high', 'mail.inbox', 'mail.daily.schedule', 'trunkline.delays'];
+    const own = [
+      'orders.mail.dead',
+      'orders.high',
+      'mail.inbox',
+      'mail.daily.schedule',
+      'trunkline.delays',
+      'orders.tl-delays',
+    ];
     expect([...busTopics([...users, ...own], ['mail.daily.schedule.workers'])]).toEqual(own);
   });
 });

@@ -331,7 +331,7 @@ export class Bus implements BusVerbs {
     const openStreams = this.#streams.open + this.#answering.slots.taken;
     const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#inbox.late };
     const { state, reason } = this.#lifecycle;
-    const own = [this.#control, this.#pauses];
+    const own = [this.#control, this.#pauses, this.#parts.delays];
     const health = healthOf(state, [...this.#lanes.values()], own, this.#inbox, counts, this.prepared.stalled);
     return reason === undefined ? health : { ...health, reason };
   }

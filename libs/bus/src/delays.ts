@@ -1,125 +1,100 @@
-import { type Timer, utf8 } from '@trunkline/kernel';
-import { RUNGS, nextRung, slackOf } from './delay-ladder.js';
-import type { ChannelSpec, Delivery, OutgoingMessage, Subscription } from './engine.js';
-import { RedeliverAfter, TrunklineError } from './error.js';
-import { HEADER, headerNumber } from './headers.js';
-import { headerText } from './message.js';
+import { utf8 } from '@trunkline/kernel';
+import { slackOf } from './delay-ladder.js';
+import { DELAY_CHANNEL, delayLogOf, delayLogSpec, onNextRung } from './delay-log.js';
+import { DelaySubscription } from './delay-subscription.js';
+import type { OutgoingMessage, SubscriptionStatus } from './engine.js';
+import { TrunklineError } from './error.js';
+import { HEADER } from './headers.js';
 import type { BusParts } from './parts.js';
 
-/** The log in which delayed messages wait, on engines that have no delay of their own. One for all services. */
-export const DELAY_CHANNEL = 'trunkline.delays';
-const GROUP = 'trunkline.delays.keepers';
+export { DELAY_CHANNEL };
 
-/** Longer than the last rung, and than all services may be down at once. */
-const RETENTION_MS = 14 * 86_400_000;
 /** A year and a day. */
 export const DELAY_MS_MAX = 366 * 86_400_000;
-/** Forwarded at once; more wait their turn. */
-const CONCURRENCY = 1_000;
-/** Short-lived processes never join. */
-const JOIN_AFTER_MS = 1_000;
-/** Who was not let in (a group may be full: enough others look after it) asks again. */
-const JOIN_AGAIN_MS = 30_000;
-
-const SPEC: ChannelSpec = { channel: DELAY_CHANNEL, partitions: RUNGS, retentionMs: RETENTION_MS, isWork: true };
 
 /**
- * Messages that are due later. Where the engine cannot delay, they wait in a log of rungs ({@link nextRung}), which every
- * process with workers helps to look after: a message that waits needs no memory, and outlives its sender.
+ * Messages that are due later. On an engine without native delays they wait in a delay log, so they need no memory and
+ * outlive their sender. Each queue has its own log, which its workers and senders forward.
  *
- * At least once, as everything: who dies between forwarding and acknowledging a message forwards it twice, with one
- * `ce_id`.
+ * Delivery is at least once: a process that crashes between forwarding and acknowledging a message causes a duplicate with
+ * the same `ce_id`.
  */
 export class Delays {
-  #subscription: Subscription | undefined;
-  #keeping: Promise<void> | undefined;
-  #timer: Timer | undefined;
+  readonly #subscriptions = new Map<string, DelaySubscription>();
+  /** By channel, the log that its delayed messages are written to. */
+  readonly #logs = new Map<string, Promise<string>>();
   #isClosed = false;
 
   constructor(readonly parts: Omit<BusParts, 'delays'>) {}
 
-  /** Resolves once the engine is answerable for the message. In the past, or now: sent at once. */
+  /** Resolves once the engine has stored the message. A message that is already due is sent immediately. */
   async send(message: OutgoingMessage, dueAtMs: number): Promise<void> {
-    const { clock, engine, outbox, channels } = this.parts;
+    const { clock, engine, outbox } = this.parts;
     const delayMs = dueAtMs - clock.nowMs();
     if (delayMs <= 0) return await outbox.send(message);
     if (engine.features.nativeDelay) return await outbox.send({ ...message, notBeforeMs: dueAtMs });
-    if (this.#subscription === undefined) await channels.make([SPEC]);
-    this.keep(0);
+    const log = await this.#logFor(message.channel);
+    this.#subscriptionOf(log)?.joinNow();
+    const slackMs = slackOf(delayMs);
     const headers = new Map(message.headers);
     headers.set(HEADER.delayFor, utf8(message.channel));
     headers.set(HEADER.notBefore, utf8(String(dueAtMs)));
-    headers.set(HEADER.delaySlack, utf8(String(Math.floor(slackOf(delayMs)))));
-    await this.#climb(message, headers, dueAtMs, slackOf(delayMs));
+    headers.set(HEADER.delaySlack, utf8(String(Math.floor(slackMs))));
+    await outbox.send(onNextRung(log, { ...message, headers }, { nowMs: clock.nowMs(), dueAtMs, slackMs }));
   }
 
-  /** Looks after delayed messages from `afterMs` on, whoever sent them. */
-  keep(afterMs = JOIN_AFTER_MS): void {
-    const { engine, clock } = this.parts;
-    if (this.#isClosed || this.#keeping !== undefined || engine.features.nativeDelay) return;
-    this.#timer?.cancel();
-    if (afterMs === 0) this.#keeping = this.#join();
-    else this.#timer = clock.after(afterMs, () => this.keep(0));
+  /** Forwards the delayed messages of these channels and of the shared log, whoever sent them. */
+  forward(channels: readonly string[]): void {
+    const { engine } = this.parts;
+    if (engine.features.nativeDelay) return;
+    const own = engine.partitionCount === undefined ? [] : channels.map(delayLogOf);
+    for (const log of [...own, DELAY_CHANNEL]) {
+      const subscription = this.#subscriptionOf(log);
+      if (subscription !== undefined) subscription.isRequired = true;
+    }
+  }
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    for (const { failure } of this.#subscriptions.values()) {
+      if (failure !== undefined) return { state: 'failed', reason: failure };
+    }
+    return { state: 'running' };
   }
 
   async close(deadlineMs: number): Promise<void> {
     this.#isClosed = true;
-    this.#timer?.cancel();
-    await this.#keeping;
-    await this.#subscription?.close(deadlineMs);
+    await Promise.all([...this.#subscriptions.values()].map((subscription) => subscription.close(deadlineMs)));
   }
 
-  async #join(): Promise<void> {
+  #subscriptionOf(log: string): DelaySubscription | undefined {
+    if (this.#isClosed) return undefined;
+    if (!this.#subscriptions.has(log)) this.#subscriptions.set(log, new DelaySubscription(this.parts, log));
+    return this.#subscriptions.get(log);
+  }
+
+  #logFor(channel: string): Promise<string> {
+    let log = this.#logs.get(channel);
+    if (log === undefined) {
+      log = this.#createLog(channel);
+      this.#logs.set(channel, log);
+      log.catch(() => this.#logs.delete(channel)); // The next send tries again.
+    }
+    return log;
+  }
+
+  /** Falls back to the shared log where ACLs cover that one, but not the queue's own. */
+  async #createLog(channel: string): Promise<string> {
     const { engine, channels, logger } = this.parts;
+    const log = engine.partitionCount === undefined ? DELAY_CHANNEL : delayLogOf(channel);
     try {
-      await channels.make([SPEC]);
-      if (this.#isClosed) return;
-      this.#subscription = await engine.subscribe(
-        { channels: [DELAY_CHANNEL], mode: { kind: 'group', group: GROUP }, ...HOW },
-        (delivery) => this.#deliver(delivery),
-      );
+      await channels.make([delayLogSpec(log)]);
+      return log;
     } catch (reason) {
-      logger.debug('delayed messages are looked after by others', { error: String(reason) });
-      this.#keeping = undefined;
-      this.keep(JOIN_AGAIN_MS);
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      if (log === DELAY_CHANNEL || error.code !== 'ENGINE_REFUSED') throw error;
+      await channels.make([delayLogSpec(DELAY_CHANNEL)]).catch(() => Promise.reject(error));
+      logger.warn(`cannot use ${log}; delayed jobs for ${channel} wait in ${DELAY_CHANNEL}`, { error: error.message });
+      return DELAY_CHANNEL;
     }
   }
-
-  async #deliver(delivery: Delivery): Promise<void> {
-    const { clock, outbox, logger } = this.parts;
-    const { headers, key, value } = delivery;
-    const nowMs = clock.nowMs();
-    const readyAtMs = headerNumber(headers, HEADER.delayReady) ?? 0;
-    if (readyAtMs > nowMs) throw new RedeliverAfter(readyAtMs - nowMs);
-    const channel = headerText(headers, HEADER.delayFor);
-    const dueAtMs = headerNumber(headers, HEADER.notBefore);
-    if (channel === undefined || dueAtMs === undefined || !isQueue(channel)) {
-      return logger.warn('a delayed message that says not what it is for is left out', { offset: delivery.offset });
-    }
-    const own = new Map(headers);
-    const message = { channel, value, headers: own, ...(key !== null && { key }) };
-    if (dueAtMs > nowMs) return await this.#climb(message, own, dueAtMs, headerNumber(headers, HEADER.delaySlack) ?? 0);
-    for (const name of [HEADER.delayFor, HEADER.delayReady, HEADER.delaySlack]) own.delete(name);
-    try {
-      await outbox.send(message);
-    } catch (reason) {
-      // A queue that is gone must not hold up the others for good.
-      if (TrunklineError.from(reason).retriable) throw reason;
-      logger.error(`${channel}: a delayed message cannot be sent`, { error: String(reason) });
-    }
-  }
-
-  /** `headers` stand in for those of the message, and are added to. */
-  #climb(message: OutgoingMessage, headers: Map<string, Uint8Array>, dueAtMs: number, slackMs: number): Promise<void> {
-    const { index, readyAtMs } = nextRung(this.parts.clock.nowMs(), dueAtMs, slackMs);
-    headers.set(HEADER.delayReady, utf8(String(Math.ceil(readyAtMs))));
-    return this.parts.outbox.send({ ...message, channel: DELAY_CHANNEL, partition: index, headers });
-  }
-}
-
-const HOW = { order: 'none', concurrency: CONCURRENCY, from: 'earliest' } as const;
-
-/** Headers are untrusted: nobody makes a keeper write into inboxes or what is not the bus's. */
-function isQueue(channel: string): boolean {
-  return /^(?!__|trunkline\.)[a-zA-Z0-9._-]{1,249}$/.test(channel) && !/\.(inbox|control)$/.test(channel);
 }

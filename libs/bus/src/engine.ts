@@ -282,6 +282,11 @@ export interface Engine {
    * looks now and then. Offsets without a message (of transactions) may count.
    */
   lag(channel: string, group: string): Promise<number>;
+  /**
+   * The number of partitions of a channel, which may be cached; 0 if the channel does not exist. An engine that has this
+   * method and no `nativeDelay` gets a delay log for each queue instead of a shared one.
+   */
+  partitionCount?(channel: string): Promise<number>;
   /** Takes a place of a rate if one is free. Only of engines that claim `globalRates`. */
   takePlace?(rate: GlobalRate): Promise<RatePlace>;
   /** Its own client, for `bus.native`. Throws `CLOSED` before `start` and after `close`. Missing: it stands on none. */

@@ -98,7 +98,7 @@ export class WorkQueue {
       handler,
       options,
       prepare: () => {
-        parts.delays.keep(); // Who works looks after what is due later, too.
+        parts.delays.forward(queue.priorities ? [queue.name, highChannel(queue.name)] : [queue.name]);
         return first?.();
       },
     });

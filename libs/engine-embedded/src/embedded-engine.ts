@@ -87,6 +87,10 @@ export class EmbeddedEngine implements Engine {
     return await this.#engine().members(channel, group);
   }
 
+  async partitionCount(channel: string): Promise<number> {
+    return await this.#engine().partitionCount(channel);
+  }
+
   async lag(channel: string, group: string): Promise<number> {
     return await this.#engine().lag(channel, group);
   }

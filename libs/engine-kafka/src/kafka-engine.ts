@@ -139,6 +139,15 @@ export class KafkaEngine implements Engine {
     return await this.#parts().channels.lag(channel, group);
   }
 
+  async partitionCount(channel: string): Promise<number> {
+    const { cluster } = this.#parts().client;
+    try {
+      return (await cluster.topic(channel))?.partitions.length ?? 0;
+    } catch (reason) {
+      throw asTrunklineError(reason);
+    }
+  }
+
   native(): KafkaClient {
     return this.#parts().client;
   }
