@@ -1,6 +1,7 @@
 import { beforeEach, expect, it } from '@jest/globals';
 import type { AssignedPartition, Delivery } from '@trunkline/bus';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
+import { silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
 import { DeathWatch } from './death-watch.js';
 import { Solitude } from './solitude.js';
@@ -33,6 +34,7 @@ class Process {
         self,
         solitude: this.#solitude,
         isTransactional,
+        logger: silentLogger,
         deliver: (delivery) =>
           new Promise((finish) => this.running.set(`${delivery.channel} ${delivery.offset}`, { delivery, finish })),
         commit: async (place) => void committed.set(nameOfPartition(place), watch.words(place)),

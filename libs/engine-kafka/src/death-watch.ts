@@ -1,5 +1,6 @@
 import type { AssignedPartition, Deliver, Delivery } from '@trunkline/bus';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
+import type { Logger } from '@trunkline/kernel';
 import { MARKED_MAX, markOf, takenOver, textOf } from './mark.js';
 import { progressOf } from './progress-text.js';
 import { type Solitude, partitionGoes } from './solitude.js';
@@ -12,8 +13,16 @@ export interface DeathWatchOptions {
   /** The offset of a message is committed with its transaction: only the first one is written down, and never after it ran. */
   readonly isTransactional: boolean;
   readonly deliver: Deliver;
+  readonly logger: Pick<Logger, 'warn'>;
   /** Commits the position of a partition once more, with `words`. */
   readonly commit: (partition: TopicPartition) => Promise<void>;
+}
+
+/** A partition was lost because the event loop of this process was blocked. */
+export interface Stall {
+  readonly durationMs: number;
+  /** Whether messages of the partition were running, or were finished and not committed. */
+  readonly hadWork: boolean;
 }
 
 interface Watched {
@@ -43,6 +52,7 @@ const TOGETHER_MAX = MARKED_MAX - 1;
  */
 export class DeathWatch {
   readonly #partitions = new Map<string, Watched>();
+  readonly #stalls = new Map<string, Stall>();
   #isCalm = true;
 
   constructor(private readonly options: DeathWatchOptions) {}
@@ -52,15 +62,27 @@ export class DeathWatch {
     return this.#isCalm && !solitude.isTaken ? deliver(delivery) : this.#carefully(delivery);
   }
 
+  /** If the partition comes back to this process, its interrupted messages are counted as if the process had crashed. */
+  stalled(partition: TopicPartition, stall: Stall): void {
+    this.#stalls.set(nameOfPartition(partition), stall);
+  }
+
   /** Takes a partition over from whoever left this metadata. Answers what to commit beside `offset` before it is read. */
   take(partition: TopicPartition, offset: number, metadata: string): string | undefined {
     const { self, isTransactional } = this.options;
-    const { isOrderly, deaths } = takenOver(markOf(metadata), self);
+    const name = nameOfPartition(partition);
+    const mark = markOf(metadata);
+    const stall = mark.holder === self ? this.#stalls.get(name) : undefined;
+    this.#stalls.delete(name);
+    const { isOrderly, deaths } = takenOver(mark, self, stall !== undefined);
+    // Nothing is recorded before the first stall, but the first uncommitted message is known to have started.
+    if (stall?.hadWork === true && mark.begun.length === 0 && !deaths.has(offset)) deaths.set(offset, 1);
     for (const known of deaths.keys()) if (known < offset) deaths.delete(known);
+    if (!isOrderly && stall?.hadWork !== false) this.#logRedelivery(name, offset, deaths, stall);
     const lastFinished = progressOf(offset, metadata).finished.at(-1)?.until ?? offset;
     const untilOffset = isTransactional ? Infinity : isOrderly && deaths.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
     const watched = { deaths, begun: new Set<number>(), untilOffset, running: 0, isLeaving: false };
-    this.#partitions.set(nameOfPartition(partition), watched);
+    this.#partitions.set(name, watched);
     this.#look();
     return isTransactional ? undefined : this.words(partition);
   }
@@ -103,6 +125,16 @@ export class DeathWatch {
     return textOf({ begun: [], deaths: watched.deaths });
   }
 
+  #logRedelivery(name: string, offset: number, deaths: ReadonlyMap<number, number>, stall: Stall | undefined): void {
+    const cause =
+      stall === undefined
+        ? 'its previous owner crashed or lost its session'
+        : `the event loop was blocked for ${stall.durationMs} ms and the session expired; ` +
+          'move long computations to a worker thread, or raise sessionTimeoutMs';
+    const interruptions = [...deaths].map(([at, count]) => `${at}:${count}`).join(',');
+    this.options.logger.warn(`redelivering the unfinished messages of ${name}: ${cause}`, { offset, interruptions });
+  }
+
   #look(): void {
     this.#isCalm = [...this.#partitions.values()].every(({ untilOffset }) => untilOffset === 0);
   }
@@ -120,12 +152,12 @@ export class DeathWatch {
       do await solitude.pass(isWanted, hasRoom);
       while (!hasRoom());
       if (watched === undefined || offset >= watched.untilOffset) return await deliver(delivery);
-      return await this.#marked(watched, deaths === 0 ? delivery : { ...delivery, deaths });
+      return await this.#marked(watched, withDeaths(delivery, deaths));
     }
     const notAlone = async (): Promise<void> => {
       if (!this.options.isTransactional) await this.#unmark(watched, delivery);
     };
-    await solitude.run(isWanted, () => this.#marked(watched, { ...delivery, deaths }), notAlone);
+    await solitude.run(isWanted, () => this.#marked(watched, withDeaths(delivery, deaths)), notAlone);
   }
 
   async #marked(watched: Watched, delivery: Delivery): Promise<void> {
@@ -173,4 +205,9 @@ export class DeathWatch {
     this.#unbegin(watched, offset);
     await this.options.commit({ topic, partition }).catch(() => {});
   }
+}
+
+/** An interrupted run is an attempt too. */
+function withDeaths(delivery: Delivery, deaths: number): Delivery {
+  return deaths === 0 ? delivery : { ...delivery, deaths, attempt: delivery.attempt + deaths };
 }

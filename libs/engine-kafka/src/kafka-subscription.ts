@@ -221,7 +221,7 @@ export class KafkaSubscription implements Subscription {
     const { self, solitude } = this.shared;
     const isTransactional = this.#transactions !== undefined;
     const commit = async (partition: TopicPartition): Promise<void> => await this.#member?.mark(partition);
-    return new DeathWatch({ self, solitude, isTransactional, deliver, commit });
+    return new DeathWatch({ self, solitude, isTransactional, deliver, commit, logger: this.cluster.ports.logger });
   }
 
   /** From the end of each log as it is now. */

@@ -49,14 +49,15 @@ export function markOf(metadata: string): Mark {
 
 /**
  * What follows for `self`, who reads on. `isOrderly`: nobody ended without a word. A process that finds its own mark lives:
- * it was only thrown out of the group for a while.
+ * it was only thrown out of the group for a while. That counts as a crash only if its own event loop was blocked.
  */
 export function takenOver(
   mark: Mark,
   self: string,
+  wasBlocked = false,
 ): { readonly isOrderly: boolean; readonly deaths: Map<number, number> } {
   const deaths = new Map(mark.deaths);
-  const isOrderly = mark.holder === undefined || mark.holder === self;
+  const isOrderly = mark.holder === undefined || (mark.holder === self && !wasBlocked);
   if (!isOrderly) for (const offset of mark.begun) deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
   return { isOrderly, deaths };
 }

@@ -15,6 +15,7 @@ import type { DeathWatch } from './death-watch.js';
 import type { KafkaSettings } from './options.js';
 import { progressOf, withProgress } from './progress-text.js';
 import type { PartitionReader } from './reader.js';
+import { StallDetector } from './stall-detector.js';
 import { isRecreated } from './topic-watch.js';
 import type { TransactionalDeliveries, TransactionalMember } from './transactional.js';
 
@@ -56,6 +57,7 @@ export class Membership implements TransactionalMember {
   /** Resolves when it reads for the first time. Rejects when the group does not take it. */
   readonly ready: Promise<void>;
   readonly #member: GroupMember;
+  readonly #stalls: StallDetector;
   readonly #committed = new Map<string, Place>();
   /** By partition, the ID of the topic that its offsets belong to. */
   readonly #topicIds = new Map<string, Uuid>();
@@ -82,6 +84,7 @@ export class Membership implements TransactionalMember {
     });
     this.ready.catch(() => {}); // Whoever waits for it hears of it.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
+    this.#stalls = new StallDetector(cluster.ports.clock, sessionTimeoutMs);
     const group = {
       groupId: options.group,
       topics: options.topics,
@@ -155,6 +158,7 @@ export class Membership implements TransactionalMember {
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
     this.#commitTimer?.cancel();
+    this.#stalls.close();
     await this.#member.close(deadlineMs);
   }
 
@@ -253,6 +257,10 @@ export class Membership implements TransactionalMember {
     const { transactions, watch } = this.options;
     watch?.leave([partition]);
     const assigned = await this.reader.release(partition, this.options.revokeDeadlineMs);
+    if (assigned?.busy === true && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
+      const cause = `handlers were still running after revokeDeadlineMs (${this.options.revokeDeadlineMs})`;
+      this.#warnOfRedelivery([partition], cause);
+    }
     const before = this.#committed.get(nameOfPartition(partition));
     this.#forget(partition);
     const words = watch?.left(partition);
@@ -280,7 +288,35 @@ export class Membership implements TransactionalMember {
     return { topic, partition: index, offset: place.offset, metadata, topicId };
   }
 
+  /** Whether messages of a partition are running, or are finished and not committed. */
+  #hasWork(partition: TopicPartition): boolean {
+    const assigned = this.reader.assignedOf(partition);
+    if (assigned === undefined) return false;
+    if (assigned.busy) return true;
+    const before = this.#committed.get(nameOfPartition(partition));
+    return this.options.transactions === undefined && isNews(this.#placeOf(assigned), before);
+  }
+
+  #warnOfRedelivery(partitions: readonly TopicPartition[], cause: string): void {
+    const names = partitions.map(nameOfPartition).join(', ');
+    const text = `${names} revoked: ${cause}; uncommitted messages will be redelivered`;
+    this.cluster.ports.logger.warn(text, { group: this.options.group });
+  }
+
+  #reportLoss(partitions: readonly TopicPartition[]): void {
+    const interrupted = partitions.filter((partition) => this.#hasWork(partition));
+    const durationMs = this.#stalls.recentStallMs();
+    const cause =
+      durationMs === undefined ? 'the group session was lost' : `the event loop was blocked for ${durationMs} ms`;
+    if (interrupted.length > 0 && !this.#isClosing) this.#warnOfRedelivery(interrupted, cause);
+    if (durationMs === undefined) return;
+    for (const partition of partitions) {
+      this.options.watch?.stalled(partition, { durationMs, hadWork: interrupted.includes(partition) });
+    }
+  }
+
   #lost(partitions: readonly TopicPartition[]): void {
+    this.#reportLoss(partitions);
     for (const partition of partitions) {
       this.#granted.delete(nameOfPartition(partition));
       this.#forget(partition);
