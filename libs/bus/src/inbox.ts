@@ -15,9 +15,10 @@ export type FrameReceiver = (frame: Delivery) => void;
  */
 export class Inbox {
   readonly channel: string;
-  readonly partition: number;
+  /** Like `address`, it is valid only while the inbox is open: an existing channel may have fewer partitions than configured. */
+  partition: number;
   /** The value of `tl-reply-to`. */
-  readonly address: Uint8Array;
+  address: Uint8Array;
   /** Frames for this process whose receiver is gone. */
   late = 0;
   readonly #receivers = new InFlightMap<string, FrameReceiver>();
@@ -25,6 +26,7 @@ export class Inbox {
   #opening: Promise<void> | undefined;
   #failure: Error | undefined;
   #ready = false;
+  #isClosed = false;
 
   /** `ownPrefix`: what the correlation ids of this process begin with. */
   constructor(
@@ -62,13 +64,14 @@ export class Inbox {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#opening?.catch(() => {});
     await this.#subscription?.close(0);
   }
 
   async #open(): Promise<void> {
     const { engine, channels, limits } = this.parts;
-    const { channel, partition } = this;
+    const { channel } = this;
     try {
       if (!engine.features.partitionedBroadcast) {
         const detail = `requests need an inbox, and the engine ${engine.name} lacks partitionedBroadcast; choose another engine`;
@@ -76,15 +79,21 @@ export class Inbox {
       }
       const { inboxPartitions: partitions, inboxRetentionMs: retentionMs } = limits;
       await channels.make([{ channel, partitions, retentionMs, flush: 'os', isInternal: true }]);
+      const count = (await engine.partitionCount?.(channel)) ?? 0;
+      if (count > 0 && this.partition >= count) {
+        this.partition %= count;
+        this.address = replyTo(this);
+      }
       this.#subscription = await engine.subscribe(
         {
           channels: [channel],
-          mode: { kind: 'broadcast', partition },
+          mode: { kind: 'broadcast', partition: this.partition },
           // Frames are taken in the turn in which they start, and they start in order: what came together is answered
           // together, and what its receivers send next leaves in one batch.
           order: 'none',
           concurrency: FRAMES_AT_ONCE,
           from: 'latest',
+          recreated: () => void this.#reopenIfShrunk().catch(() => {}), // `status` reports a failure.
         },
         (frame) => this.#receive(frame),
       );
@@ -95,6 +104,17 @@ export class Inbox {
       this.#opening = undefined; // The next request tries again.
       throw this.#failure;
     }
+  }
+
+  /** A re-created channel may lack the partition that this process reads. */
+  async #reopenIfShrunk(): Promise<void> {
+    const count = (await this.parts.engine.partitionCount?.(this.channel)) ?? 0;
+    if (count === 0 || this.partition < count || !this.#ready || this.#isClosed) return;
+    const old = this.#subscription;
+    this.#ready = false;
+    this.#subscription = undefined;
+    this.#opening = this.#open();
+    await Promise.all([old?.close(0), this.#opening]);
   }
 
   #tooLate(frame: Delivery): void {

@@ -155,7 +155,8 @@ export class Requests {
   ): Promise<void> {
     try {
       await Promise.all([opening ?? DONE, making ?? DONE]);
-      this.#send(pending, message);
+      const headers = new Map(message.headers).set(HEADER.replyTo, this.inbox.address); // Opening may change it.
+      this.#send(pending, { ...message, headers });
     } catch (reason) {
       pending.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
     }

@@ -16,7 +16,7 @@ export class ReplyInbox {
 
   constructor(
     service: string,
-    readonly partition: number,
+    public partition: number,
     readonly engine: Engine,
     readonly receive: (answer: Delivery) => Promise<void>,
   ) {
@@ -40,12 +40,14 @@ export class ReplyInbox {
   }
 
   async #open(): Promise<Subscription> {
-    const { channel, partition, engine } = this;
+    const { channel, engine } = this;
     await engine.ensure([{ channel, partitions: PARTITIONS, retentionMs: RETENTION_MS, flush: 'os' }]);
+    const count = (await engine.partitionCount?.(channel)) ?? 0;
+    if (count > 0) this.partition %= count; // An existing channel may have fewer partitions.
     return await engine.subscribe(
       {
         channels: [channel],
-        mode: { kind: 'broadcast', partition },
+        mode: { kind: 'broadcast', partition: this.partition },
         order: 'partition',
         concurrency: FRAMES_AT_ONCE,
         from: 'latest',
