@@ -16,29 +16,44 @@ class World {
   readonly brokers = new ScriptedCluster(3);
   /** Of those that take replicas; Metadata names `brokers.named`, which may know it later. */
   up = 3;
+  /** Topic configs that the brokers reject with POLICY_VIOLATION, as managed services do. */
+  forbidden: readonly string[] = [];
+  /** The names of the configs in all requests so far. */
+  readonly requested = new Set<string>();
   readonly #client: KafkaClient;
   readonly #channels: Channels;
 
   constructor() {
     const { clock, brokers } = this;
     brokers.topics = [{ name: '__consumer_offsets', leaders: [1, 2, 3].map((leader) => ({ leader, ...LED })) }];
-    for (const broker of brokers.brokers) broker.on(CreateTopics, ({ topics }) => this.#create(topics));
+    for (const broker of brokers.brokers)
+      broker.on(CreateTopics, ({ topics, validateOnly }) => this.#create(topics, validateOnly));
     const ports = { network: brokers.network, clock, random: new SimRandom(7), crc32c, logger: silentLogger };
     this.#client = new KafkaClient({ bootstrap: brokers.bootstrap }, ports);
     const settings = kafkaSettings({ brokers: brokers.bootstrap, replicationFactor: 3, deliveryTimeoutMs: 20_000 });
     this.#channels = new Channels(this.#client.cluster, settings, silentLogger);
   }
 
-  #create(topics: readonly { readonly name: string }[]) {
+  #create(topics: readonly { name: string; configs: readonly { name: string }[] }[], validateOnly: boolean) {
+    const configs = topics.flatMap((topic) => topic.configs.map(({ name }) => name));
+    for (const name of configs) this.requested.add(name);
+    if (configs.some((name) => this.forbidden.includes(name))) {
+      const violation = { errorCode: errorCode('POLICY_VIOLATION'), errorMessage: 'not allowed' };
+      return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...violation })) };
+    }
     const refused = { errorCode: errorCode('INVALID_REPLICATION_FACTOR'), errorMessage: `only ${this.up} registered` };
     if (this.up < 3) return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...refused })) };
     const made = topics.map(({ name }) => ({ name, leaders: [{ leader: 1, ...LED }] }));
-    this.brokers.topics = [...this.brokers.topics, ...made];
+    if (!validateOnly) this.brokers.topics = [...this.brokers.topics, ...made];
     return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, errorCode: 0, errorMessage: null })) };
   }
 
   ensure(then?: Readonly<Record<number, () => void>>): Promise<{ said: string; afterMs: number }> {
     return this.#watch(this.#channels.ensure([{ channel: 'mail' }]), then);
+  }
+
+  ensureInbox(): Promise<{ said: string }> {
+    return this.#watch(this.#channels.ensure([{ channel: 'mail.inbox', flush: 'os', retentionMs: 600_000 }]));
   }
 
   count(then?: Readonly<Record<number, () => void>>): Promise<{ said: string; afterMs: number }> {
@@ -145,4 +160,10 @@ it('names the missing permission for a topic that it may create but not describe
   const { said, afterMs } = await world.ensure();
   expect(said).toContain('TOPIC_AUTHORIZATION_FAILED');
   expect(afterMs).toBeLessThan(2_000);
+});
+
+it('does not send trunkline.flush to other brokers, and leaves out a segment.ms that they reject', async () => {
+  world.forbidden = ['trunkline.flush', 'segment.ms'];
+  expect((await world.ensureInbox()).said).toBe('made');
+  expect([...world.requested].toSorted()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
 });

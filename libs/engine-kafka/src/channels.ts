@@ -5,18 +5,11 @@ import { BrokerShortage } from './broker-shortage.js';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
 import { progressOf } from './progress-text.js';
+import { FLUSH_CONFIG, JOBS_KEPT_MS, checkTopicConfigs, topicConfigs } from './topic-configs.js';
 
-/** Room for key, headers and framing beside the largest value, bytes. */
-const OVERHEAD_BYTES = 131_072;
-const KAFKA_DEFAULT_MESSAGE_BYTES = 1_048_588;
 const GROUP_TIMEOUT_MS = 5_000;
 const PAUSE_FIRST_MS = 10;
 const PAUSE_MAX_MS = 500;
-/** Our broker's name for what may be lost in a power cut; Apache Kafka knows no such config. */
-const FLUSH_CONFIG = 'trunkline.flush';
-
-/** A log cannot tell jobs that were done from those that were not: all of them outlive a week without workers. */
-const JOBS_KEPT_MS = 604_800_000;
 
 /** How long a broker may take to hear of a topic that another has made. */
 const HEARD_MS = 5_000;
@@ -39,9 +32,13 @@ export async function existingTopic(cluster: Cluster, channel: string): Promise<
 export class Channels {
   /** Whether the brokers know our flush mode per topic; undefined until one of them was asked. */
   #knowsFlush: boolean | undefined;
+  /** Managed services may restrict segment.ms. */
+  #withSegmentMs = true;
   readonly #admin: Admin;
   /** The specs of the topics that `ensure` has created or found. */
   readonly #ensured = new Map<string, ChannelSpec>();
+  /** Topics that were created here with configs that are known to keep their messages. */
+  readonly #sound = new Set<string>();
   readonly #restoring = new Set<string>();
   #isClosed = false;
 
@@ -82,7 +79,18 @@ export class Channels {
    */
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
     await this.#createMissing(specs);
-    for (const spec of specs) if (!this.#ensured.has(spec.channel)) this.#ensured.set(spec.channel, spec);
+    const first: ChannelSpec[] = [];
+    for (const spec of specs) {
+      if (this.#ensured.has(spec.channel)) continue;
+      this.#ensured.set(spec.channel, spec);
+      first.push(spec);
+    }
+    // A broker may not have heard of a topic that was just created with the right configs.
+    await checkTopicConfigs(
+      this.#admin,
+      first.filter(({ channel }) => !this.#sound.has(channel)),
+      this.logger,
+    );
   }
 
   async #createMissing(specs: readonly ChannelSpec[]): Promise<void> {
@@ -155,34 +163,46 @@ export class Channels {
 
   /** Asks once. Answers what went wrong when it may go right later; throws when it never will. */
   async #create(specs: readonly ChannelSpec[], shortage: BrokerShortage): Promise<string | undefined> {
-    const withFlush = this.#knowsFlush !== false;
-    const topics = specs.map((spec) => this.#newTopic(spec, withFlush));
+    for (const spec of specs) if (this.#knowsFlush === undefined && spec.flush === 'os') await this.#detectFlush(spec);
+    const topics = specs.map((spec) => this.#newTopic(spec));
     const made = await this.#admin.topics.create(topics, { timeoutMs: this.settings.requestTimeoutMs });
     let problem: string | undefined;
-    const refused: ChannelSpec[] = [];
+    const rejected: ChannelSpec[] = [];
     const brief: string[] = [];
     let short: { readonly name: string; readonly error: KafkaError } | undefined;
-    for (const spec of specs) {
+    for (const [index, spec] of specs.entries()) {
       const name = spec.channel;
       const error = made.get(name)?.error;
       if (error === undefined) {
         if (this.#ensured.has(name)) this.logger.warn(`topic ${name} was deleted and has been created again, empty`);
-        if (withFlush && spec.flush === 'os') this.#knowsFlush = true;
-        const keptMs = Number(made.get(name)?.value?.configs?.get('retention.ms') ?? -1);
+        const configs = { ...topics[index]!.configs, ...Object.fromEntries(made.get(name)?.value?.configs ?? []) };
+        const keptMs = Number(configs['retention.ms']);
         if (spec.isWork === true && keptMs >= 0 && keptMs < JOBS_KEPT_MS) brief.push(name);
+        else if (
+          spec.compact === true ||
+          (!Number.isNaN(keptMs) && configs['cleanup.policy']?.includes('compact') !== true)
+        )
+          this.#sound.add(name);
       } else if (error.code === 'TOPIC_ALREADY_EXISTS') continue;
-      else if (error.code === 'INVALID_CONFIG' && withFlush && spec.flush === 'os' && !this.#knowsFlush) {
-        refused.push(spec);
+      else if (error.is('POLICY_VIOLATION', 'INVALID_CONFIG') && topics[index]!.configs?.['segment.ms'] !== undefined) {
+        rejected.push(spec);
       } else if (error.code === 'INVALID_REPLICATION_FACTOR') short ??= { name, error };
       else if (error.retriable) problem = error.message;
       else throw new TrunklineError('ENGINE_REFUSED', `topic ${name} cannot be made: ${error.code}: ${error.detail}`);
     }
     if (brief.length > 0) await this.#keepLonger(brief);
     if (short !== undefined) problem = await shortage.explain(short.name, short.error);
-    if (refused.length === 0) return problem;
-    this.#knowsFlush = false;
-    this.logger.debug(`the brokers do not know the topic config ${FLUSH_CONFIG}; topics are made without it`);
-    return (await this.#create(refused, shortage)) ?? problem;
+    if (rejected.length === 0) return problem;
+    this.#withSegmentMs = false;
+    this.logger.debug('the brokers rejected a topic with segment.ms; creating topics without it');
+    return (await this.#create(rejected, shortage)) ?? problem;
+  }
+
+  /** A dry run of CreateTopics lists the configs that a topic would have. Only our broker lists the flush config. */
+  async #detectFlush(spec: ChannelSpec): Promise<void> {
+    const options = { validateOnly: true, timeoutMs: this.settings.requestTimeoutMs };
+    const outcome = (await this.#admin.topics.create([this.#newTopic(spec)], options)).get(spec.channel);
+    if (outcome?.ok === true) this.#knowsFlush = outcome.value.configs?.has(FLUSH_CONFIG) === true;
   }
 
   /** For brokers that keep messages for less than jobs need, where nothing else is said. */
@@ -191,35 +211,22 @@ export class Channels {
       (name) => ({ type: 'topic', name, set: { 'retention.ms': String(JOBS_KEPT_MS) } }) as const,
     );
     const changed = await this.#admin.configs.alter(topics, { timeoutMs: this.settings.requestTimeoutMs });
-    for (const topic of topics) {
-      const error = changed.get(topic)?.error;
-      if (error === undefined) continue;
-      this.logger.warn(`jobs of ${topic.name} are lost when no worker runs for as long as its topic's retention.ms`, {
-        error: error.message,
-      });
-    }
+    // The check that follows the creation reports the others.
+    for (const topic of topics) if (changed.get(topic)?.ok === true) this.#sound.add(topic.name);
   }
 
-  #newTopic(spec: ChannelSpec, withFlush: boolean): NewTopic {
+  #newTopic(spec: ChannelSpec): NewTopic {
     const partitions = spec.partitions ?? this.settings.partitions;
-    const { replicationFactor } = this.settings;
+    const { replicationFactor, messageBytesMax } = this.settings;
     return {
       name: spec.channel,
-      configs: this.#configsOf(spec, withFlush),
+      configs: topicConfigs(spec, {
+        messageBytesMax,
+        withFlush: this.#knowsFlush === true,
+        withSegmentMs: this.#withSegmentMs,
+      }),
       ...(partitions > 0 && { partitions }),
       ...(replicationFactor > 0 && { replicationFactor }),
     };
-  }
-
-  #configsOf({ flush, retentionMs, compact, isWork }: ChannelSpec, withFlush: boolean): Record<string, string> {
-    const configs: Record<string, string> = {};
-    const messageBytesMax = this.settings.messageBytesMax + OVERHEAD_BYTES;
-    if (messageBytesMax > KAFKA_DEFAULT_MESSAGE_BYTES) configs['max.message.bytes'] = String(messageBytesMax);
-    if (compact === true) configs['cleanup.policy'] = 'compact';
-    else if (retentionMs !== undefined) {
-      configs['retention.ms'] = String(isWork === true ? Math.max(retentionMs, JOBS_KEPT_MS) : retentionMs);
-    }
-    if (flush === 'os' && withFlush) configs[FLUSH_CONFIG] = 'os';
-    return configs;
   }
 }

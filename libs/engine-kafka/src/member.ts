@@ -12,6 +12,7 @@ import {
 } from '@trunkline/client';
 import { type Timer, type Uuid, ZERO_UUID, asError } from '@trunkline/kernel';
 import type { DeathWatch } from './death-watch.js';
+import { warnOfExpiredOffsets } from './expired-offsets.js';
 import type { KafkaSettings } from './options.js';
 import { progressOf, withProgress } from './progress-text.js';
 import type { PartitionReader } from './reader.js';
@@ -226,6 +227,7 @@ export class Membership implements TransactionalMember {
       const some = partitions.filter((partition) => (isNew(partition) ? 'earliest' : from) === edge);
       if (some.length === 0) continue;
       const found = await offsetsFor(this.cluster, some, edge, { timeoutMs: LOOK_TIMEOUT_MS });
+      if (edge === 'earliest') void warnOfExpiredOffsets(this.cluster, this.options.group, some, LOOK_TIMEOUT_MS);
       for (const { error } of found) if (error !== undefined) throw error;
       for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
     }

@@ -1,0 +1,73 @@
+import type { ChannelSpec } from '@trunkline/bus';
+import type { Admin } from '@trunkline/client';
+import type { Logger } from '@trunkline/kernel';
+
+/** Our broker's topic config for what a power failure may lose. Apache Kafka has no such config. */
+export const FLUSH_CONFIG = 'trunkline.flush';
+/** A log cannot tell finished jobs from unfinished ones, so all of them must outlive a week without workers. */
+export const JOBS_KEPT_MS = 604_800_000;
+
+/** Space for the key, headers and framing in addition to the largest value. */
+const OVERHEAD_BYTES = 131_072;
+const KAFKA_DEFAULT_MESSAGE_BYTES = 1_048_588;
+const KAFKA_DEFAULT_SEGMENT_MS = 604_800_000;
+/** Shorter segments would mean many small files. */
+const SEGMENT_MIN_MS = 600_000;
+const DESCRIBE_TIMEOUT_MS = 5_000;
+
+export interface TopicConfigOptions {
+  readonly messageBytesMax: number;
+  readonly withFlush: boolean;
+  readonly withSegmentMs: boolean;
+}
+
+/** The configs of a new topic. */
+export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Record<string, string> {
+  const { flush, retentionMs, compact, isWork } = spec;
+  const configs: Record<string, string> = {};
+  const messageBytesMax = options.messageBytesMax + OVERHEAD_BYTES;
+  if (messageBytesMax > KAFKA_DEFAULT_MESSAGE_BYTES) configs['max.message.bytes'] = String(messageBytesMax);
+  if (compact === true) configs['cleanup.policy'] = 'compact';
+  else if (retentionMs !== undefined) {
+    const keptMs = isWork === true ? Math.max(retentionMs, JOBS_KEPT_MS) : retentionMs;
+    configs['retention.ms'] = String(keptMs);
+    // Retention deletes whole segments, and a segment stays open for a week by default.
+    if (options.withSegmentMs && keptMs < KAFKA_DEFAULT_SEGMENT_MS) {
+      configs['segment.ms'] = String(Math.max(keptMs, SEGMENT_MIN_MS));
+    }
+  }
+  if (flush === 'os' && options.withFlush) configs[FLUSH_CONFIG] = 'os';
+  return configs;
+}
+
+/** Warns of queues and compacted topics whose configs lose messages or cannot be read. Never rejects. */
+export async function checkTopicConfigs(admin: Admin, specs: readonly ChannelSpec[], logger: Logger): Promise<void> {
+  const checked = specs.filter(({ isWork, compact }) => isWork === true || compact === true);
+  if (checked.length === 0) return;
+  const resources = checked.map(({ channel }) => ({ type: 'topic', name: channel }) as const);
+  const options = { names: ['retention.ms', 'cleanup.policy'], timeoutMs: DESCRIBE_TIMEOUT_MS };
+  const described = await admin.configs.describe(resources, options).catch(() => undefined);
+  for (const spec of checked) {
+    const outcome = described?.get({ type: 'topic', name: spec.channel });
+    if (outcome?.ok !== true) {
+      const text = `the retention and cleanup policy of topic ${spec.channel} are unknown; checking them needs DescribeConfigs`;
+      logger.warn(text, { error: outcome?.error.message ?? 'no response' });
+      continue;
+    }
+    const policy = outcome.value.get('cleanup.policy')?.value ?? 'delete';
+    const problem = problemOf(spec, policy, Number(outcome.value.get('retention.ms')?.value ?? -1));
+    if (problem !== undefined) logger.warn(`topic ${spec.channel} has ${problem}`);
+  }
+}
+
+function problemOf({ compact }: ChannelSpec, policy: string, retentionMs: number): string | undefined {
+  const expires = policy.includes('delete') && retentionMs >= 0;
+  if (compact === true) {
+    return expires ? `cleanup.policy=${policy}: keys are lost after ${retentionMs} ms; set it to compact` : undefined;
+  }
+  if (policy.includes('compact')) {
+    return `cleanup.policy=${policy}: a job is lost when a later one has the same key; set it to delete`;
+  }
+  if (!expires || retentionMs >= JOBS_KEPT_MS) return undefined;
+  return `retention.ms=${retentionMs}: jobs that wait longer are lost; set it to at least ${JOBS_KEPT_MS}`;
+}
