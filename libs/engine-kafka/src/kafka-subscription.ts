@@ -14,11 +14,11 @@ import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, of
 import { existingTopic } from './channels.js';
 import { DeathWatch } from './death-watch.js';
 import { asTrunklineError } from './errors.js';
-import { coveredPartitions } from './group-coverage.js';
 import { Membership } from './member.js';
 import type { KafkaSettings } from './options.js';
 import { PartitionReader } from './reader.js';
 import type { Solitude } from './solitude.js';
+import { coveredPartitions } from './start-offsets.js';
 import { TopicWatch } from './topic-watch.js';
 import { TransactionalDeliveries } from './transactional.js';
 

@@ -8,26 +8,20 @@ import {
   KafkaError,
   type TopicPartition,
   nameOfPartition,
-  offsetsFor,
 } from '@trunkline/client';
 import { type Timer, type Uuid, ZERO_UUID, asError } from '@trunkline/kernel';
 import type { DeathWatch } from './death-watch.js';
-import { warnOfExpiredOffsets } from './expired-offsets.js';
 import type { KafkaSettings } from './options.js';
 import { progressOf, withProgress } from './progress-text.js';
 import type { PartitionReader } from './reader.js';
 import { StallDetector } from './stall-detector.js';
+import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
 import type { TransactionalDeliveries, TransactionalMember } from './transactional.js';
 
 /** What a membership needs to know. */
-export interface MembershipOptions {
-  readonly group: string;
+export interface MembershipOptions extends StartPolicy {
   readonly topics: readonly string[];
-  /** Where a group without a committed offset starts. */
-  readonly from: 'earliest' | 'latest';
-  /** Whether a partition was created after the group first ran. It is read from its start, whatever `from` is. */
-  readonly isNew: (partition: TopicPartition) => boolean;
   /** How long a partition that is taken away waits for what runs. */
   readonly revokeDeadlineMs: number;
   /** They commit what is finished, not the member. */
@@ -46,7 +40,6 @@ interface Place {
 
 /** Beside the handlers' deadline: to commit and to tell the coordinator. */
 const REVOKE_MARGIN_MS = 5_000;
-const LOOK_TIMEOUT_MS = 10_000;
 /** Partitions that are given away within this time make one rebalance. */
 const TOGETHER_MS = 1_000;
 
@@ -195,7 +188,8 @@ export class Membership implements TransactionalMember {
     await this.options.transactions?.take(added); // Nothing of the one before is open then.
     const topicIds = added.map(({ topic }) => this.cluster.image.topics.get(topic)?.topicId ?? ZERO_UUID);
     const committed = await this.#member.committed(added);
-    const starts = await this.#startsOf(added.filter((_, index) => committed[index] === undefined));
+    const uncommitted = added.filter((_, index) => committed[index] === undefined);
+    const starts = await startOffsets(this.cluster, uncommitted, this.options);
     const wanted = new Set(left());
     const first: GroupOffset[] = [];
     added.forEach((partition, index) => {
@@ -217,21 +211,6 @@ export class Membership implements TransactionalMember {
       const { offset, progress } = this.#committed.get(nameOfPartition(partition))!;
       this.reader.add(partition, offset, progress);
     }
-  }
-
-  /** Where partitions without a committed offset start, by `topic/partition`. */
-  async #startsOf(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<string, number>> {
-    const { from, isNew } = this.options;
-    const starts = new Map<string, number>();
-    for (const edge of ['earliest', 'latest'] as const) {
-      const some = partitions.filter((partition) => (isNew(partition) ? 'earliest' : from) === edge);
-      if (some.length === 0) continue;
-      const found = await offsetsFor(this.cluster, some, edge, { timeoutMs: LOOK_TIMEOUT_MS });
-      if (edge === 'earliest') void warnOfExpiredOffsets(this.cluster, this.options.group, some, LOOK_TIMEOUT_MS);
-      for (const { error } of found) if (error !== undefined) throw error;
-      for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
-    }
-    return starts;
   }
 
   /** Whether the offsets held for a partition belong to a deleted topic, or the re-created topic lacks the partition. */

@@ -1,0 +1,63 @@
+import {
+  Admin,
+  type Cluster,
+  type TopicImage,
+  type TopicPartition,
+  nameOfPartition,
+  offsetsFor,
+} from '@trunkline/client';
+import { warnOfExpiredOffsets } from './expired-offsets.js';
+
+const LOOKUP_TIMEOUT_MS = 10_000;
+
+/** Decides where a group starts in a partition without a committed offset. */
+export interface StartPolicy {
+  readonly group: string;
+  /** Where a group without a committed offset starts. */
+  readonly from: 'earliest' | 'latest';
+  /** Whether a partition was created after the group first ran. It is read from its start, whatever `from` is. */
+  readonly isNew: (partition: TopicPartition) => boolean;
+}
+
+/** The first offsets to read in partitions without a committed offset, by `topic/partition`. */
+export async function startOffsets(
+  cluster: Cluster,
+  partitions: readonly TopicPartition[],
+  { group, from, isNew }: StartPolicy,
+): Promise<ReadonlyMap<string, number>> {
+  const starts = new Map<string, number>();
+  const edges = partitions.map((partition) => (isNew(partition) ? 'earliest' : from));
+  for (const edge of new Set(edges)) {
+    const some = partitions.filter((_, index) => edges[index] === edge);
+    const found = await offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS });
+    for (const { error } of found) if (error !== undefined) throw error;
+    for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
+    if (edge === 'earliest') void warnOfExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
+  }
+  return starts;
+}
+
+/**
+ * For each topic on which a group has committed offsets, how many partitions the topic had when the group last ran.
+ *
+ * A group with `from: 'latest'` commits every partition when it is first assigned. The partitions after the last committed
+ * one were therefore added while the group was stopped.
+ */
+export async function coveredPartitions(
+  cluster: Cluster,
+  groupId: string,
+  topics: readonly TopicImage[],
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, number>> {
+  const partitions = topics.flatMap(({ name, partitions: all }) =>
+    all.map(({ partition }) => ({ topic: name, partition })),
+  );
+  const admin = new Admin(cluster);
+  try {
+    const committed = (await admin.groups.listOffsets([{ groupId, partitions }], { timeoutMs })).value(groupId);
+    const covered = partitions.filter((partition) => committed.get(partition)?.value !== undefined);
+    return new Map(covered.map(({ topic, partition }) => [topic, partition + 1]));
+  } finally {
+    await admin.close();
+  }
+}
