@@ -79,7 +79,10 @@ export class Pipeline {
       return await this.#bury(delivery, this.#death(delivery, reason, failures.count), lane);
     }
     if (deaths >= Math.max(DEATHS_MAX, this.#options.retry.attempts)) {
-      const reason = new TrunklineError('HANDLER_FAILED', `${deaths} processes died one after the other with it`);
+      const reason = new TrunklineError(
+        'HANDLER_FAILED',
+        `${deaths} runs in a row were interrupted: the process crashed or blocked its event loop`,
+      );
       return await this.#bury(delivery, this.#death(delivery, reason, deaths), lane);
     }
     if (this.#isExpired(delivery)) {
