@@ -27,6 +27,7 @@ export function inMemory() {
 export function onRedis(password: string) {
   TrunklineModule.forRoot({ service: 'billing', engine: redis({ url: 'redis://localhost:6379' }) });
   redis({ nodes: ['redis-1:6379', 'redis-2:6379'], password }); // a Redis Cluster; it finds the others
+  redis({ sentinel: { name: 'mymaster', nodes: ['sentinel-1:26379', 'sentinel-2:26379'] }, password });
 }
 
 const SendEmail = queue('email.send', json<{ to: string }>());
