@@ -202,6 +202,9 @@ class Cluster {
   async #calm(): Promise<void> {
     this.#world.note('calm');
     this.#weather.clear();
+    // A node in a graceful shutdown still looks healthy, and would close in the middle of the final checks.
+    const stopping = (): string[] => this.#nodes.filter((node) => !node.isWanted).map(({ name }) => `${name} restarts`);
+    await this.#until('the calm', stopping, CALM_MS_MAX);
     await this.#until('the calm', () => this.#writers.flatMap(({ open, host }) => (open > 0 ? [`${host.name} has sent ${open}`] : [])), CALM_MS_MAX); // prettier-ignore
     await this.#until('the calm', () => (this.#isWhole() ? [] : [...this.#unwhole(), 'all voters are back']), CALM_MS_MAX); // prettier-ignore
     const last = this.#topics.map((topic) => new Reader(this.#host('last'), topic, this.#history));

@@ -1,4 +1,4 @@
-import { type Message, TrunklineError, fixed, queue, text } from '@trunkline/bus';
+import { type Delivery, type Message, TrunklineError, fixed, queue, text } from '@trunkline/bus';
 import { BUS_PARTITIONS, BusProcess, DELIVERY_MS, LATE_MS } from './bus-process.js';
 import type { GroupHistory } from './history.js';
 import type { SimHost } from './host.js';
@@ -90,7 +90,10 @@ export class SimWorker extends BusProcess {
 
   async #work(job: string, message: Message): Promise<void> {
     const { host, history } = this;
-    const { partition, offset, attempt, key } = message;
+    const { partition, offset, key } = message;
+    // A run that a crash interrupted raises `message.attempt`, but does not count against the retry policy.
+    const { deaths = 0 } = Reflect.get(message, 'delivery') as Delivery;
+    const attempt = message.attempt - deaths;
     const { dice } = host.world;
     host.world.note(`${host.name} begins ${job} at ${partition}/${offset}`);
     history.topic.seen({ partition, offset, key, value: job }, host.name);
