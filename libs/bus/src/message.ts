@@ -12,7 +12,10 @@ export interface Message {
   readonly keyBytes: Uint8Array | null;
   /** The header `ce_id`, else `tl-correlation-id`, else `channel/partition/offset`. Untrusted. */
   readonly id: string;
-  /** 1 the first time. Counts what this process did: after a crash it begins anew on engines that do not keep it. */
+  /**
+   * 1 for the first delivery. It can exceed `retry.attempts`, because `RetryLater` and interrupted runs raise it too.
+   * After a crash it restarts at 1 on engines that do not store it.
+   */
   readonly attempt: number;
   /** Milliseconds since 1970, when the message was written. */
   readonly timestampMs: number;
