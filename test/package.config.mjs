@@ -5,6 +5,7 @@ import { base } from './jest.base.mjs';
 export default {
   ...base,
   maxWorkers: 2,
+  testSequencer: '<rootDir>/test/conformance/longest-first.mjs',
   testTimeout: 900_000,
   globalSetup: '<rootDir>/test/package/pack.mjs',
   testMatch: ['<rootDir>/test/package/*.spec.ts'],

@@ -7,6 +7,7 @@ const LONG = [
   /groups-(restart|mixed)\.spec/,
   /conformance\/(embedded|memory|cluster-groups|retries-over-restarts|nest-health)\.spec/,
   /simulation\/corpus\.spec/,
+  /package\/git-url\.spec/,
 ];
 
 export default class LongestFirst extends (jestSequencer.default ?? jestSequencer) {
