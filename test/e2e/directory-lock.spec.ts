@@ -70,18 +70,22 @@ describe('the directory lock', () => {
     (holder, rival) => expectExclusion(holder, rival),
   );
 
-  (process.platform === 'linux' ? it : it.skip)('of release 0.1.0 excludes a process without SQLite', () =>
-    expectExclusion('release 0.1.0', 'without SQLite'),
+  (process.platform === 'linux' ? it : it.skip)(
+    'of release 0.1.0 excludes a process without SQLite (needs Linux)',
+    () => expectExclusion('release 0.1.0', 'without SQLite'),
   );
 
-  (hasContainers ? it : it.skip).each(pairs)('of a process %s excludes a container %s', async (holder, rival) => {
-    if (holder !== rival) {
-      const earlier = await start('without SQLite');
-      await earlier.send('lock');
-      await earlier.kill();
-    }
-    await expectExclusion(holder, rival, CONTAINER);
-  });
+  (hasContainers ? it : it.skip).each(pairs)(
+    'of a process %s excludes a container %s (needs Linux namespaces and flock)',
+    async (holder, rival) => {
+      if (holder !== rival) {
+        const earlier = await start('without SQLite');
+        await earlier.send('lock');
+        await earlier.kill();
+      }
+      await expectExclusion(holder, rival, CONTAINER);
+    },
+  );
 
   it('goes to exactly one of several concurrent processes', async () => {
     const contenders = await Promise.all([...CURRENT, ...CURRENT].map((kind) => start(kind)));

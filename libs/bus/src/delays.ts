@@ -43,7 +43,7 @@ export class Delays {
     await outbox.send(onNextRung(log, { ...message, headers }, { nowMs: clock.nowMs(), dueAtMs, slackMs }));
   }
 
-  /** Forwards the delayed messages of these channels and of the shared log, whoever sent them. */
+  /** Forwards the delayed messages of these channels and of the shared log, regardless of their sender. */
   forward(channels: readonly string[]): void {
     const { engine } = this.parts;
     if (engine.features.nativeDelay) return;

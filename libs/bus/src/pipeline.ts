@@ -147,7 +147,7 @@ export class Pipeline {
   async #failed(delivery: Delivery, reason: unknown, message: DeliveredMessage, lane: Lane): Promise<void> {
     if (message.aborted !== undefined) {
       lane.failureLog.interrupted(message, reason);
-      throw message.aborted; // The lane closes: somebody else gets it, with the attempts that are left.
+      throw message.aborted; // The handler is closing; the message is redelivered with its remaining attempts.
     }
     const { retry } = this.#options;
     const later = reason instanceof RetryLater ? reason.delayMs : undefined;

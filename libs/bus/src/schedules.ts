@@ -35,7 +35,7 @@ const BLOCKER_ID = 'next tick';
 /**
  * A schedule is a queue of ticks, each of which sends the next one, delayed: so it outlives every process, and each tick is
  * with one worker of the service. A process that starts sends the next tick too, since it cannot know whether there is one;
- * whoever gets a tick twice leaves the second out. A {@link ScheduleWatchdog} replaces ticks that are lost.
+ * a worker skips a duplicate tick. A {@link ScheduleWatchdog} replaces ticks that are lost.
  */
 export class Schedule {
   readonly #ticks: Queue<ScheduledRun>;

@@ -85,7 +85,7 @@ export class Channels {
       this.#ensured.set(spec.channel, spec);
       first.push(spec);
     }
-    // A broker may not have heard of a topic that was just created with the right configs.
+    // A broker may not yet know a topic that was just created with the right configs.
     await checkTopicConfigs(
       this.#admin,
       first.filter(({ channel }) => !this.#sound.has(channel)),
