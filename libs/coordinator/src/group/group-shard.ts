@@ -1,4 +1,4 @@
-import { Deadlines } from '../deadlines.js';
+import { DeadlineHeap } from '@trunkline/kernel';
 import type { Now, StateMachine, Step } from '../state-machine.js';
 import { decideCommit } from './commit.js';
 import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from './describe.js';
@@ -29,7 +29,7 @@ type InputOf<Kind extends GroupInput['kind']> = Extract<GroupInput, { readonly k
 export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   readonly #stored = new StoredGroups();
   readonly #live = new Map<string, LiveGroup>();
-  readonly #deadlines = new Deadlines();
+  readonly #deadlines = new DeadlineHeap<string>();
   #expiryCheckMs: number | undefined;
 
   /** @param isDead Whether a stored member is known to have exited. Default: only its session timeout can tell. */
@@ -92,13 +92,13 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   }
 
   nextDueMs(): number | undefined {
-    const next = Math.min(this.#deadlines.next() ?? Infinity, this.#expiryCheckMs ?? Infinity);
+    const next = Math.min(this.#deadlines.peek()?.atMs ?? Infinity, this.#expiryCheckMs ?? Infinity);
     return next === Infinity ? undefined : next;
   }
 
   due(now: Now): readonly GroupInput[] {
     const inputs: GroupInput[] = this.#deadlines
-      .take(now.monotonicMs)
+      .takeDue(now.monotonicMs)
       .map((groupId) => ({ kind: 'tick', request: { groupId } }));
     if (this.#expiryCheckMs === undefined || this.#expiryCheckMs > now.monotonicMs) return inputs;
     this.#expiryCheckMs = now.monotonicMs + this.config.offsetsRetentionCheckIntervalMs;
