@@ -1,0 +1,64 @@
+// Prints each released API item that the current source breaks: `node test/upgrade/api/check.mjs [FILTER...]`.
+// With filters it prints only the lines that contain one of them. The exit code is 1 if it printed anything.
+import { readFileSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
+import { REPOSITORY } from '../release.mjs';
+import { TypeGraph } from './type-graph.mjs';
+
+/** Compares the source tree at `root` with a snapshot (see snapshot.mjs) and returns one line for each break. */
+export function breakingChanges(snapshot, root) {
+  const graph = new TypeGraph(root);
+  return Object.entries(snapshot).flatMap(([entry, paths]) => {
+    if (!graph.entries.has(entry)) return [`${entry}: the entry is missing`];
+    const exports = graph.exportsOf(entry);
+    return Object.entries(paths).flatMap(([path, tokens]) => {
+      const [key, ...steps] = path.split('/').map(decodeURIComponent);
+      if (!exports.has(key)) return steps.length === 0 ? [`${entry}: ${key} is not exported`] : [];
+      let types = graph.flatten(exports.get(key).type);
+      for (const step of steps) {
+        // A missing member is reported once, on its owner's path.
+        if (!step.startsWith('(') && !graph.members(types).has(step)) return [];
+        types = graph.step(types, step);
+      }
+      return compare(graph, types, tokens.split(' ').filter(Boolean)).map((text) => `${entry}: ${path} ${text}`);
+    });
+  });
+}
+
+function compare(graph, types, tokens) {
+  const members = graph.members(types);
+  const literals = graph.literals(types);
+  const required = new Set();
+  const problems = [];
+  for (const token of tokens) {
+    if (token === '!') continue;
+    if (token.startsWith("'")) {
+      const text = decodeURIComponent(token.slice(1));
+      const isAnyString = types.some(({ intrinsicName }) => intrinsicName === 'string');
+      if (!isAnyString && !literals.includes(text)) problems.push(`lacks the value '${text}'`);
+    } else if (token.startsWith('(')) {
+      const count = Number(token.slice(1, -1));
+      if (!(graph.arity(types)?.min <= count)) problems.push(`can no longer be called with ${count} argument(s)`);
+    } else {
+      const name = decodeURIComponent(token.replace(/\?$/, ''));
+      if (!token.endsWith('?')) required.add(name);
+      if (!members.has(name)) problems.push(`lacks the member ${name}`);
+    }
+  }
+  if (tokens.includes('!')) {
+    for (const [name, isRequired] of members) {
+      if (isRequired && !required.has(name)) problems.push(`has a new required member ${name}`);
+    }
+  }
+  return problems;
+}
+
+if (import.meta.url === pathToFileURL(process.argv[1]).href) {
+  const snapshot = JSON.parse(readFileSync(new URL('released.json', import.meta.url), 'utf8'));
+  const filters = process.argv.slice(2);
+  const lines = breakingChanges(snapshot, REPOSITORY).filter(
+    (line) => filters.length === 0 || filters.some((filter) => line.includes(filter)),
+  );
+  for (const line of lines) console.log(line);
+  process.exitCode = lines.length === 0 ? 0 : 1;
+}

@@ -1,0 +1,100 @@
+// Runs the code of a released commit without installing it: the sources come from the git history, and esbuild bundles
+// them. Third-party packages come from this checkout's node_modules.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, existsSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+
+export const RELEASED_COMMIT = '90d6716';
+export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
+
+/** The reason why `commit` cannot be read, as in a shallow clone; undefined if it can. */
+export function whyUnavailable(commit = RELEASED_COMMIT) {
+  const { status } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: REPOSITORY });
+  return status === 0 ? undefined : `commit ${commit} is not in this clone: git fetch --unshallow`;
+}
+
+/** Maps each package entry under `root/libs`, such as `@trunkline/nest/testing`, to its source file. */
+export function packageEntries(root) {
+  const entries = new Map();
+  for (const folder of readdirSync(join(root, 'libs')).sort()) {
+    const manifest = join(root, 'libs', folder, 'package.json');
+    if (!existsSync(manifest)) continue;
+    const { name, exports = {} } = JSON.parse(readFileSync(manifest, 'utf8'));
+    for (const [subpath, { 'trunkline-source': source }] of Object.entries(exports)) {
+      if (source !== undefined) entries.set(name + subpath.slice(1), join(root, 'libs', folder, source));
+    }
+  }
+  return entries;
+}
+
+/** One version of the sources, and a temporary directory for its bundles. Call `close()` to remove the directory. */
+export class SourceTree {
+  #directory = mkdtempSync(join(tmpdir(), 'trunkline-source-'));
+  #bundles = 0;
+  root = REPOSITORY;
+
+  constructor() {
+    symlinkSync(join(REPOSITORY, 'node_modules'), join(this.#directory, 'node_modules'));
+  }
+
+  /** The working tree, uncommitted changes included. */
+  static current() {
+    return new SourceTree();
+  }
+
+  static released(commit = RELEASED_COMMIT) {
+    const reason = whyUnavailable(commit);
+    if (reason !== undefined) throw new Error(reason);
+    const tree = new SourceTree();
+    tree.root = tree.#directory;
+    const paths = ['libs', 'apps', 'package.json', 'tsconfig.json'];
+    const input = execFileSync('git', ['archive', commit, ...paths], { cwd: REPOSITORY, maxBuffer: 1 << 28 });
+    execFileSync('tar', ['-x', '-C', tree.root], { input });
+    return tree;
+  }
+
+  /**
+   * Bundles the program at the absolute path `entry` with this version of every `@trunkline/*` import, and returns the
+   * path of an ES module. esbuild emits no decorator metadata, so a Nest program needs explicit `@Inject()`.
+   */
+  bundle(entry) {
+    return this.#build({ entryPoints: [entry] });
+  }
+
+  /** Bundles this version's `trunkline-broker` command and returns the path of the script. */
+  bundleBroker() {
+    const contents = `import { main } from './apps/broker/src/main.ts'; main();`;
+    return this.#build({ stdin: { contents, resolveDir: this.root } });
+  }
+
+  close() {
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #build(input) {
+    const outfile = join(this.#directory, 'bundles', `${++this.#bundles}.mjs`);
+    mkdirSync(join(outfile, '..'), { recursive: true });
+    // The links in node_modules always lead to the working tree, so workspace packages are resolved explicitly.
+    const entries = packageEntries(this.root);
+    const resolvePackage = ({ path, kind }) => {
+      if (kind === 'entry-point') return undefined;
+      if (entries.has(path)) return { path: entries.get(path) };
+      if (!/^@?trunkline(\/|$)/.test(path)) return { path, external: true };
+      return { errors: [{ text: `${path} is not a package entry in ${this.root}` }] };
+    };
+    await build({
+      ...input,
+      outfile,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      target: 'es2023',
+      logLevel: 'silent',
+      plugins: [{ name: 'workspaces', setup: (hooks) => hooks.onResolve({ filter: /^[^./]/ }, resolvePackage) }],
+    });
+    return outfile;
+  }
+}
