@@ -1,6 +1,7 @@
 import { ApiError, type Offset } from '@trunkline/kernel';
 import { endTransactionMarkerOf, type RecordBatch } from '@trunkline/records';
 import type { ActiveProducer } from './log.js';
+import type { ProducerBudget } from './producer-budget.js';
 
 /** Batches remembered a producer: Java's limit of requests in flight (C75). */
 export const BATCHES_REMEMBERED = 5;
@@ -40,6 +41,9 @@ export class ProducerState {
   /** Transactions whose marker is written, until it lies below the high watermark. */
   #ended: { readonly firstOffset: number; readonly markerOffset: number }[] = [];
 
+  /** @param budget Shared by all logs of a broker. Default: only this log's own limit applies. */
+  constructor(private readonly budget?: ProducerBudget) {}
+
   get size(): number {
     return this.#entries.size;
   }
@@ -49,12 +53,15 @@ export class ProducerState {
   }
 
   restore(entry: ProducerEntry): void {
+    if (!this.#entries.has(entry.producerId)) this.budget?.add(this, entry.seenAtMs);
     this.#entries.set(entry.producerId, entry);
     if (entry.currentTxnStartOffset >= 0) this.#open.set(entry.producerId, entry.currentTxnStartOffset);
   }
 
   clear(): void {
+    const { size } = this;
     this.#entries.clear();
+    this.budget?.removed(this, size);
     this.#open.clear();
     this.#ended = [];
   }
@@ -125,9 +132,21 @@ export class ProducerState {
   expire(nowMs: number, expirationMs: number): void {
     for (const entry of this.#entries.values()) {
       if (entry.currentTxnStartOffset < 0 && nowMs - entry.seenAtMs >= expirationMs) {
-        this.#entries.delete(entry.producerId);
+        this.#remove(entry);
       }
     }
+  }
+
+  /**
+   * Removes up to `count` producers without an open transaction, the longest silent first. While most producers here
+   * wrote a single batch, those go first, so that a flood of one-off producers does not displace established ones.
+   */
+  evict(count: number): void {
+    const idle = [...this.#entries.values()].filter(({ currentTxnStartOffset }) => currentTxnStartOffset < 0);
+    const oneOff = idle.filter(({ marks }) => marks.length <= 1);
+    const candidates = oneOff.length >= Math.max(count, idle.length / 2) ? oneOff : idle;
+    candidates.sort((left, right) => left.seenAtMs - right.seenAtMs);
+    for (const entry of candidates.slice(0, count)) this.#remove(entry);
   }
 
   active(): ActiveProducer[] {
@@ -165,7 +184,9 @@ export class ProducerState {
   #entryFor(producerId: bigint, nowMs: number): ProducerEntry {
     let entry = this.#entries.get(producerId);
     if (entry === undefined) {
-      if (this.#entries.size >= PRODUCERS_MAX) this.#forgetSilent();
+      // A tenth at a time, so that a full table does not cost a pass for each batch.
+      if (this.#entries.size >= PRODUCERS_MAX) this.evict(PRODUCERS_MAX / 10);
+      this.budget?.add(this, nowMs);
       entry = {
         producerId,
         epoch: -1,
@@ -180,11 +201,9 @@ export class ProducerState {
     return entry;
   }
 
-  /** A tenth at once, so that a full table does not cost a pass a batch. */
-  #forgetSilent(): void {
-    const idle = [...this.#entries.values()].filter(({ currentTxnStartOffset }) => currentTxnStartOffset < 0);
-    idle.sort((left, right) => left.seenAtMs - right.seenAtMs);
-    for (const { producerId } of idle.slice(0, Math.ceil(PRODUCERS_MAX / 10))) this.#entries.delete(producerId);
+  #remove({ producerId }: ProducerEntry): void {
+    this.#entries.delete(producerId);
+    this.budget?.removed(this, 1);
   }
 }
 

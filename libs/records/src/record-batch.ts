@@ -9,7 +9,8 @@ import {
   systemCode,
 } from '@trunkline/kernel';
 import { readBigInt64, readInt16, readInt32, readInt64, readUint32, writeInt32, writeInt64 } from './big-endian.js';
-import { type LogRecord, readRecords } from './record.js';
+import { type LogRecord, readRecords, type RecordBase } from './record.js';
+import { readRecordTimes, type RecordTime } from './record-times.js';
 
 /** Where the fields of a v2 batch stand (KIP-98). The checksum covers everything from `attributes` on. */
 export const BATCH = {
@@ -199,11 +200,20 @@ export class RecordBatch {
 
   /** The records, each decoded when it is asked for. A compressed batch is decompressed whole at the first. */
   *records(codecs?: Compression, bytesMax: number = DECOMPRESSED_BYTES_MAX): Generator<LogRecord, void, void> {
-    yield* readRecords(this.recordBytes(codecs, bytesMax), this.recordCount, {
+    yield* readRecords(this.recordBytes(codecs, bytesMax), this.recordCount, this.#recordBase());
+  }
+
+  /** The offset and timestamp of each record. Unlike `records`, it allocates nothing for keys, values and headers. */
+  recordTimes(codecs?: Compression): Iterable<RecordTime> {
+    return readRecordTimes(this.recordBytes(codecs), this.recordCount, this.#recordBase());
+  }
+
+  #recordBase(): RecordBase {
+    return {
       baseOffset: this.baseOffset,
       baseTimestamp: this.baseTimestamp,
       appendTimeMs: this.timestampType === 'LogAppendTime' ? this.maxTimestamp : undefined,
-    });
+    };
   }
 
   #has(bit: number): boolean {
