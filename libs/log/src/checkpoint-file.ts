@@ -1,4 +1,5 @@
 import { ApiError, type Disk, fromUtf8, utf8 } from '@trunkline/kernel';
+import { DamagedLog } from './damaged-log.js';
 import { TEMPORARY } from './log-files.js';
 
 const VERSION = '0';
@@ -46,7 +47,11 @@ export function formatCheckpoint(rows: readonly string[]): Uint8Array {
 export function parseCheckpoint(bytes: Uint8Array, path: string): string[] {
   const lines = fromUtf8(bytes).split('\n');
   const rows = lines.slice(2, -1);
-  if (lines[0] !== VERSION) throw malformed(path, `version ${JSON.stringify(lines[0])} instead of ${VERSION}`);
+  if (lines[0] !== VERSION) {
+    const error = malformed(path, `version ${JSON.stringify(lines[0])} instead of ${VERSION}`);
+    // Another number may come from a newer release, whose log must not be replaced as a damaged one.
+    throw /^\d+$/.test(lines[0]!) ? new ApiError(error.code, error.detail) : error;
+  }
   if (String(rows.length) !== lines[1] || lines.at(-1) !== '') {
     throw malformed(path, `${rows.length} rows, and ${JSON.stringify(lines[1])} announced`);
   }
@@ -62,6 +67,6 @@ export function checkpointNumber(text: string | undefined, path: string): number
   return value;
 }
 
-function malformed(path: string, why: string): ApiError {
-  return new ApiError('KAFKA_STORAGE_ERROR', `${path} is malformed: ${why}`);
+function malformed(path: string, why: string): DamagedLog {
+  return new DamagedLog(`${path} is malformed: ${why}`);
 }

@@ -1,6 +1,15 @@
 import { type Epoch, epoch, type Offset, offset } from '@trunkline/kernel';
 import { checkpointNumber, formatCheckpoint, parseCheckpoint } from './checkpoint-file.js';
 
+const NO_EPOCH = -1;
+
+/** The range of leader epochs that is valid for batches up to, and not including, offset `until`. */
+export interface EpochBounds {
+  readonly min: number;
+  readonly max: number;
+  readonly until: number;
+}
+
 interface Reign {
   readonly epoch: Epoch;
   readonly startOffset: Offset;
@@ -38,12 +47,16 @@ export class EpochCache {
   }
 
   /**
-   * The highest leader epoch that a batch at `at` can have. The next entry's epoch is allowed too: after a crash during a
+   * The leader epochs that a batch at `at` can have. The next entry's epoch is allowed too: after a crash during a
    * truncation, an entry may start later than its first batch.
    */
-  upperBoundAt(at: Offset): number {
+  boundsAt(at: Offset): EpochBounds {
     const index = this.#reigns.findLastIndex(({ startOffset }) => startOffset <= at);
-    return index === -1 ? Number.POSITIVE_INFINITY : (this.#reigns[index + 1] ?? this.#reigns[index]!).epoch;
+    const current = this.#reigns[index];
+    const next = this.#reigns[index + 1];
+    const until = next?.startOffset ?? Number.POSITIVE_INFINITY;
+    if (current === undefined) return { min: NO_EPOCH, max: Number.POSITIVE_INFINITY, until };
+    return { min: current.epoch, max: (next ?? current).epoch, until };
   }
 
   /** The log ends at `end`: reigns that would begin there or later are forgotten. */

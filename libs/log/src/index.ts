@@ -6,7 +6,7 @@ export { type CleanStop } from './clean-marker.js';
 export { MovableLog, MoveEnded, type MoveSteps } from './movable-log.js';
 export { type ReplicaMark } from './replica-marks.js';
 export { PartitionLog } from './partition-log.js';
-export { DamagedLog } from './recovery.js';
+export { DamagedLog } from './damaged-log.js';
 export { TailBudget } from './tail-cache.js';
 export { type KnownWatermark } from './watermark-file.js';
 export { readWhole, replaceFile } from './checkpoint-file.js';

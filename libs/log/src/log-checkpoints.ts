@@ -1,15 +1,16 @@
-import type { Disk, Offset } from '@trunkline/kernel';
+import type { Offset } from '@trunkline/kernel';
 import { formatCheckpoint, replaceFile } from './checkpoint-file.js';
 import type { EpochCache } from './epoch-cache.js';
 import { EPOCH_FILE, fileName, RECOVERY_FILE, START_FILE, SUFFIX } from './log-files.js';
+import type { LogOptions } from './log-options.js';
+import { encodeStartCheckpoint } from './start-checkpoint.js';
 
 /** The small files beside a log's segments. Each is replaced whole and for good. */
 export class LogCheckpoints {
   #epochsChanged = false;
 
   constructor(
-    private readonly disk: Disk,
-    private readonly dir: string,
+    private readonly options: Pick<LogOptions, 'disk' | 'dir' | 'crc32c'>,
     private readonly epochs: EpochCache,
     /** Below it everything is known to be on disk for good. */
     public recoveryPoint: Offset,
@@ -28,7 +29,7 @@ export class LogCheckpoints {
   }
 
   async writeStart(start: Offset): Promise<void> {
-    await this.#replace(START_FILE, formatCheckpoint([String(start)]));
+    await this.#replace(START_FILE, encodeStartCheckpoint(start, this.options.crc32c));
   }
 
   async writeRecoveryPoint(end: Offset): Promise<void> {
@@ -41,6 +42,6 @@ export class LogCheckpoints {
   }
 
   #replace(name: string, bytes: Uint8Array): Promise<void> {
-    return replaceFile(this.disk, this.dir, name, bytes);
+    return replaceFile(this.options.disk, this.options.dir, name, bytes);
   }
 }

@@ -1,6 +1,7 @@
 import { type Offset, offset } from '@trunkline/kernel';
 import { allowsGaps, SegmentDamage } from './batch-check.js';
 import { checkpointNumber, parseCheckpoint, readWhole, replaceFile } from './checkpoint-file.js';
+import { DamagedLog } from './damaged-log.js';
 import { EpochCache } from './epoch-cache.js';
 import {
   EPOCH_FILE,
@@ -18,9 +19,11 @@ import type { LogOptions } from './log-options.js';
 import { loadSnapshot, restoreProducers } from './producer-restore.js';
 import { encodeSnapshot } from './producer-snapshot.js';
 import { ProducerState } from './producer-state.js';
-import { DamagedLog, corruptLog, isTorn, type Scan, scanSegment } from './recovery.js';
+import { corruptLog, isTorn, type Scan, scanSegment } from './recovery.js';
 import { Segment } from './segment.js';
 import type { ReadRules } from './segment-read.js';
+import { decodeStartCheckpoint } from './start-checkpoint.js';
+import { confirmsMaxTimestamp } from './time-lookup.js';
 
 /** A log as it was found on disk, whole and consistent. */
 export interface LoadedLog {
@@ -103,10 +106,18 @@ class Loader {
   }
 
   async #readCheckpoints(): Promise<void> {
-    this.#startOffset = await this.#readNumber(START_FILE, this.#startOffset);
+    if (this.#names.has(START_FILE)) await this.#readStart();
     this.#recoveryPoint = await this.#readNumber(RECOVERY_FILE, 0);
     if (!this.#names.has(EPOCH_FILE)) return;
     this.#epochs = EpochCache.decode(await this.#read(EPOCH_FILE), `${this.#dir}/${EPOCH_FILE}`);
+  }
+
+  async #readStart(): Promise<void> {
+    const { crc32c, logger } = this.options;
+    const file = `${this.#dir}/${START_FILE}`;
+    const { startOffset, wasDamaged } = decodeStartCheckpoint(await this.#read(START_FILE), file, crc32c);
+    if (wasDamaged) logger.warn('one copy of a log start offset is damaged; the other is used', { file, startOffset });
+    this.#startOffset = startOffset;
   }
 
   async #readNumber(name: string, missing: number): Promise<number> {
@@ -182,7 +193,7 @@ class Loader {
     for (const [index, segment] of segments.entries()) {
       const next = segments[index + 1];
       if (next === undefined || next.baseOffset > this.#recoveryPoint) return index;
-      const end = (await segment.loadIndexes(this.#names)) ? await segment.endByIndex(this.options.crc32c) : undefined;
+      const end = await this.#endByIndexes(segment);
       // A log rolls at its end offset, so even a compacted one has no gap between segments.
       if (end !== next.baseOffset) await this.#rescanSealed(segment, next.baseOffset);
       segment.sealed = true;
@@ -190,6 +201,14 @@ class Loader {
       await segment.rest();
     }
     return segments.length - 1;
+  }
+
+  /** The end offset of a segment according to its index files; undefined if they are missing or do not match it. */
+  async #endByIndexes(segment: Segment): Promise<Offset | undefined> {
+    if (!(await segment.loadIndexes(this.#names))) return undefined;
+    const endOffset = await segment.endByIndex(this.options.crc32c);
+    if (endOffset === undefined) return undefined;
+    return (await confirmsMaxTimestamp({ segment, endOffset }, this.#rules)) ? endOffset : undefined;
   }
 
   async #rescanSealed(segment: Segment, nextBase: Offset): Promise<void> {
@@ -203,8 +222,7 @@ class Loader {
 
   /** After a clean stop: indexes and snapshot are there, and the last batches lead to the end. undefined: they do not. */
   async #loadCleanTail(segment: Segment): Promise<number | undefined> {
-    if (!(await segment.loadIndexes(this.#names))) return undefined;
-    const end = await segment.endByIndex(this.options.crc32c);
+    const end = await this.#endByIndexes(segment);
     if (end === undefined || end !== this.#recoveryPoint) return undefined;
     if (!(await loadSnapshot(this.options, this.#dir, this.#names, end, this.#producers))) return undefined;
     await segment.resume();

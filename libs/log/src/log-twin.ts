@@ -77,7 +77,8 @@ export class LogTwin {
   /** Everything from `to` on is gone in the source. Nothing is appended meanwhile. */
   async truncateTo(to: Offset): Promise<void> {
     this.#remembered = undefined;
-    if (to < this.log.endOffset) await this.log.truncateTo(to);
+    // Also at the end: the copy must forget a leader epoch that starts there, as the source has.
+    if (to <= this.log.endOffset) await this.log.truncateTo(to);
   }
 
   /** It is a copy in the making again. */

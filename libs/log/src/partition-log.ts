@@ -52,7 +52,7 @@ export class PartitionLog implements Log {
     this.#chain = new SegmentChain(options, options.dir, loaded.segments);
     this.#startOffset = loaded.startOffset;
     this.#endOffset = loaded.endOffset;
-    this.#checkpoints = new LogCheckpoints(options.disk, options.dir, loaded.epochs, loaded.recoveryPoint);
+    this.#checkpoints = new LogCheckpoints(options, loaded.epochs, loaded.recoveryPoint);
     this.#epochs = loaded.epochs;
     this.#producers = loaded.producers;
     this.#tail = new TailCache(options.tailBytesMax, options.tailBudget);

@@ -1,5 +1,6 @@
-import { ApiError, type Crc32c, type Offset } from '@trunkline/kernel';
+import type { Crc32c, Offset } from '@trunkline/kernel';
 import { BATCH_HEADER_BYTES, batchBaseOffsetAt, batchSizeAt, MAGIC, RecordBatch } from '@trunkline/records';
+import { DamagedLog } from './damaged-log.js';
 import type { Segment } from './segment.js';
 import type { ReadRules } from './segment-read.js';
 
@@ -146,20 +147,6 @@ function mayBeginWithZeros(length: number, offset: number): boolean {
 function isZero(bytes: Uint8Array, from: number, end: number): boolean {
   for (let at = from; at < end; at++) if (bytes[at] !== 0) return false;
   return true;
-}
-
-/**
- * A log holds what cannot have been written so, or lacks what was on disk: it does not open, and nothing of it is cut away
- * (C57, C70). Whoever has other replicas may copy it anew from them.
- */
-export class DamagedLog extends ApiError<'KAFKA_STORAGE_ERROR'> {
-  /** `advice`: for where no replica is made anew. */
-  constructor(
-    readonly damage: string,
-    advice?: string,
-  ) {
-    super('KAFKA_STORAGE_ERROR', advice === undefined ? damage : `${damage}. ${advice}`);
-  }
 }
 
 /** The error that takes a log, and only it, out of service until it is copied anew or somebody has looked. */

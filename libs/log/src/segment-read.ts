@@ -8,7 +8,7 @@ import {
   RecordBatch,
 } from '@trunkline/records';
 import { headerError, SegmentDamage } from './batch-check.js';
-import type { EpochCache } from './epoch-cache.js';
+import type { EpochBounds, EpochCache } from './epoch-cache.js';
 import type { LogRead } from './log.js';
 import type { IndexEntry } from './offset-index.js';
 import type { Segment } from './segment.js';
@@ -16,7 +16,6 @@ import type { Segment } from './segment.js';
 /** One read of the disk at most, unless one batch is larger; a fetch that may have more comes again. */
 const READ_BYTES_MAX = 8 * 1024 * 1024;
 const PIECE_BYTES = 256 * 1024;
-const NO_EPOCH = -1;
 
 export interface ReadRange {
   readonly from: number;
@@ -104,7 +103,7 @@ class SegmentWalk {
   /** The position of the next batch, and its expected offset. */
   #position: number;
   #offset: number;
-  #checkedEpoch: number = NO_EPOCH;
+  #epochBounds: EpochBounds | undefined;
 
   constructor(
     private readonly span: SegmentSpan,
@@ -197,13 +196,12 @@ class SegmentWalk {
     if (looksAhead && batchBaseOffsetAt(bytes, at + batch.sizeBytes) < batch.nextOffset) {
       return `base offset ${batch.baseOffset} overlaps the next batch`;
     }
-    const epoch = batch.leaderEpoch;
-    if (epoch === this.#checkedEpoch) return undefined;
-    if (epoch < NO_EPOCH || epoch > this.rules.epochs.upperBoundAt(batch.baseOffset)) {
-      return `leader epoch ${epoch} does not match the epoch checkpoint`;
+    const { baseOffset, leaderEpoch } = batch;
+    if (this.#epochBounds === undefined || baseOffset >= this.#epochBounds.until) {
+      this.#epochBounds = this.rules.epochs.boundsAt(baseOffset);
     }
-    this.#checkedEpoch = epoch;
-    return undefined;
+    if (leaderEpoch >= this.#epochBounds.min && leaderEpoch <= this.#epochBounds.max) return undefined;
+    return `leader epoch ${leaderEpoch} does not match the epoch checkpoint`;
   }
 
   /** A damaged length must not make every retry allocate and read the rest of the segment. */

@@ -27,7 +27,10 @@ export class TimeIndex {
     this.#offsets.push(offset);
   }
 
-  /** From which offset on to look for the first record at or after `timestampMs`. */
+  /**
+   * The offset at which to start looking for the first record at or after `timestampMs`. Entries have no checksum, so
+   * this is the entry before the closest one: the result is then early enough if either of the two is correct.
+   */
   offsetFor(timestampMs: number): number {
     let low = 0;
     let high = this.#timestamps.length;
@@ -36,7 +39,7 @@ export class TimeIndex {
       if (this.#timestamps[middle]! <= timestampMs) low = middle + 1;
       else high = middle;
     }
-    return low === 0 ? this.baseOffset : this.#offsets[low - 1]!;
+    return low < 2 ? this.baseOffset : this.#offsets[low - 2]!;
   }
 
   truncateTo(offset: number): void {

@@ -1,6 +1,8 @@
 import type { Compression, Offset } from '@trunkline/kernel';
+import { RecordBatch } from '@trunkline/records';
+import { SegmentDamage } from './batch-check.js';
 import type { TimedOffset } from './log.js';
-import { type ReadRules, type SegmentSpan, verifiedBatches } from './segment-read.js';
+import { type ReadRules, readSegment, type SegmentSpan, verifiedBatches } from './segment-read.js';
 
 const SEARCHES_MAX = 5;
 
@@ -50,6 +52,24 @@ export async function findByTime(search: TimeSearch, timestampMs: number): Promi
     }
   }
   return undefined;
+}
+
+/**
+ * Whether the last entry of a segment's time index matches the batch that it points to. Retention and lookups take the
+ * segment's largest timestamp from that entry, which has no checksum.
+ */
+export async function confirmsMaxTimestamp(span: SegmentSpan, rules: ReadRules): Promise<boolean> {
+  const { maxTimestamp, maxTimestampOffset: from } = span.segment;
+  if (maxTimestamp < 0) return true;
+  if (from >= span.endOffset) return false;
+  try {
+    const { chunk } = await readSegment(span, { from, until: span.endOffset, bytesMax: 0, atLeastOne: true }, rules);
+    return chunk.byteLength > 0 && RecordBatch.parse(chunk).maxTimestamp === maxTimestamp;
+  } catch (reason) {
+    // The batch is damaged rather than the index. A read reports that, and the rest of the log stays available.
+    if (reason instanceof SegmentDamage) return true;
+    throw reason;
+  }
 }
 
 /** The first record with the largest timestamp below `until` (KIP-734). */
