@@ -13,12 +13,12 @@ const TEXTS = [
   'ä'.repeat(70_000),
 ];
 
-describe('the UTF-8 bytes of a text', () => {
-  it.each(TEXTS)('are those of the system (%#)', (text) => {
+describe('utf8', () => {
+  it.each(TEXTS)('encodes like Buffer.from (%#)', (text) => {
     expect(Buffer.from(utf8(text))).toEqual(Buffer.from(text, 'utf8'));
   });
 
-  it('stay what they are, whatever is encoded later', () => {
+  it('never overwrites an earlier result', () => {
     const texts = Array.from({ length: 20_000 }, (_, at) => `${at}-${'ü€'.repeat(at % 40)}`);
     const bytes = texts.map(utf8);
     expect(bytes.map(fromUtf8)).toEqual(texts);

@@ -1,4 +1,4 @@
-/** No bytes. */
+/** A shared empty byte array. */
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
 /** The sum of the chunks' lengths, in bytes. */
@@ -8,19 +8,19 @@ export function byteLength(chunks: readonly Uint8Array[]): number {
   return total;
 }
 
-/** The chunks one behind the other in new memory; a single chunk is returned as it is. Not for hot paths. */
+/** Copies the chunks into one new array. A single chunk is returned without copying. Avoid it on hot paths. */
 export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   if (chunks.length === 1) return chunks[0]!;
-  const whole = new Uint8Array(byteLength(chunks));
+  const result = new Uint8Array(byteLength(chunks));
   let at = 0;
   for (const chunk of chunks) {
-    whole.set(chunk, at);
+    result.set(chunk, at);
     at += chunk.byteLength;
   }
-  return whole;
+  return result;
 }
 
-/** Whether both hold the same bytes. Not constant in time. */
+/** Compares two byte arrays. The comparison is not constant-time. */
 export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
   if (left.byteLength !== right.byteLength) return false;
   for (let at = 0; at < left.byteLength; at++) if (left[at] !== right[at]) return false;
@@ -30,17 +30,19 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
 
-/** Memory that short texts share. Large enough to be rare, small enough that one text that is kept costs little. */
+/** Size of the slab that short strings share: large enough to allocate rarely, small enough to retain cheaply. */
 const TEXT_SLAB_BYTES = 16 * 1024;
-/** Longer texts get memory of their own. */
+/** Longer strings get their own allocation. */
 const SHARED_LENGTH_MAX = 1024;
 const UTF8_BYTES_MAX = 3;
 let textSlab = new ArrayBuffer(TEXT_SLAB_BYTES);
 let textSlabAt = 0;
 
 /**
- * UTF-8 bytes of a text. Short ones are views on memory that they share, and which is never written again: memory of its
- * own for each costs three times as much (0.65 against 0.2 µs), and the garbage collector as much again.
+ * Encodes a string as UTF-8.
+ *
+ * A short result is a view on a shared slab and is never overwritten. Allocating an array per string would cost about
+ * three times as much, plus the garbage collection.
  */
 export function utf8(text: string): Uint8Array {
   const { length } = text;
@@ -49,17 +51,17 @@ export function utf8(text: string): Uint8Array {
     textSlab = new ArrayBuffer(TEXT_SLAB_BYTES);
     textSlabAt = 0;
   }
-  // Most texts are ASCII: then the view that is written to is the answer.
+  // Most strings are ASCII, so a view of one byte per character is usually the final result.
   let bytes = new Uint8Array(textSlab, textSlabAt, length);
   if (encoder.encodeInto(text, bytes).read < length) {
-    const room = new Uint8Array(textSlab, textSlabAt);
-    bytes = room.subarray(0, encoder.encodeInto(text, room).written);
+    const remaining = new Uint8Array(textSlab, textSlabAt);
+    bytes = remaining.subarray(0, encoder.encodeInto(text, remaining).written);
   }
   textSlabAt += bytes.length;
   return bytes;
 }
 
-/** The text of UTF-8 bytes; what is not UTF-8 becomes U+FFFD. */
+/** Decodes UTF-8. Invalid sequences become U+FFFD. */
 export function fromUtf8(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }

@@ -6,11 +6,11 @@ export const COMPRESSION_TYPES = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 
 export type CompressionType = keyof typeof COMPRESSION_TYPES;
 
 /**
- * Compression as a port.
+ * The port for compression.
  *
- * snappy is xerial's framing, lz4 the frame format, as Kafka clients write them. Both directions throw an Error when
- * the input is not valid; `decompress` throws one with `code: 'TOO_LARGE'` before more than `bytesMax` are held. A
- * codec that the runtime lacks throws one with `code: 'CODEC_MISSING'`, whose message says how to get it.
+ * snappy uses xerial framing and lz4 the frame format, as Kafka clients do. Both methods throw on invalid input.
+ * `decompress` throws an error with `code: 'TOO_LARGE'` before it buffers more than `bytesMax`. A codec that the
+ * runtime lacks throws an error with `code: 'CODEC_MISSING'`, whose message says how to install it.
  */
 export interface Compression {
   compress(type: Exclude<CompressionType, 'none'>, bytes: Uint8Array): Uint8Array;

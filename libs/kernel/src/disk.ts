@@ -1,26 +1,28 @@
 /**
- * Files as a port: Node's in production, a page cache and a durable image in the simulation.
+ * The port for files: the file system in production, a simulated page cache and durable image in the simulation.
  *
- * Paths use `/`. Nothing is durable before `sync` (content) and `syncDir` (names). Failures are system errors with a
- * `code` (`ENOENT`, `ENOSPC`, `EIO`); a failed `sync` must never be tried again as if nothing had happened
- * (Rebello et al., ATC 2020).
+ * Paths use `/`. File content is durable only after `sync`, and directory entries only after `syncDir`. Failures are
+ * system errors with a `code` (`ENOENT`, `ENOSPC`, `EIO`). Never retry a failed `sync`: the retry can succeed although
+ * the data is lost (Rebello et al., ATC 2020).
  */
 export interface Disk {
   /** Opens for reading and writing, and creates the file when it is missing. The directory must exist. */
   open(path: string): Promise<DiskFile>;
   /** Names (not paths) inside a directory, sorted. A missing directory rejects with `ENOENT`. */
   list(dir: string): Promise<readonly string[]>;
-  /** Makes a directory and its parents. Exists already: nothing happens. */
+  /** Creates a directory and its parents. Does nothing if it exists. */
   makeDir(dir: string): Promise<void>;
   /** Replaces `to` atomically. Durable only after `syncDir` of both directories. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file, or a directory with all it holds. Missing: nothing happens. */
+  /** Removes a file, or a directory recursively. Does nothing if the path does not exist. */
   remove(path: string): Promise<void>;
   /** Makes creations, renames and removals inside `dir` durable. */
   syncDir(dir: string): Promise<void>;
-  /** Bytes that are left on the volume of `dir`, and its size. */
+  /** Returns the free and total bytes of the volume that contains `dir`. */
   space(dir: string): Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
-  /** Takes an exclusive lock that ends with the process, whatever ends it. Rejects with `ELOCKED` when another holds it. */
+  /**
+   * Takes an exclusive lock that is released when the process exits or is killed. Rejects with `ELOCKED` if it is held.
+   */
   lock(path: string): Promise<{ release(): Promise<void> }>;
 }
 
@@ -29,16 +31,19 @@ export interface DiskFile {
   size(): Promise<number>;
   /** When the content last changed, in milliseconds since 1970. A disk that does not record it omits the method. */
   modifiedAtMs?(): Promise<number>;
-  /** Bytes from `at`, fewer than `length` only at the end of the file. The result belongs to the caller. */
+  /**
+   * Reads from position `at`. Returns fewer than `length` bytes only at the end of the file. The caller owns the
+   * result.
+   */
   read(at: number, length: number): Promise<Uint8Array>;
-  /** Writes the chunks one behind the other from `at`. Rejects when not every byte was written. */
+  /** Writes the chunks consecutively from position `at`. Rejects on a short write. */
   write(at: number, chunks: readonly Uint8Array[]): Promise<void>;
   /**
-   * The same as `write`, in this turn of the event loop: 3 µs against 36 µs for a small write into the page cache.
-   * For up to some 256 KB; larger writes go through `write`.
+   * A synchronous `write`. For a small write into the page cache it is much cheaper than the round trip to the thread
+   * pool. Use it for up to about 256 KB, and `write` for more.
    */
   writeNow(at: number, chunks: readonly Uint8Array[]): void;
-  /** Cuts, or fills with zeros, to `size` bytes. */
+  /** Truncates the file to `size` bytes, or extends it with zeros. */
   truncate(size: number): Promise<void>;
   /** Makes the content durable (fdatasync). */
   sync(): Promise<void>;

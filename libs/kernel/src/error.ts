@@ -1,8 +1,8 @@
 /**
- * Something that a caller, a peer or a disk did, told by a code out of a closed table.
+ * An expected failure caused by a caller, a peer or a disk, identified by a code from a fixed set.
  *
- * In the broker wing the codes are the names of Kafka's error codes (`CORRUPT_MESSAGE`), and the table with numbers
- * stands in `@trunkline/protocol`. The text says what was wrong and where; it never holds payload bytes.
+ * On the broker side the codes are Kafka's error names (`CORRUPT_MESSAGE`); `@trunkline/protocol` maps them to numbers.
+ * `detail` says what was wrong and where. It never contains payload bytes.
  */
 export class ApiError<Code extends string = string> extends Error {
   constructor(
@@ -17,13 +17,13 @@ export class ApiError<Code extends string = string> extends Error {
 
 /** The code of a system error (`ENOSPC`, `EADDRINUSE`), or undefined when `reason` is not one. */
 export function systemCode(reason: unknown): string | undefined {
-  // Not `instanceof Error`: Node's own errors belong to another realm inside of a vm context, as tests run in.
+  // `instanceof Error` fails inside a vm context, such as Jest's, because Node's own errors belong to another realm.
   if (typeof reason !== 'object' || reason === null) return undefined;
   const code: unknown = Reflect.get(reason, 'code');
   return typeof code === 'string' ? code : undefined;
 }
 
-/** Any thrown value as an Error, without losing what it said. */
+/** Converts any thrown value to an Error, keeping its message. */
 export function asError(reason: unknown): Error {
   return isError(reason) ? reason : new Error(String(reason));
 }

@@ -1,12 +1,12 @@
 declare const brand: unique symbol;
 
-/** A value that carries a name for the compiler only, so that an offset cannot stand where a node id is wanted. */
+/** A nominal type that exists only at compile time, so that an offset cannot be passed where a node id is expected. */
 export type Brand<Value, Name extends string> = Value & { readonly [brand]: Name };
 
-/** A record's place in its partition, counted from 0. An int64 on the wire, a checked safe integer inside. */
+/** A record's position in its partition, counted from 0. An int64 on the wire, a checked safe integer in memory. */
 export type Offset = Brand<number, 'Offset'>;
 
-/** The number of a leader's reign. int32; -1 means none. */
+/** A leader epoch. int32; -1 means none. */
 export type Epoch = Brand<number, 'Epoch'>;
 
 /** A broker's or controller's id. int32, 0 and up; -1 means none. */
@@ -21,30 +21,30 @@ export type Uuid = Brand<string, 'Uuid'>;
 /** The zero id: "no topic id" on the wire. */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid;
 
-/** Makes an offset. Throws a RangeError for anything this house can never assign. Negative sentinels are made here too. */
+/** Creates an offset, which may be a negative sentinel. Throws a RangeError if `value` is not a safe integer. */
 export function offset(value: number): Offset {
   if (!Number.isSafeInteger(value)) throw new RangeError(`offset ${value} is not a safe integer`);
   return value as Offset;
 }
 
-/** Makes an offset from its int64. Throws a RangeError beyond 2^53 - 1. */
+/** Creates an offset from an int64. Throws a RangeError beyond 2^53 - 1. */
 export function offsetFromBigint(value: bigint): Offset {
   return offset(Number(value));
 }
 
-/** Makes an epoch. Throws a RangeError outside int32. */
+/** Creates an epoch. Throws a RangeError outside int32. */
 export function epoch(value: number): Epoch {
   if (!isInt32(value)) throw new RangeError(`epoch ${value} is not an int32`);
   return value as Epoch;
 }
 
-/** Makes a node id. Throws a RangeError outside int32. */
+/** Creates a node id. Throws a RangeError outside int32. */
 export function nodeId(value: number): NodeId {
   if (!isInt32(value)) throw new RangeError(`node id ${value} is not an int32`);
   return value as NodeId;
 }
 
-/** Makes a partition index. Throws a RangeError outside int32. */
+/** Creates a partition index. Throws a RangeError outside int32. */
 export function partitionIndex(value: number): PartitionIndex {
   if (!isInt32(value)) throw new RangeError(`partition ${value} is not an int32`);
   return value as PartitionIndex;

@@ -3,48 +3,48 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { InFlight, InFlightMap, type Placed } from './in-flight.js';
 
-/** Below 2^31, the same ones each time. */
+/** A seeded generator of non-negative integers. */
 function numbers(seed: number): () => number {
   let state = seed;
   return () => (state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fffffff) >>> 8;
 }
 
-describe('things in flight', () => {
-  it('are the same as in a Set', () => {
+describe('InFlight', () => {
+  it('behaves like a Set', () => {
     const next = numbers(7);
     const all = Array.from({ length: 100 }, (_, id) => ({ id, place: undefined as number | undefined }));
     const [ours, set] = [new InFlight<(typeof all)[0]>(), new Set<(typeof all)[0]>()];
     for (let step = 0; step < 2_000; step++) {
-      const one = all[next() % all.length]!;
-      if (next() % 2 === 0 && !set.has(one)) {
-        ours.add(one);
-        set.add(one);
+      const item = all[next() % all.length]!;
+      if (next() % 2 === 0 && !set.has(item)) {
+        ours.add(item);
+        set.add(item);
       } else {
-        ours.delete(one);
-        set.delete(one);
+        ours.delete(item);
+        set.delete(item);
       }
       expect(ours.size).toBe(set.size);
     }
     expect(new Set(ours)).toEqual(set);
   });
 
-  it('may leave while they are gone through', () => {
+  it('allows deletion during iteration', () => {
     const all = Array.from({ length: 5 }, () => ({ place: undefined }));
     const ours = new InFlight();
-    for (const one of all) ours.add(one);
+    for (const item of all) ours.add(item);
     let seen = 0;
-    for (const _ of ours) for (const one of all) if (seen++ === 0) ours.delete(one);
+    for (const _ of ours) for (const item of all) if (seen++ === 0) ours.delete(item);
     expect(seen).toBe(25);
     expect(ours.size).toBe(4);
   });
 });
 
-describe('a map of things in flight', () => {
+describe('InFlightMap', () => {
   it.each([
     ['texts', (id: number): string | number => `a1b2c3-${id}`],
     ['numbers', (id: number): string | number => id * 16],
     ['negative numbers', (id: number): string | number => -id],
-  ])('is the same as a Map, in the same order, with %s', (_, keyOf) => {
+  ])('behaves like a Map, including its order, with %s as keys', (_, keyOf) => {
     const next = numbers(11);
     const [ours, map] = [new InFlightMap<string | number, number>(), new Map<string | number, number>()];
     for (let step = 0; step < 3_000; step++) {
@@ -61,14 +61,17 @@ describe('a map of things in flight', () => {
   });
 });
 
-describe('what has left', () => {
+describe('deleted entries', () => {
   setFlagsFromString('--expose-gc');
-  // What stayed once would begin its life among the old.
+  // With pretenuring, V8 would allocate objects directly in the old generation once earlier ones have survived.
   setFlagsFromString('--no-allocation-site-pretenuring');
   const collect = runInNewContext('gc') as (options?: { type: 'minor' }) => void;
 
-  /** Heap that stays without a full collection after many entries came and went through something that has grown old, MB. */
-  function stays(add: (id: number) => void, remove: (id: number) => void): number {
+  /**
+   * Returns the MB of heap that survive minor collections after many entries passed through an old-generation
+   * collection.
+   */
+  function retainedMb(add: (id: number) => void, remove: (id: number) => void): number {
     for (let id = 0; id < 8; id++) add(id);
     for (let time = 0; time < 3; time++) collect();
     const before = process.memoryUsage().heapUsed;
@@ -86,24 +89,24 @@ describe('what has left', () => {
     numbers: Array.from({ length: 32 }, (_, at) => at + 0.5),
   });
 
-  it('does not stay in memory, as it does with a Map', () => {
+  it('are freed by a minor collection, unlike those of a Map', () => {
     const ours = new InFlightMap<number, object>();
-    const withOurs = stays(
+    const withOurs = retainedMb(
       (id) => ours.set(id, payload()),
       (id) => ours.delete(id),
     );
     const all = new InFlight();
     const latest: Placed[] = [];
-    const withAll = stays(
+    const withAll = retainedMb(
       (id) => all.add((latest[id % 16] = payload())),
       (id) => all.delete(latest[id % 16]!),
     );
     const map = new Map<number, object>();
-    const withMap = stays(
+    const withMap = retainedMb(
       (id) => map.set(id, payload()),
       (id) => map.delete(id),
     );
-    // Once V8 does better, a Map will do.
+    // If this assertion fails, V8 has improved and a plain Map is good enough.
     expect(withMap).toBeGreaterThan(5);
     expect(Math.max(withOurs, withAll)).toBeLessThan(1);
   });

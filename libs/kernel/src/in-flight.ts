@@ -1,51 +1,51 @@
-/** Remembers its place among others in flight. */
+/** An element of an {@link InFlight} set. */
 export interface Placed {
-  /** Belongs to the {@link InFlight} that it is in. */
+  /** The element's index. Only the {@link InFlight} that contains the element may write it. */
   place: number | undefined;
 }
 
 /**
- * Things that come and go all the time, without an order; what a Set is for, which must not be used for it:
+ * An unordered set for short-lived elements on hot paths, where a `Set` causes too much garbage collection.
  *
- * V8 ties the outgrown table of a Map or Set to the one that took its place. Once one table has grown old, every later one
- * stays until the next full collection, and with it what stood in it when it was outgrown: of 40,000 messages a second,
- * each. Copying them cost a fifth of the time that a message takes.
+ * When a Map or Set is rehashed, V8 links the old table to its replacement. Once one table is in the old generation,
+ * every later table survives until the next full collection, together with the entries it held. At high message rates
+ * that retains nearly every message, and copying them took about a fifth of the time per message.
  */
 export class InFlight<T extends Placed> {
-  readonly #all: T[] = [];
+  readonly #items: T[] = [];
 
   get size(): number {
-    return this.#all.length;
+    return this.#items.length;
   }
 
-  /** Takes in what is in no other. */
-  add(one: T): void {
-    one.place = this.#all.length;
-    this.#all.push(one);
+  /** Adds an element, which must not be in any other `InFlight`. */
+  add(item: T): void {
+    item.place = this.#items.length;
+    this.#items.push(item);
   }
 
-  /** Does nothing when it is not in it. */
-  delete(one: T): void {
-    const { place } = one;
-    if (place === undefined || this.#all[place] !== one) return;
-    const last = this.#all.pop()!;
-    if (last !== one) {
-      this.#all[place] = last;
+  /** Removes an element. Does nothing if the element is not in this set. */
+  delete(item: T): void {
+    const { place } = item;
+    if (place === undefined || this.#items[place] !== item) return;
+    const last = this.#items.pop()!;
+    if (last !== item) {
+      this.#items[place] = last;
       last.place = place;
     }
-    one.place = undefined;
+    item.place = undefined;
   }
 
-  /** Those that are in flight now, whatever becomes of them meanwhile. */
+  /** Iterates over a snapshot, so the set may change during iteration. */
   [Symbol.iterator](): IterableIterator<T> {
-    return [...this.#all].values();
+    return [...this.#items].values();
   }
 }
 
 interface Entry<K, V> {
   readonly key: K;
   value: V;
-  /** In its bucket. */
+  /** The next entry in the same bucket. */
   next: Entry<K, V> | undefined;
   older: Entry<K, V> | undefined;
   newer: Entry<K, V> | undefined;
@@ -54,7 +54,7 @@ interface Entry<K, V> {
 const BUCKETS_MIN = 16;
 const HASHED_CHARS = 12;
 
-/** A Map for entries that come and go all the time (see {@link InFlight}), in the order in which they came. */
+/** An insertion-ordered map for short-lived entries. {@link InFlight} explains why it replaces `Map`. */
 export class InFlightMap<K extends string | number, V> {
   #buckets: (Entry<K, V> | undefined)[] = buckets(BUCKETS_MIN);
   #oldest: Entry<K, V> | undefined;
@@ -73,7 +73,7 @@ export class InFlightMap<K extends string | number, V> {
     return this.#find(key)?.value;
   }
 
-  /** An entry that was there keeps its turn. */
+  /** Sets a value. An existing key keeps its position in the order. */
   set(key: K, value: V): void {
     const found = this.#find(key);
     if (found !== undefined) {
@@ -86,27 +86,27 @@ export class InFlightMap<K extends string | number, V> {
     else this.#newest.newer = entry;
     this.#newest = entry;
     this.#size += 1;
-    this.#hang(entry);
+    this.#addToBucket(entry);
   }
 
-  /** Answers whether it was there. */
+  /** Returns whether the key was present. */
   delete(key: K): boolean {
     const at = this.#bucketOf(key);
-    let before: Entry<K, V> | undefined;
+    let previous: Entry<K, V> | undefined;
     let entry = this.#buckets[at];
     while (entry !== undefined && entry.key !== key) {
-      before = entry;
+      previous = entry;
       entry = entry.next;
     }
     if (entry === undefined) return false;
-    if (before === undefined) this.#buckets[at] = entry.next;
-    else before.next = entry.next;
+    if (previous === undefined) this.#buckets[at] = entry.next;
+    else previous.next = entry.next;
     const { older, newer } = entry;
     if (older === undefined) this.#oldest = newer;
     else older.newer = newer;
     if (newer === undefined) this.#newest = older;
     else newer.older = older;
-    // A dead entry that has grown old must not keep all that came behind it alive.
+    // Unlink the entry: if it is in the old generation, it would keep all newer entries alive.
     entry.next = entry.older = entry.newer = undefined;
     this.#size -= 1;
     return true;
@@ -123,7 +123,7 @@ export class InFlightMap<K extends string | number, V> {
     this.#size = 0;
   }
 
-  /** Those that are in it now, the oldest first. */
+  /** Returns a snapshot of the values, oldest first. */
   values(): V[] {
     const all: V[] = [];
     for (let entry = this.#oldest; entry !== undefined; entry = entry.newer) all.push(entry.value);
@@ -140,7 +140,7 @@ export class InFlightMap<K extends string | number, V> {
     return (typeof key === 'number' ? key : hashOf(key)) & (this.#buckets.length - 1);
   }
 
-  #hang(entry: Entry<K, V>): void {
+  #addToBucket(entry: Entry<K, V>): void {
     const at = this.#bucketOf(entry.key);
     entry.next = this.#buckets[at];
     this.#buckets[at] = entry;
@@ -148,14 +148,14 @@ export class InFlightMap<K extends string | number, V> {
 
   #grow(): void {
     this.#buckets = buckets(this.#buckets.length * 2);
-    for (let entry = this.#oldest; entry !== undefined; entry = entry.newer) this.#hang(entry);
+    for (let entry = this.#oldest; entry !== undefined; entry = entry.newer) this.#addToBucket(entry);
   }
 }
 
-/** As many as a power of two. */
+/** `count` must be a power of two. */
 const buckets = <E>(count: number): (E | undefined)[] => Array.from<E | undefined>({ length: count });
 
-/** Ids differ at their end; of longer ones that alone is looked at. */
+/** Hashes only the last characters, which is where ids differ. */
 function hashOf(text: string): number {
   let hash = 0;
   for (let at = Math.max(0, text.length - HASHED_CHARS); at < text.length; at++) {

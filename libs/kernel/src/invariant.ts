@@ -1,15 +1,15 @@
-/** Our own fault. Nobody catches it: the process, or the simulated node, ends. */
+/** A bug in Trunkline. It is not caught: the process, or the simulated node, exits. */
 export class InvariantViolated extends Error {
   constructor(claim: string) {
-    super(`does not hold: ${claim}`);
+    super(`invariant does not hold: ${claim}`);
     this.name = 'InvariantViolated';
   }
 }
 
 /**
- * Says what must hold here, in words. Stays on in production.
+ * Asserts an internal invariant, which `claim` states in words. The check also runs in production.
  *
- * For what callers or peers may get wrong use an `ApiError` or a `TrunklineError`: a broken invariant is a defect of ours.
+ * For mistakes that callers or peers can make, throw an `ApiError` or a `TrunklineError` instead.
  */
 export function invariant(condition: boolean, claim: string): asserts condition {
   if (!condition) throw new InvariantViolated(claim);

@@ -1,7 +1,7 @@
-/** Facts beside a log line: short, without payload, without secrets. */
+/** Structured fields of a log line. Keep them short, and leave out payloads and secrets. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 
-/** Log lines as a port. Client-chosen text must pass {@link printable} first. */
+/** The port for logging. Pass client-supplied strings through {@link printable} first. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -9,10 +9,10 @@ export interface Logger {
   error(message: string, fields?: LogFields): void;
 }
 
-/** Says nothing. */
+/** A logger that discards everything. */
 export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Text that came from outside, fit for a log line: control characters replaced, at most `lengthMax` characters. */
+/** Makes an untrusted string safe to log: replaces control characters and truncates it to `lengthMax` characters. */
 export function printable(text: string, lengthMax = 200): string {
   let shown = '';
   for (const character of text.slice(0, lengthMax)) {

@@ -1,4 +1,4 @@
-/** Where something listens. `path` is a Unix socket; else `host` and `port` (0 = any free one). */
+/** A listen or connect address: the `path` of a Unix socket, or `host` and `port` (0 picks a free port). */
 export type Address = { readonly host: string; readonly port: number } | { readonly path: string };
 
 /** Something that can be closed. Closing twice is allowed. */
@@ -6,32 +6,32 @@ export interface Closeable {
   close(): Promise<void>;
 }
 
-/** A listening socket; `address` tells the port that was chosen. */
+/** A listening socket. `address` contains the port that was chosen. */
 export interface Listener extends Closeable {
   readonly address: Address;
 }
 
-/** What a link's owner wants to hear. Exactly one `closed` comes, and nothing after it. */
+/** The callbacks of a link's owner. `closed` is called exactly once, and nothing is called after it. */
 export interface LinkEvents {
   /**
-   * Bytes that came. They may be split and merged in any way. The memory belongs to the receiver for good: the
-   * network never writes into it again, so views on it may be kept. But see {@link ConnectOptions.borrows}.
+   * Delivers received bytes, split or merged arbitrarily. The receiver owns the memory: the network never writes to it
+   * again, so views on it may be kept. The exception is {@link ConnectOptions.borrows}.
    */
   data(bytes: Uint8Array): void;
-  /** What was waiting in `write` has gone out: `pendingBytes` is 0 again. */
+  /** All buffered writes have been sent: `pendingBytes` is 0 again. */
   drained(): void;
-  /** The link has ended; `reason` is missing for an orderly end. */
+  /** The link has closed. `reason` is undefined after a graceful close. */
   closed(reason?: Error): void;
 }
 
-/** An open byte stream, both ways. */
+/** An open, bidirectional byte stream. */
 export interface Link {
   readonly remote: string;
-  /** Must be called once, before the turn in which the link was given ends. */
+  /** Must be called once, in the same event-loop tick in which the link was handed over. */
   open(events: LinkEvents): void;
   /**
-   * Sends the chunks in order, without copying; they must not change until `drained`. Writes of one turn of the event
-   * loop leave together. Never blocks: watch `pendingBytes`.
+   * Sends the chunks in order, without copying, so they must not change until `drained`. Writes from the same
+   * event-loop tick are sent together. It never blocks: check `pendingBytes` for back-pressure.
    */
   write(chunks: readonly Uint8Array[]): void;
   /** Bytes handed to `write` that the system has not taken yet. */
@@ -39,25 +39,26 @@ export interface Link {
   /** Stops and resumes `data`: back-pressure towards the peer. */
   pause(): void;
   resume(): void;
-  /** Sends what waits, then ends. `destroy` ends at once. */
+  /** Sends the buffered writes, then closes. `destroy` closes immediately. */
   end(): void;
   destroy(): void;
 }
 
 export interface ConnectOptions {
-  /** The receiver keeps no view beyond its call of `data`, so the network may read into the same memory again. */
+  /** The receiver keeps no view after `data` returns, so the network may reuse its read buffer. */
   readonly borrows?: boolean;
   /**
-   * For who borrows: where the next bytes are wanted (never empty), or undefined. Asked after each `data`. A network that
-   * reads there spares the receiver a copy; it need not, so `data` looks where its bytes are.
+   * With `borrows`: returns the buffer (never empty) into which the receiver wants the next bytes read, or undefined.
+   * It is called after each `data`. Reading into that buffer saves the receiver a copy, but the network may ignore it,
+   * so `data` must check where its bytes are.
    */
   readonly room?: () => Uint8Array | undefined;
 }
 
-/** Byte streams as a port: TCP and Unix sockets in production, an in-process pair, or a simulated wire. */
+/** The port for byte streams: TCP and Unix sockets in production, an in-process pair, or a simulated network. */
 export interface Network {
   /** Rejects with a system error (`EADDRINUSE`, `EACCES`). */
   listen(address: Address, accept: (link: Link) => void): Promise<Listener>;
-  /** Rejects with a system error (`ECONNREFUSED`), never hangs longer than `timeoutMs`. */
+  /** Rejects with a system error (`ECONNREFUSED`), after `timeoutMs` at the latest. */
   connect(address: Address, timeoutMs: number, options?: ConnectOptions): Promise<Link>;
 }
