@@ -1,6 +1,6 @@
 import { invariant } from '@trunkline/kernel';
 
-/** How an input may run beside others of its key: shared ones side by side, an exclusive one alone. */
+/** Shared tasks of one key may run concurrently. An exclusive task runs alone. */
 export type GateMode = 'shared' | 'exclusive';
 
 interface Waiting<Task> {
@@ -15,20 +15,20 @@ interface Gate<Task> {
 }
 
 /**
- * One queue a key, first come first served: who may run now, and who waits until what is under way is committed.
+ * A FIFO readers-writer lock per key. A task holds its key's gate until its records are committed.
  *
- * Keys that nothing is under way for cost nothing.
+ * A key with no records in flight uses no memory.
  */
 export class KeyGates<Task> {
   readonly #gates = new Map<string, Gate<Task>>();
   #waiting = 0;
 
-  /** Tasks that wait, over all keys. */
+  /** The number of queued tasks over all keys. */
   get waiting(): number {
     return this.#waiting;
   }
 
-  /** Whether a task may run now; if not it is kept, and handed out by `leave`. */
+  /** Returns whether the task may run now. Otherwise the task is queued, and `next` returns it later. */
   enter(key: string, mode: GateMode, task: Task): boolean {
     const gate = this.#gates.get(key);
     if (gate === undefined || (gate.waiting.length === 0 && admits(gate, mode))) return true;
@@ -37,30 +37,30 @@ export class KeyGates<Task> {
     return false;
   }
 
-  /** A task that ran has records under way. */
+  /** Holds the gate for a task whose records are in flight. */
   hold(key: string, mode: GateMode): void {
     let gate = this.#gates.get(key);
     if (gate === undefined) this.#gates.set(key, (gate = { shared: 0, exclusive: false, waiting: [] }));
-    invariant(admits(gate, mode), 'no two decisions about one key overlap, but shared ones');
+    invariant(admits(gate, mode), 'only shared decisions about one key overlap');
     if (mode === 'exclusive') gate.exclusive = true;
     else gate.shared += 1;
   }
 
-  /** Whether records of an exclusive task are under way. */
+  /** Whether records of an exclusive task are in flight. */
   isExclusive(key: string): boolean {
     return this.#gates.get(key)?.exclusive === true;
   }
 
-  /** Records of a task are committed. */
+  /** Releases the gate once a task's records are committed. */
   release(key: string, mode: GateMode): void {
     const gate = this.#gates.get(key);
-    invariant(gate !== undefined, 'only what is held is released');
+    invariant(gate !== undefined, 'a gate is held before it is released');
     if (mode === 'exclusive') gate.exclusive = false;
     else gate.shared -= 1;
     if (gate.waiting.length === 0 && gate.shared === 0 && !gate.exclusive) this.#gates.delete(key);
   }
 
-  /** The next task of a key that may run now; undefined when there is none. */
+  /** Dequeues the next task of a key if it may run now. */
   next(key: string): Task | undefined {
     const gate = this.#gates.get(key);
     const first = gate?.waiting[0];

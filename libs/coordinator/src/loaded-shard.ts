@@ -3,59 +3,59 @@ import { type GateMode, KeyGates } from './key-gates.js';
 import type { LogKeeper } from './log-keeper.js';
 import type { Now, StateMachine } from './state-machine.js';
 
-/** A request that is not answered yet. */
+/** A request that has no response yet. */
 export interface PendingRequest {
   readonly fail: (reason: Error) => void;
-  /** What it is about; empty before it was taken. */
+  /** The key of its input. Empty until the shard has accepted the request. */
   key: string;
-  /** Waits for the log, and not for other members. */
+  /** True if it waits for the log, false if it waits for other members. */
   waitsForLog: boolean;
-  /** Answered or failed: what has not begun is not done any more. */
+  /** True once it has a response or has failed. A settled request that is still queued is skipped. */
   settled: boolean;
 }
 
 interface Task<Input> {
   readonly input: Input;
-  /** Undefined for inputs that time made. */
+  /** Undefined for timer inputs. */
   readonly request: PendingRequest | undefined;
 }
 
-/** What was decided since the last append. */
+/** The decisions made since the last append. */
 interface Batch<Record> {
   readonly records: Record[];
   readonly replies: (() => void)[];
-  readonly held: Held[];
+  readonly held: HeldKey[];
 }
 
-/** A key whose records are in a batch, and the request that they are for. */
-interface Held {
+/** A key whose records are in a batch, and the request that produced them. */
+interface HeldKey {
   readonly key: string;
   readonly mode: GateMode;
   readonly request: PendingRequest | undefined;
   readonly sinceMs: number;
 }
 
-/** A commit that takes so long has kept its key waiting for long. */
-const LONG_MS = 500;
+/** A commit that takes at least this long is reported to the machine through `waited`. */
+const SLOW_COMMIT_MS = 500;
 
-/** Whom a loaded shard tells what it cannot decide itself. */
+/** The callbacks through which a loaded shard reports log problems to its runtime. */
 export interface ShardEvents {
   /**
-   * The log has not committed an append for a whole commit timeout. Called again after each further one. Requests about
-   * a key that `isStuck`, wait for what is being written, too, whoever asked for it.
+   * An append has not been committed within the commit timeout. Called again after each further timeout. `isStuck` is
+   * true for a key whose requests all depend on that append, including parked requests from other members.
    */
-  late(isStuck: (key: string) => boolean): void;
-  /** The log took nothing for this request, which changed nothing else. */
-  refused(request: PendingRequest, reason: unknown): void;
-  /** An append failed: this shard takes nothing any more. */
+  timedOut(isStuck: (key: string) => boolean): void;
+  /** The log rejected the append without writing anything. Only this request is affected. */
+  rejected(request: PendingRequest, reason: unknown): void;
+  /** An append failed, and the shard accepts no further input. */
   failed(reason: unknown): void;
 }
 
 /**
- * One machine from its loading to its end: input → decide → append → committed → replay → answer.
+ * Drives one loaded state machine: input → decide → append → commit → replay → respond.
  *
- * Decisions are made in the turn in which their input came. What is decided while an append is under way goes into the
- * next one, so that many requests share one write and one sync.
+ * Decisions are made synchronously when their input arrives. Those made while an append is in flight go into the next
+ * append, so that many requests share one write and one sync.
  */
 export class LoadedShard<Input, Record> {
   readonly #gates = new KeyGates<Task<Input>>();
@@ -72,23 +72,23 @@ export class LoadedShard<Input, Record> {
     readonly events: ShardEvents,
   ) {
     machine.loaded(this.now);
-    this.#setWake();
-    this.#scheduleFlush(); // What was loaded may be worth a snapshot.
+    this.#scheduleTimer();
+    this.#scheduleFlush(); // The loaded log may be due for a snapshot.
   }
 
   get now(): Now {
     return { wallMs: this.clock.nowMs(), monotonicMs: this.clock.monotonicMs() };
   }
 
-  /** Decides an input now, or when what is under way for its key is committed. */
-  take(task: Task<Input>): void {
+  /** Decides an input now, or once the in-flight records of its key are committed. */
+  submit(task: Task<Input>): void {
     const key = this.machine.keyOf(task.input);
     if (task.request !== undefined) task.request.key = key;
     if (this.#gates.enter(key, this.machine.modeOf(task.input), task)) this.#run(key, task);
     else if (task.request !== undefined) task.request.waitsForLog = true;
   }
 
-  /** Nothing is decided, appended or answered from here on. */
+  /** Stops deciding, appending and responding. */
   stop(): void {
     this.#stopped = true;
     this.#wake?.timer.cancel();
@@ -98,7 +98,7 @@ export class LoadedShard<Input, Record> {
     if (request?.settled === true) return;
     const { records, replies } = this.machine.decide(input, this.now);
     if (request !== undefined) request.waitsForLog = records.length > 0;
-    this.#setWake();
+    this.#scheduleTimer();
     if (records.length === 0) {
       for (const reply of replies) reply();
       return;
@@ -117,13 +117,14 @@ export class LoadedShard<Input, Record> {
     queueMicrotask(() => void this.#flush());
   }
 
-  /** Appends what was decided, again and again until nothing is left. Never rejects, but for a fault of ours. */
+  /** Appends batches until none is left. It rejects only on a bug. */
   async #flush(): Promise<void> {
     while (!this.#stopped) {
       const snapshot = this.keeper.snapshotIsDue(this.machine.entries);
       if (!snapshot && this.#batch.records.length === 0) break;
       try {
-        if (snapshot) await this.#watched(this.keeper.snapshot(this.machine.snapshot(), () => !this.#stopped));
+        if (snapshot)
+          await this.#withCommitTimeout(this.keeper.snapshot(this.machine.snapshot(), () => !this.#stopped));
         else await this.#append();
       } catch (reason) {
         if (!this.#stopped) this.events.failed(reason);
@@ -140,56 +141,56 @@ export class LoadedShard<Input, Record> {
     try {
       done = this.keeper.append(batch.records);
     } catch (reason) {
-      // Nothing was written. What `shared` inputs changed in memory holds all the same: only their requests failed.
+      // Nothing was written. The in-memory changes of shared inputs stay valid, so only their requests fail.
       if (batch.held.some(({ mode }) => mode === 'exclusive')) throw reason;
-      for (const { request } of batch.held) if (request !== undefined) this.events.refused(request, reason);
+      for (const { request } of batch.held) if (request !== undefined) this.events.rejected(request, reason);
       this.#release(batch);
       return;
     }
-    await this.#watched(done);
+    await this.#withCommitTimeout(done);
     if (this.#stopped) return;
     for (const record of batch.records) this.machine.replay(record);
     for (const reply of batch.replies) reply();
     this.#release(batch);
   }
 
-  async #watched(done: Promise<void>): Promise<void> {
-    let timer = this.clock.after(this.commitTimeoutMs, () => late());
-    const late = (): void => {
-      timer = this.clock.after(this.commitTimeoutMs, late);
-      this.events.late((key) => this.#gates.isExclusive(key));
+  async #withCommitTimeout(done: Promise<void>): Promise<void> {
+    let timer = this.clock.after(this.commitTimeoutMs, () => timedOut());
+    const timedOut = (): void => {
+      timer = this.clock.after(this.commitTimeoutMs, timedOut);
+      this.events.timedOut((key) => this.#gates.isExclusive(key));
     };
     await done.finally(() => timer.cancel());
   }
 
-  /** What waited for this batch goes on. */
+  /** Releases the batch's gates and runs the tasks that were queued behind them. */
   #release({ held }: Batch<Record>): void {
     const { now } = this;
     const slow = new Set<string>();
     for (const { key, mode, sinceMs } of held) {
       this.#gates.release(key, mode);
-      if (now.monotonicMs - sinceMs >= LONG_MS) slow.add(key);
+      if (now.monotonicMs - sinceMs >= SLOW_COMMIT_MS) slow.add(key);
     }
     for (const key of slow) this.machine.waited(key, now);
-    if (slow.size > 0) this.#setWake();
+    if (slow.size > 0) this.#scheduleTimer();
     for (const { key } of held) {
       for (let task = this.#gates.next(key); task !== undefined; task = this.#gates.next(key)) this.#run(key, task);
     }
   }
 
-  #setWake(): void {
+  #scheduleTimer(): void {
     const atMs = this.machine.nextDueMs();
     if (atMs === this.#wake?.atMs) return;
     this.#wake?.timer.cancel();
     this.#wake = undefined;
     if (atMs === undefined || this.#stopped) return;
-    const timer = this.clock.after(Math.max(0, atMs - this.clock.monotonicMs()), () => this.#awake());
+    const timer = this.clock.after(Math.max(0, atMs - this.clock.monotonicMs()), () => this.#onTimer());
     this.#wake = { atMs, timer };
   }
 
-  #awake(): void {
+  #onTimer(): void {
     this.#wake = undefined;
-    for (const input of this.machine.due(this.now)) this.take({ input, request: undefined });
-    this.#setWake();
+    for (const input of this.machine.due(this.now)) this.submit({ input, request: undefined });
+    this.#scheduleTimer();
   }
 }

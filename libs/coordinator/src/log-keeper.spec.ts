@@ -10,16 +10,18 @@ import type { ShardRecord } from './state-machine.js';
 
 const clock: Clock = { nowMs: () => 0, monotonicMs: () => 0, after: () => ({ cancel: () => {} }) };
 
-/** A log that remembers what a crash would have left at each moment: after any record of an append, after each move. */
-class WatchedLog extends MemoryShardLog {
-  /** Every record that was ever appended, whatever the log has let go. */
+/**
+ * A log that records what a crash would leave at each point: after every appended record and every start offset change.
+ */
+class CrashPointLog extends MemoryShardLog {
+  /** Every record that was ever appended, including those below the start offset. */
   readonly history: ShardRecord[] = [];
-  readonly moments: { readonly log: readonly ShardRecord[]; readonly history: readonly ShardRecord[] }[] = [];
+  readonly crashPoints: { readonly log: readonly ShardRecord[]; readonly history: readonly ShardRecord[] }[] = [];
 
   override append(records: readonly ShardRecord[]): Promise<void> {
     for (let count = 1; count <= records.length; count++) {
       const torn = records.slice(0, count);
-      this.moments.push({ log: [...this.records, ...torn], history: [...this.history, ...torn] });
+      this.crashPoints.push({ log: [...this.records, ...torn], history: [...this.history, ...torn] });
     }
     this.history.push(...records);
     return super.append(records);
@@ -27,7 +29,7 @@ class WatchedLog extends MemoryShardLog {
 
   override async advanceStart(offset: number): Promise<void> {
     await super.advanceStart(offset);
-    this.moments.push({ log: [...this.records], history: [...this.history] });
+    this.crashPoints.push({ log: [...this.records], history: [...this.history] });
   }
 }
 
@@ -88,14 +90,14 @@ const anyRecord: fc.Arbitrary<GroupRecord> = fc.oneof(
 );
 
 describe('the log of a shard', () => {
-  it('says the same state at every moment of a snapshot, and is bounded by what is live', async () => {
+  it('replays to the same state at every point of a snapshot, and is bounded by the live state', async () => {
     let snapshots = 0;
     await fc.assert(
       fc.asyncProperty(
-        // Long enough for a snapshot as a rule; shorter logs are among the moments of each.
+        // Usually long enough to trigger a snapshot. The crash points of each run cover the shorter logs.
         fc.array(fc.array(anyRecord, { minLength: 1, maxLength: 4 }), { minLength: 8, maxLength: 60 }),
         async (appends) => {
-          const log = new WatchedLog();
+          const log = new CrashPointLog();
           const state = new StoredGroups();
           const keeper = new LogKeeper(log, groupRecordCodec, clock, 512);
           for (const records of appends) {
@@ -106,7 +108,8 @@ describe('the log of a shard', () => {
             snapshots += 1;
             expect(log.records).toHaveLength(state.records);
           }
-          for (const moment of log.moments) expect(stateOf(moment.log)).toEqual(stateOf(moment.history));
+          for (const crashPoint of log.crashPoints)
+            expect(stateOf(crashPoint.log)).toEqual(stateOf(crashPoint.history));
           expect(stateOf(log.records)).toEqual(stateOf(log.history));
         },
       ),
@@ -115,7 +118,7 @@ describe('the log of a shard', () => {
     expect(snapshots).toBeGreaterThan(20);
   });
 
-  it('comes back from bytes as it was', () => {
+  it('decodes every record to the value that was encoded', () => {
     fc.assert(
       fc.property(anyRecord, (record) =>
         expect(groupRecordCodec.decode(groupRecordCodec.encode(record))).toEqual(record),
@@ -123,7 +126,7 @@ describe('the log of a shard', () => {
     );
   });
 
-  it('is not said again as long as it says little that is not so any more', async () => {
+  it('takes no snapshot until more than half of its records are obsolete', async () => {
     const log = new MemoryShardLog();
     const keeper = new LogKeeper(log, groupRecordCodec, clock, 100);
     const value = { offset: 1n, leaderEpoch: -1, metadata: '', committedMs: 0, expiresMs: -1, topicId: ZERO_UUID };

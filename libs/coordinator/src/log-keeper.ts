@@ -4,38 +4,40 @@ import type { RecordCodec, ShardLog, ShardRecord } from './state-machine.js';
 const CHUNK_RECORDS_MAX = 4_096;
 const CHUNK_BYTES_MAX = 512 * 1024;
 
-/** What a shard's log holds now, roughly: what decides when the state is worth saying again. */
-interface Held {
+/** The approximate size of a shard's log, which decides when a snapshot is due. */
+interface LogSize {
   records: number;
   bytes: number;
 }
 
 /**
- * Writes a shard's records, reads them back, and keeps its log from growing for ever.
+ * Writes and reads a shard's records, and bounds the size of its log.
  *
- * Once the log holds twice what the live state needs, the whole state is appended as ordinary records, and only when
- * these are committed does the log's start move up to the first of them. A crash at any point leaves a log whose replay
- * gives the same state: before the start has moved, the old records and some that repeat their outcome; after it, the
- * repetition and what came later.
+ * Once the log is twice the size of the live state, the complete state is appended as ordinary records. Only when those
+ * are committed does the log start offset advance to the first of them. A crash at any point leaves a log that replays
+ * to the same state: either the old records followed by part of the snapshot, or the snapshot followed by later
+ * records.
  */
 export class LogKeeper<Record> {
-  readonly #held: Held = { records: 0, bytes: 0 };
+  readonly #size: LogSize = { records: 0, bytes: 0 };
   #bytesAfterSnapshot = 0;
 
   constructor(
     readonly log: ShardLog,
     readonly codec: RecordCodec<Record>,
     readonly clock: Clock,
-    /** The log may have so many bytes whatever it holds. */
+    /** No snapshot is taken while the log is smaller than this. */
     readonly snapshotBytesMin: number,
   ) {}
 
-  /** Records that the log holds, repeated and overruled ones included. */
+  /** The number of records in the log, including obsolete ones. */
   get records(): number {
-    return this.#held.records;
+    return this.#size.records;
   }
 
-  /** Gives every record to `replay`, in their order. Rejects when the log cannot be read; stops when `isWanted` says so. */
+  /**
+   * Passes every record to `replay`, in order. Rejects if the log cannot be read. Stops when `isWanted` returns false.
+   */
   async readAll(replay: (record: Record) => void, isWanted: () => boolean): Promise<void> {
     for await (const chunk of this.log.readAll()) {
       if (!isWanted()) return;
@@ -45,36 +47,36 @@ export class LogKeeper<Record> {
         if (decoded !== undefined) replay(decoded);
       }
     }
-    this.#bytesAfterSnapshot = this.#held.bytes;
+    this.#bytesAfterSnapshot = this.#size.bytes;
   }
 
-  /** Resolves when all records are committed. Throws at once when the log takes nothing now. */
+  /** Resolves when all records are committed. Throws synchronously if the log accepts no writes. */
   append(records: readonly Record[]): Promise<void> {
     return this.#append(records.map((record) => this.codec.encode(record)));
   }
 
-  /** `entries`: records that the live state needs. */
+  /** @param entries The number of records that the live state needs. */
   snapshotIsDue(entries: number): boolean {
-    const { records, bytes } = this.#held;
+    const { records, bytes } = this.#size;
     if (bytes < this.snapshotBytesMin) return false;
     return records > 2 * entries || bytes > 2 * Math.max(this.#bytesAfterSnapshot, this.snapshotBytesMin);
   }
 
   /**
-   * Appends the state and lets go of what was before it. Nothing else may be appended meanwhile. Stops when `isWanted` says
-   * so: what others have appended since must not be overruled by what was so before.
+   * Appends the state and discards the records before it. Nothing else may be appended meanwhile. It stops when
+   * `isWanted` returns false, so that stale state cannot overwrite records from the shard's next owner.
    */
   async snapshot(state: Iterable<Record>, isWanted: () => boolean): Promise<void> {
-    const before = { ...this.#held };
+    const before = { ...this.#size };
     const firstOffset = this.log.endOffset;
     for (const chunk of chunks(state, this.codec)) {
       await this.#append(chunk);
       if (!isWanted()) return;
     }
     await this.log.advanceStart(firstOffset);
-    this.#held.records -= before.records;
-    this.#held.bytes -= before.bytes;
-    this.#bytesAfterSnapshot = this.#held.bytes;
+    this.#size.records -= before.records;
+    this.#size.bytes -= before.bytes;
+    this.#bytesAfterSnapshot = this.#size.bytes;
   }
 
   #append(records: readonly ShardRecord[]): Promise<void> {
@@ -84,12 +86,12 @@ export class LogKeeper<Record> {
   }
 
   #count(record: ShardRecord): void {
-    this.#held.records += 1;
-    this.#held.bytes += sizeOf(record);
+    this.#size.records += 1;
+    this.#size.bytes += sizeOf(record);
   }
 }
 
-/** About what a record takes in a log. */
+/** The approximate size of a record in the log. */
 function sizeOf({ key, value }: ShardRecord): number {
   return RECORD_OVERHEAD_BYTES + key.byteLength + (value?.byteLength ?? 0);
 }

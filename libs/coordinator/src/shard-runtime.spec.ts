@@ -17,7 +17,7 @@ let log: MemoryShardLog;
 let runtime: Runtime;
 let freshIds = 0;
 
-function make(config: Partial<ShardRuntimeConfig> = {}): Runtime {
+function createRuntime(config: Partial<ShardRuntimeConfig> = {}): Runtime {
   return new ShardRuntime({
     name: '__consumer_offsets-0',
     config: { ...DEFAULT_SHARD_RUNTIME_CONFIG, ...config },
@@ -31,28 +31,28 @@ function make(config: Partial<ShardRuntimeConfig> = {}): Runtime {
 
 async function reload(): Promise<void> {
   runtime.close();
-  runtime = make();
+  runtime = createRuntime();
   await runtime.load();
 }
 
 beforeEach(async () => {
   clock = new ManualClock();
   log = new MemoryShardLog();
-  runtime = make();
+  runtime = createRuntime();
   await runtime.load();
 });
 
 afterEach(() => runtime.close());
 
-/** Lets every promise that can go on go on. */
+/** Runs the pending promise callbacks. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 50; turn++) await Promise.resolve();
+  for (let tick = 0; tick < 50; tick++) await Promise.resolve();
 }
 
-/** A test that fails leaves requests behind: their end is not the process's. */
-function asked<Answer>(answer: Promise<Answer>): Promise<Answer> {
-  answer.catch(() => {});
-  return answer;
+/** Suppresses unhandled rejections from the requests that a failing test leaves behind. */
+function handled<Result>(response: Promise<Result>): Promise<Result> {
+  response.catch(() => {});
+  return response;
 }
 
 interface CommitOptions {
@@ -69,7 +69,7 @@ function commit(offset: number, options: CommitOptions = {}): Promise<CommitAnsw
   ];
   const claim = { groupId: group, generation, memberId, instanceId: null };
   const request = { ...claim, unknownGroup: 'ILLEGAL_GENERATION' as const, retentionMs: -1, offsets };
-  return asked(runtime.submit((reply) => ({ kind: 'commit', request, reply })));
+  return handled(runtime.submit((reply) => ({ kind: 'commit', request, reply })));
 }
 
 function join(clientId: string, memberId = ''): Promise<JoinAnswer> {
@@ -87,23 +87,23 @@ function join(clientId: string, memberId = ''): Promise<JoinAnswer> {
     mayBeToldToSkip: false,
     freshId: String(++freshIds),
   };
-  return asked(runtime.submit((reply) => ({ kind: 'join', request, reply })));
+  return handled(runtime.submit((reply) => ({ kind: 'join', request, reply })));
 }
 
 function sync(memberId: string, generation: number): Promise<SyncAnswer> {
   const assignments = [{ memberId, assignment: new Uint8Array([7]) }];
   const claim = { groupId: 'g', generation, memberId, instanceId: null };
   const request = { ...claim, protocolType: null, protocol: null, assignments };
-  return asked(runtime.submit((reply) => ({ kind: 'sync', request, reply })));
+  return handled(runtime.submit((reply) => ({ kind: 'sync', request, reply })));
 }
 
 function heartbeat(memberId: string, generation: number): Promise<GroupError> {
   const request = { groupId: 'g', generation, memberId, instanceId: null };
-  return asked(runtime.submit((reply) => ({ kind: 'heartbeat', request, reply })));
+  return handled(runtime.submit((reply) => ({ kind: 'heartbeat', request, reply })));
 }
 
 function deleteGroup(groupId = 'g'): Promise<GroupError> {
-  return asked(runtime.submit((reply) => ({ kind: 'delete-group', request: { groupId }, reply })));
+  return handled(runtime.submit((reply) => ({ kind: 'delete-group', request: { groupId }, reply })));
 }
 
 function committed(partition = 0, group = 'g'): number | undefined {
@@ -118,17 +118,17 @@ async function isPending(promise: Promise<unknown>): Promise<boolean> {
 }
 
 describe('a shard', () => {
-  it('answers, and shows, nothing before it is committed', async () => {
+  it('neither responds nor exposes state before the commit', async () => {
     log.held = true;
-    const answer = commit(5);
-    expect(await isPending(answer)).toBe(true);
+    const response = commit(5);
+    expect(await isPending(response)).toBe(true);
     expect(committed()).toBeUndefined();
     log.commit();
-    expect((await answer).offsets).toEqual(['NONE']);
+    expect((await response).offsets).toEqual(['NONE']);
     expect(committed()).toBe(5);
   });
 
-  it('writes what one turn decides in one append, and what comes meanwhile in the next', async () => {
+  it('batches the decisions of one tick into one append, and later ones into the next', async () => {
     log.held = true;
     const first = [commit(1), commit(2, { partition: 1 }), commit(3, { group: 'other' })];
     await settle();
@@ -146,7 +146,7 @@ describe('a shard', () => {
     expect(committed()).toBe(4);
   });
 
-  it('decides about a group only when what is under way for it is committed', async () => {
+  it('defers a decision until the in-flight records of its group are committed', async () => {
     log.held = true;
     const committing = commit(5);
     const deleting = deleteGroup();
@@ -156,22 +156,22 @@ describe('a shard', () => {
     log.commit();
     await committing;
     await settle();
-    expect(log.appends).toEqual([1, 1]); // The tombstone of an offset that was not yet there when it was asked for.
+    expect(log.appends).toEqual([1, 1]); // The tombstone of an offset that was in flight when the deletion arrived.
     log.commit();
     expect(await deleting).toBe('NONE');
     expect(committed()).toBeUndefined();
     expect(runtime.machine.list(runtime.now)).toEqual([]);
   });
 
-  it('lets a heartbeat pass while commits are under way, but not while the group itself is written', async () => {
+  it('handles a heartbeat while commits are in flight, but not while the group record is', async () => {
     const { memberId, generation } = await join('m');
     log.held = true;
     const syncing = sync(memberId, generation);
-    const beating = heartbeat(memberId, generation);
-    expect(await isPending(beating)).toBe(true);
+    const pendingHeartbeat = heartbeat(memberId, generation);
+    expect(await isPending(pendingHeartbeat)).toBe(true);
     log.commit();
     expect((await syncing).assignment).toEqual(new Uint8Array([7]));
-    expect(await beating).toBe('NONE');
+    expect(await pendingHeartbeat).toBe('NONE');
     const committing = commit(1);
     expect(await heartbeat(memberId, generation)).toBe('NONE');
     expect((await committing).error).toBe('UNKNOWN_MEMBER_ID');
@@ -180,12 +180,12 @@ describe('a shard', () => {
     expect(await isPending(asMember)).toBe(true);
   });
 
-  it('is loading until it has read its log, and then knows what was there', async () => {
+  it('reports a load in progress until it has read its log', async () => {
     await commit(9);
     let open = (): void => {};
     log.readGate = new Promise((resolve) => (open = resolve));
     runtime.close();
-    runtime = make();
+    runtime = createRuntime();
     const loading = runtime.load();
     await expect(commit(1)).rejects.toMatchObject({ code: 'COORDINATOR_LOAD_IN_PROGRESS' });
     expect(() => runtime.machine).toThrow('COORDINATOR_LOAD_IN_PROGRESS');
@@ -194,7 +194,7 @@ describe('a shard', () => {
     expect(committed()).toBe(9);
   });
 
-  it('is loading until what it has read is committed, and holds up nobody who waits for the reading', async () => {
+  it('reports a load in progress until the records it read are committed, without blocking load()', async () => {
     await commit(9);
     let reachAll = (): void => {};
     log.commitGate = new Promise((resolve) => (reachAll = resolve));
@@ -206,7 +206,7 @@ describe('a shard', () => {
     expect(committed()).toBe(9);
   });
 
-  it('loads again when it cannot hear whether what it has read is committed', async () => {
+  it('reloads if the log fails while it waits for that commit', async () => {
     await commit(9);
     log.commitGate = Promise.reject(new ApiError('KAFKA_STORAGE_ERROR', 'bad sector'));
     await reload();
@@ -219,7 +219,7 @@ describe('a shard', () => {
     expect(clock.pending).toBe(0);
   });
 
-  it('gives members whole sessions after loading, and takes them for dead by the clock', async () => {
+  it('restarts sessions after loading, and expires them on time', async () => {
     const { memberId, generation } = await join('m');
     await sync(memberId, generation);
     clock.advance(9_000);
@@ -234,7 +234,7 @@ describe('a shard', () => {
 });
 
 describe('a shard whose log', () => {
-  it('takes long gives members whole sessions from when they are answered', async () => {
+  it('is slow restarts sessions when it responds', async () => {
     const { memberId, generation } = await join('m');
     log.held = true;
     const syncing = sync(memberId, generation);
@@ -246,7 +246,7 @@ describe('a shard whose log', () => {
     expect(await heartbeat(memberId, generation)).toBe('NONE');
   });
 
-  it('fails tells everybody who waits, and goes on from what is in the log', async () => {
+  it('fails rejects all pending requests and reloads from the log', async () => {
     const { memberId, generation } = await join('leader');
     await sync(memberId, generation);
     await commit(1, { group: 'other' });
@@ -254,32 +254,32 @@ describe('a shard whose log', () => {
     log.held = true;
     const lost = commit(2, { group: 'other' });
     await settle();
-    const told = Promise.allSettled([parked, lost]);
+    const outcomes = Promise.allSettled([parked, lost]);
     log.fail(new ApiError('KAFKA_STORAGE_ERROR', 'no space'));
     log.held = false;
-    for (const result of await told)
+    for (const result of await outcomes)
       expect(result).toMatchObject({ status: 'rejected', reason: { code: 'NOT_COORDINATOR' } });
     await settle();
     expect(committed(0, 'other')).toBe(1);
-    expect(await heartbeat(memberId, generation)).toBe('NONE'); // The join that was parked is forgotten.
+    expect(await heartbeat(memberId, generation)).toBe('NONE'); // The parked join was discarded.
     expect(runtime.unanswered).toBe(0);
   });
 
-  it('takes nothing now refuses commits, and goes on serving what it knows', async () => {
+  it('rejects writes fails commits and keeps serving reads', async () => {
     await commit(1);
-    log.refusal = new ApiError('KAFKA_STORAGE_ERROR', 'almost full');
+    log.appendError = new ApiError('KAFKA_STORAGE_ERROR', 'almost full');
     await expect(commit(2)).rejects.toMatchObject({ code: 'NOT_COORDINATOR' });
     expect(committed()).toBe(1);
     expect(await deleteGroup('other')).toBe('GROUP_ID_NOT_FOUND');
     await expect(deleteGroup()).rejects.toMatchObject({ code: 'NOT_COORDINATOR' });
     await settle();
     expect(committed()).toBe(1);
-    log.refusal = undefined;
+    log.appendError = undefined;
     await commit(3);
     expect(committed()).toBe(3);
   });
 
-  it('cannot be read is not the coordinator, until it can', async () => {
+  it('cannot be read responds with NOT_COORDINATOR until it can', async () => {
     await commit(3);
     log.readFailure = new ApiError('KAFKA_STORAGE_ERROR', 'bad sector');
     await reload();
@@ -290,25 +290,26 @@ describe('a shard whose log', () => {
     expect(committed()).toBe(3);
   });
 
-  it('is late says so to those who wait for it, and only to them, and keeps what it was given', async () => {
+  it('times out fails only the requests that wait for it, and keeps the appended records', async () => {
     const { memberId, generation } = await join('leader');
     await sync(memberId, generation);
     const parked = join('second');
     log.held = true;
     const slow = commit(5, { group: 'other' });
-    const behind = deleteGroup('other');
+    const queued = deleteGroup('other');
     await settle();
-    const told = Promise.allSettled([slow, behind]);
+    const outcomes = Promise.allSettled([slow, queued]);
     clock.advance(5_000);
-    for (const result of await told) expect(result).toMatchObject({ reason: { code: 'COORDINATOR_NOT_AVAILABLE' } });
+    for (const result of await outcomes)
+      expect(result).toMatchObject({ reason: { code: 'COORDINATOR_NOT_AVAILABLE' } });
     expect(await isPending(parked)).toBe(true);
     log.commit();
     await settle();
-    expect(committed(0, 'other')).toBe(5); // The delete that was told to have failed is not done behind its back.
+    expect(committed(0, 'other')).toBe(5); // The deletion that was reported as failed is not run later.
     expect(runtime.unanswered).toBe(1);
   });
 
-  it('is late says so to followers, too, that wait for what the leader brought', async () => {
+  it("times out also fails the followers that wait for the leader's assignment", async () => {
     const { memberId, generation } = await join('leader');
     await sync(memberId, generation);
     const joining = join('follower');
@@ -317,37 +318,38 @@ describe('a shard whose log', () => {
     log.held = true;
     const writing = sync(leader.memberId, leader.generation);
     await settle();
-    const told = Promise.allSettled([parked, writing]);
+    const outcomes = Promise.allSettled([parked, writing]);
     clock.advance(5_000);
-    for (const result of await told) expect(result).toMatchObject({ reason: { code: 'COORDINATOR_NOT_AVAILABLE' } });
+    for (const result of await outcomes)
+      expect(result).toMatchObject({ reason: { code: 'COORDINATOR_NOT_AVAILABLE' } });
     log.commit();
     log.held = false;
     await settle();
     expect((await sync(follower.memberId, follower.generation)).error).toBe('NONE');
   });
 
-  it('went away with its shard leaves nobody waiting', async () => {
+  it('is closed leaves no request pending', async () => {
     const { memberId, generation } = await join('leader');
     await sync(memberId, generation);
     const parked = join('second');
     log.held = true;
     const writing = commit(5, { group: 'other' });
     await settle();
-    const told = Promise.allSettled([parked, writing]);
+    const outcomes = Promise.allSettled([parked, writing]);
     runtime.close();
-    for (const result of await told) expect(result).toMatchObject({ reason: { code: 'NOT_COORDINATOR' } });
+    for (const result of await outcomes) expect(result).toMatchObject({ reason: { code: 'NOT_COORDINATOR' } });
     await expect(commit(1)).rejects.toMatchObject({ code: 'NOT_COORDINATOR' });
     log.commit();
     await settle();
     expect(clock.pending).toBe(0);
   });
 
-  it('went away in the middle of a snapshot overrules nothing that came later', async () => {
+  it('is closed during a snapshot does not overwrite later records', async () => {
     runtime.close();
-    runtime = make({ snapshotBytesMin: 1_000 });
+    runtime = createRuntime({ snapshotBytesMin: 1_000 });
     await runtime.load();
     log.held = true;
-    const partitions = Array.from({ length: 5_000 }, (_, partition) => partition); // More than one append takes.
+    const partitions = Array.from({ length: 5_000 }, (_, partition) => partition); // More than fit into one append.
     const committing = Promise.all(partitions.map((partition) => commit(1, { partition })));
     await settle();
     log.commit();
@@ -363,24 +365,24 @@ describe('a shard whose log', () => {
     expect(committed(4_999)).toBe(2);
   });
 
-  it('finishes what is written while the broker stops, and sends home who waits for others', async () => {
+  it('is draining completes in-flight writes and fails the requests that wait for other members', async () => {
     const { memberId, generation } = await join('leader');
     await sync(memberId, generation);
     const parked = join('second');
     log.held = true;
     const writing = commit(5, { group: 'other' });
     await settle();
-    const told = Promise.allSettled([parked]);
+    const outcomes = Promise.allSettled([parked]);
     runtime.drain();
-    expect(await told).toMatchObject([{ reason: { code: 'NOT_COORDINATOR' } }]);
+    expect(await outcomes).toMatchObject([{ reason: { code: 'NOT_COORDINATOR' } }]);
     await expect(commit(1)).rejects.toMatchObject({ code: 'NOT_COORDINATOR' });
     log.commit();
     expect((await writing).offsets).toEqual(['NONE']);
   });
 
-  it('is full of requests takes no more', async () => {
+  it('has too many pending requests rejects further ones', async () => {
     runtime.close();
-    runtime = make({ requestsMax: 2 });
+    runtime = createRuntime({ requestsMax: 2 });
     await runtime.load();
     log.held = true;
     const waiting = [commit(1), commit(2)];

@@ -3,15 +3,15 @@ import { LoadedShard, type PendingRequest, type ShardEvents } from './loaded-sha
 import { LogKeeper } from './log-keeper.js';
 import type { Now, RecordCodec, Reply, ShardLog, StateMachine } from './state-machine.js';
 
-/** Limits and times of one shard's runtime. */
+/** Limits and timeouts of one shard's runtime. */
 export interface ShardRuntimeConfig {
-  /** offsets.commit.timeout.ms: how long the log may take before those who wait for it are told. */
+  /** offsets.commit.timeout.ms: how long an append may take before the requests that wait for it fail. */
   readonly commitTimeoutMs: number;
-  /** Requests of one shard that are not answered yet, parked ones included. */
+  /** Maximum number of pending requests per shard, including parked ones. */
   readonly requestsMax: number;
-  /** Bytes that a shard's log may have before its state is said again and what was before is let go. */
+  /** The log size below which no snapshot is taken. */
   readonly snapshotBytesMin: number;
-  /** Pause before a shard that could not be loaded is loaded again. */
+  /** The delay before a failed load is retried. */
   readonly reloadDelayMs: number;
 }
 
@@ -30,24 +30,24 @@ export interface ShardRuntimeOptions<Input, Record, Machine extends StateMachine
   readonly logger: Logger;
   readonly log: ShardLog;
   readonly codec: RecordCodec<Record>;
-  /** A machine without state. Called for each load. */
+  /** Creates an empty state machine. Called for each load. */
   readonly create: () => Machine;
 }
 
 /**
- * Runs one shard over its log, without locks.
+ * Runs one shard's state machine over its log.
  *
- * Nothing is answered, and nothing is seen, before it is committed. A failed append throws the machine away with all
- * that it knew and had not written: everybody who waits is told, and the shard is built again from the log. No request
- * waits for ever: for the log at most twice the commit timeout, for other members until the machine's own deadlines.
+ * No response is sent and no durable state is visible before its records are committed. If an append fails, the machine
+ * is discarded with its unwritten state, all pending requests fail, and the shard is rebuilt from the log. A request
+ * waits at most twice the commit timeout for the log, and until the machine's own deadlines for other members.
  */
 export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Record>> {
   readonly #options: ShardRuntimeOptions<Input, Record, Machine>;
   readonly #requests = new Set<PendingRequest>();
   #machine: Machine | undefined;
   #shard: LoadedShard<Input, Record> | undefined;
-  #refusal: ApiError = new ApiError('COORDINATOR_LOAD_IN_PROGRESS');
-  /** To load again, or to say that loading takes long. */
+  #unavailableError: ApiError = new ApiError('COORDINATOR_LOAD_IN_PROGRESS');
+  /** The timer that retries a failed load, or that warns about a slow one. */
   #loading: Timer | undefined;
   #draining = false;
   #closed = false;
@@ -56,9 +56,11 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     this.#options = options;
   }
 
-  /** What is committed, for reading. Throws an ApiError while the shard is not there, as `submit` rejects. */
+  /**
+   * The committed state, for reading. While the shard is not loaded it throws the ApiError that `submit` rejects with.
+   */
   get machine(): Machine {
-    if (this.#machine === undefined) throw this.#refusal;
+    if (this.#machine === undefined) throw this.#unavailableError;
     return this.#machine;
   }
 
@@ -71,16 +73,18 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
   }
 
-  /** Requests that are not answered yet. */
+  /** The number of pending requests. */
   get unanswered(): number {
     return this.#requests.size;
   }
 
   /**
-   * Builds the state from the log. Resolves when that is read, or has failed; then it is tried again after a pause.
+   * Builds the state from the log. Resolves when the log has been read or reading has failed. A failed load is retried
+   * after a delay.
    *
-   * A new leader's log may end in records that are not committed, and may never be. As long as that is so the shard stays in
-   * COORDINATOR_LOAD_IN_PROGRESS, also after this has resolved: only others can end it, and they may need who waits here.
+   * A new leader's log may end in records that are not committed and may never be. Until they are, the shard stays in
+   * COORDINATOR_LOAD_IN_PROGRESS. The promise does not wait for that, because the commit depends on other replicas,
+   * which may in turn depend on the caller.
    */
   async load(): Promise<void> {
     const { clock, codec, config, create, log } = this.#options;
@@ -92,7 +96,7 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
         () => !this.#closed,
       );
     } catch (reason) {
-      this.#notLoaded(asError(reason));
+      this.#onLoadFailed(asError(reason));
       return;
     }
     if (this.#closed) return;
@@ -103,38 +107,38 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
 
   async #serveWhen(committed: Promise<void>, machine: Machine, keeper: LogKeeper<Record>): Promise<void> {
     const { clock, config, logger, name } = this.#options;
-    const late = clock.after(config.commitTimeoutMs, () => {
-      logger.warn(`${name}: its groups wait until enough replicas are in sync with what was read`);
+    const warning = clock.after(config.commitTimeoutMs, () => {
+      logger.warn(`${name}: its groups are unavailable until enough in-sync replicas have the loaded records`);
     });
-    this.#loading = late;
+    this.#loading = warning;
     try {
       await committed;
     } catch (reason) {
-      this.#notLoaded(asError(reason));
+      this.#onLoadFailed(asError(reason));
       return;
     } finally {
-      late.cancel();
+      warning.cancel();
     }
     if (!this.#closed) this.#serve(machine, keeper);
   }
 
-  #notLoaded(reason: Error): void {
+  #onLoadFailed(reason: Error): void {
     if (this.#closed) return;
     const { clock, config, logger, name } = this.#options;
-    // Who leads no more is about to be closed: no news for an operator.
-    const isUsual = reason instanceof ApiError && reason.code === 'NOT_LEADER_OR_FOLLOWER';
-    logger[isUsual ? 'debug' : 'error'](`${name}: groups could not be loaded`, { reason: reason.message });
-    this.#refusal = new ApiError('NOT_COORDINATOR', `${name} could not be loaded`);
+    // A shard that has lost leadership is about to be closed, which is not an error for the operator.
+    const isExpected = reason instanceof ApiError && reason.code === 'NOT_LEADER_OR_FOLLOWER';
+    logger[isExpected ? 'debug' : 'error'](`${name}: groups could not be loaded`, { reason: reason.message });
+    this.#unavailableError = new ApiError('NOT_COORDINATOR', `${name} could not be loaded`);
     this.#loading = clock.after(config.reloadDelayMs, () => void this.load());
   }
 
-  /** Everything that the machine was told is committed. */
+  /** Starts serving. Every record that the machine has replayed is committed. */
   #serve(machine: Machine, keeper: LogKeeper<Record>): void {
     const { clock, config, logger, name } = this.#options;
     const events: ShardEvents = {
-      late: (isStuck) => this.#late(isStuck),
-      refused: (request, reason) => this.#fail(request, toCoordinatorError(asError(reason))),
-      failed: (reason) => this.#failed(reason),
+      timedOut: (isStuck) => this.#onCommitTimeout(isStuck),
+      rejected: (request, reason) => this.#fail(request, toCoordinatorError(asError(reason))),
+      failed: (reason) => this.#onAppendFailed(reason),
     };
     this.#machine = machine;
     this.#shard = new LoadedShard(machine, keeper, clock, config.commitTimeoutMs, events);
@@ -142,47 +146,51 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
   }
 
   /**
-   * Hands in a request and resolves with its answer, once all that it rests upon is committed.
+   * Submits a request and resolves with its response once all records that the response depends on are committed.
    *
-   * Rejects with an ApiError when there will be no answer: COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE (the
-   * log is late, or too many wait: the request may still take effect), NOT_COORDINATOR (the shard went away, or its log
-   * failed).
+   * @throws {ApiError} COORDINATOR_LOAD_IN_PROGRESS; COORDINATOR_NOT_AVAILABLE if too many requests are pending or the
+   * append timed out, in which case the request may still take effect; NOT_COORDINATOR if the shard was closed or its
+   * log failed.
    */
-  submit<Answer>(make: (reply: Reply<Answer>) => Input): Promise<Answer> {
+  submit<Result>(createInput: (reply: Reply<Result>) => Input): Promise<Result> {
     const { config, name } = this.#options;
     const shard = this.#shard;
-    if (shard === undefined || this.#draining) return Promise.reject(this.#refusal);
+    if (shard === undefined || this.#draining) return Promise.reject(this.#unavailableError);
     if (this.#requests.size >= config.requestsMax) {
-      return Promise.reject(new ApiError('COORDINATOR_NOT_AVAILABLE', `${name}: ${config.requestsMax} requests wait`));
+      return Promise.reject(
+        new ApiError('COORDINATOR_NOT_AVAILABLE', `${name}: ${config.requestsMax} requests are already pending`),
+      );
     }
     return new Promise((resolve, reject) => {
       const request: PendingRequest = { fail: reject, key: '', waitsForLog: false, settled: false };
       this.#requests.add(request);
-      const input = make((answer) => {
+      const input = createInput((response) => {
         request.settled = true;
         this.#requests.delete(request);
-        resolve(answer);
+        resolve(response);
       });
-      shard.take({ input, request });
+      shard.submit({ input, request });
     });
   }
 
-  /** Takes no more requests. Those that wait for other members are told NOT_COORDINATOR; what is written is finished. */
+  /**
+   * Stops accepting requests. Those that wait for other members fail with NOT_COORDINATOR; in-flight writes complete.
+   */
   drain(): void {
     this.#draining = true;
-    this.#refusal = new ApiError('NOT_COORDINATOR');
-    for (const request of this.#requests) if (!request.waitsForLog) this.#fail(request, this.#refusal);
+    this.#unavailableError = new ApiError('NOT_COORDINATOR');
+    for (const request of this.#requests) if (!request.waitsForLog) this.#fail(request, this.#unavailableError);
   }
 
-  /** Takes no more requests; those that wait are told NOT_COORDINATOR. Decided and not yet appended: dropped. */
+  /** Stops accepting requests and fails the pending ones with NOT_COORDINATOR. Records not yet appended are dropped. */
   close(): void {
     this.#closed = true;
     this.#loading?.cancel();
-    this.#refusal = new ApiError('NOT_COORDINATOR');
-    this.#forget(this.#refusal);
+    this.#unavailableError = new ApiError('NOT_COORDINATOR');
+    this.#unload(this.#unavailableError);
   }
 
-  #late(isStuck: (key: string) => boolean): void {
+  #onCommitTimeout(isStuck: (key: string) => boolean): void {
     const { logger, name, config } = this.#options;
     logger.warn(`${name}: an append has not been committed in time`, { commitTimeoutMs: config.commitTimeoutMs });
     const reason = new ApiError(
@@ -194,16 +202,16 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     }
   }
 
-  #failed(reason: unknown): void {
+  #onAppendFailed(reason: unknown): void {
     const { logger, name } = this.#options;
     const error = asError(reason);
-    logger.error(`${name}: an append failed; the shard is loaded again`, { reason: error.message });
-    this.#refusal = new ApiError('COORDINATOR_LOAD_IN_PROGRESS');
-    this.#forget(toCoordinatorError(error));
+    logger.error(`${name}: an append failed; reloading the shard`, { reason: error.message });
+    this.#unavailableError = new ApiError('COORDINATOR_LOAD_IN_PROGRESS');
+    this.#unload(toCoordinatorError(error));
     void this.load();
   }
 
-  #forget(reason: ApiError): void {
+  #unload(reason: ApiError): void {
     this.#shard?.stop();
     this.#shard = undefined;
     this.#machine = undefined;
@@ -217,18 +225,18 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
   }
 }
 
-const NOT_AVAILABLE = new Set([
+const NOT_AVAILABLE_CAUSES = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'NOT_ENOUGH_REPLICAS',
   'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
   'REQUEST_TIMED_OUT',
 ]);
-const NOT_HERE = new Set(['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR']);
+const NOT_COORDINATOR_CAUSES = new Set(['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR']);
 
-/** What a client of the coordinator is told when the log said `reason`: never a partition's own error. */
+/** Maps a log error to a coordinator error, because group clients do not expect partition error codes. */
 function toCoordinatorError(reason: Error): ApiError {
   const code = reason instanceof ApiError ? reason.code : '';
-  if (NOT_AVAILABLE.has(code)) return new ApiError('COORDINATOR_NOT_AVAILABLE', reason.message);
-  if (NOT_HERE.has(code)) return new ApiError('NOT_COORDINATOR', reason.message);
+  if (NOT_AVAILABLE_CAUSES.has(code)) return new ApiError('COORDINATOR_NOT_AVAILABLE', reason.message);
+  if (NOT_COORDINATOR_CAUSES.has(code)) return new ApiError('NOT_COORDINATOR', reason.message);
   return new ApiError('UNKNOWN_SERVER_ERROR', reason.message);
 }

@@ -1,21 +1,21 @@
 import type { ReplicatedState } from '@trunkline/kernel';
 
-/** The two times that a decision may read. They come in with each input: a machine has no clock of its own. */
+/** The current time. It is passed in with each input, because a state machine has no clock of its own. */
 export interface Now {
   /** Milliseconds since 1970, for timestamps that are stored. May jump. */
   readonly wallMs: number;
-  /** Milliseconds from an arbitrary start that never go back, for deadlines. Means nothing after a restart. */
+  /** Monotonic milliseconds from an arbitrary origin, for deadlines. Not comparable across restarts. */
   readonly monotonicMs: number;
 }
 
-/** Gives the answer to one request. Called at most once. */
-export type Reply<Answer> = (answer: Answer) => void;
+/** Sends the response to one request. Called at most once. */
+export type Reply<Result> = (response: Result) => void;
 
 /**
- * What one input came to: a decision whose answers may belong to other inputs, too (a join is answered when its
- * group's rebalance ends).
+ * The result of one input. Its replies may also complete other requests: a parked JoinGroup, for example, gets its
+ * response when the join phase ends.
  *
- * `replies` are to be run in their order, and only when all `records` are committed and replayed.
+ * The runtime runs `replies` in order, after all `records` are committed and replayed.
  */
 export interface Step<Record> {
   readonly records: readonly Record[];
@@ -25,68 +25,68 @@ export interface Step<Record> {
 /**
  * A coordinator's state machine over one log.
  *
- * What must survive a restart is durable: `replay` alone changes it. Beside it a machine may keep soft state that
- * Kafka, too, has in memory only (who waits, who must be heard of until when); `decide` changes that at once, and it
- * is thrown away with the machine when an append fails.
+ * Only `replay` changes durable state. A machine may also keep state that Kafka keeps only in memory, such as parked
+ * requests and session deadlines. `decide` changes that state immediately, and it is discarded with the machine if an
+ * append fails.
  *
- * Inputs of one `key` are serialized by the runtime: an `exclusive` one is decided when no record of its key is under
- * way, `shared` ones side by side. So a decision never has to reckon with records that may still fail.
+ * The runtime serialises the inputs of each key. An `exclusive` input is decided only when no record of its key is in
+ * flight; `shared` inputs may overlap. A decision therefore never depends on records that may still fail.
  */
 export interface StateMachine<Input, Record> extends ReplicatedState<Record> {
   keyOf(input: Input): string;
   modeOf(input: Input): 'shared' | 'exclusive';
   decide(input: Input, now: Now): Step<Record>;
-  /** Everything was replayed: builds soft state, with deadlines counted from `now`. */
+  /** Called after the log has been replayed. Builds the in-memory state, with deadlines counted from `now`. */
   loaded(now: Now): void;
   /**
-   * What was decided about this key is committed, and took long: whoever it is about could neither be heard nor answered
-   * meanwhile. Called before anything else is decided about it.
+   * Called after a slow commit for this key, before its next decision. Its clients could neither be served nor receive
+   * responses during the commit.
    */
   waited(key: string, now: Now): void;
-  /** When `due` has something, in monotonic milliseconds; undefined: never, as things are. */
+  /** The monotonic time at which `due` next returns inputs, or undefined if nothing is scheduled. */
   nextDueMs(): number | undefined;
-  /** Inputs that time itself makes. Each is given out once. */
+  /** Returns the timer inputs that are due. Each is returned once. */
   due(now: Now): readonly Input[];
-  /** Records that say the whole durable state, to be appended in place of all earlier ones. Lazy. */
+  /** Lazily yields records that describe the complete durable state and can replace all earlier records. */
   snapshot(): Iterable<Record>;
-  /** How many records `snapshot` would give. */
+  /** The number of records that `snapshot` would yield. */
   readonly entries: number;
 }
 
-/** Turns records into what a log holds, and back. */
+/** Encodes and decodes the records of a state machine. */
 export interface RecordCodec<Record> {
   encode(record: Record): ShardRecord;
-  /** Undefined for a record of a kind that this code does not know: it is skipped. */
+  /** Returns undefined for a record of an unknown type, which is then skipped. */
   decode(record: ShardRecord): Record | undefined;
 }
 
-/** A record as a coordinator's log holds it. A null value is a tombstone. */
+/** An encoded record in a coordinator's log. A null value is a tombstone. */
 export interface ShardRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
 }
 
 /**
- * The log of one shard: a partition of an internal topic, as far as the runtime cares.
+ * The log of one shard: the runtime's view of a partition of an internal topic.
  *
- * One append is under way at a time.
+ * At most one append is in flight.
  */
 export interface ShardLog {
   /** Offset of the next record. */
   readonly endOffset: number;
   /**
-   * Appends all records behind each other, in one write if they fit into one batch. Resolves when they are below the
-   * high watermark, and rejects with an ApiError when they will not get there. Throws one, at once, when the log takes
-   * nothing now: then nothing was written.
+   * Appends the records consecutively, in one write if they fit into one batch. Resolves when they are below the high
+   * watermark, and rejects with an ApiError if they will not get there. Throws an ApiError synchronously if the log
+   * accepts no writes; in that case nothing was written.
    */
   append(records: readonly ShardRecord[], wallMs: number): Promise<void>;
-  /** Everything from the log's start to its present end, in chunks. Rejects with an ApiError. */
+  /** Reads from the log start to the current end, in chunks. Rejects with an ApiError. */
   readAll(): AsyncIterable<readonly ShardRecord[]>;
   /**
-   * Resolves when everything up to the present end is below the high watermark; undefined: it is. Rejects with an ApiError
-   * when this log will not say: it failed, or another leads.
+   * Resolves when the high watermark reaches the current end. Returns undefined if it already has. Rejects with an
+   * ApiError if the log fails or loses leadership first.
    */
   whenCommitted(): Promise<void> | undefined;
-  /** Records below `offset` are not needed any more. Durable when it resolves. */
+  /** Discards the records below `offset`. The new start is durable when the promise resolves. */
   advanceStart(offset: number): Promise<void>;
 }

@@ -11,14 +11,14 @@ import {
   groupRecordCodec,
 } from '@trunkline/coordinator';
 
-/** What a client of a script knows of itself. */
+/** The state of a scripted client. */
 interface Client {
   memberId: string;
   generation: number;
   instanceId: string | null;
 }
 
-/** Wakes in one stretch of time: some seven days of expiry checks, and then some. */
+/** Maximum timer wake-ups in one `tick` command. Seven days of expiry checks need about 1,000. */
 const WAKES_MAX = 5_000;
 
 const utf8 = new TextEncoder();
@@ -32,19 +32,19 @@ export function subscription(topics: readonly string[]): Uint8Array {
 }
 
 /**
- * Plays a script against one shard and writes down what it answers and records.
+ * Runs a script against one shard and builds a transcript of its responses and records.
  *
- *     config delay=3000                      limits and times, before anything else
- *     join m1 topics=a,b protocols=range     a member joins; static=i1, session=…, rebalance=…, type=…, v9
- *     knock m1                               joins without an id in a version that wants one first
- *     sync m1 m1=0,1 m2=2                    the leader brings assignments, the others come without
- *     heartbeat m1   leave m1   remove i1    remove: a static member by its instance id
- *     commit m1 t/0=5   commit - t/0=5       - is nobody's: generation -1
- *     fetch t/0   delete-offsets t/0   delete-group   forget t   describe   list
- *     tick 6000                              so many ms go by, and what falls due on the way happens
- *     restart [m1]                           a new shard replays the log; m1 is known to have died
- *     at m1 generation=1                     the client believes that it is in that generation
- *     forgets m1                             the client process dies and comes back without its member id
+ *      config delay=3000                      sets limits and timeouts; must come first
+ *      join m1 topics=a,b protocols=range     JoinGroup; also static=i1, session=…, rebalance=…, type=…, v9
+ *      join-v4 m1                             JoinGroup in a version that requires a member id first
+ *      sync m1 m1=0,1 m2=2                    SyncGroup; only the leader passes assignments
+ *      heartbeat m1   leave m1   remove i1    remove: removes a static member by instance id
+ *      commit m1 t/0=5   commit - t/0=5       "-" is a non-member, with generation -1
+ *      fetch t/0   delete-offsets t/0   delete-group   delete-topic t   describe   list
+ *      tick 6000                              advances time by that many ms and runs the timers that fall due
+ *      restart [m1]                           a new shard replays the log; m1 is known to be dead
+ *      at m1 generation=1                     sets the generation that the client claims
+ *      crash m1                               the client restarts without its member id
  */
 export class GroupScript {
   readonly lines: string[] = [];
@@ -78,11 +78,11 @@ export class GroupScript {
     return this.lines.join('\n');
   }
 
-  /** One input: decided, committed, replayed, answered. */
+  /** Runs one input: decide, commit, replay, respond. */
   feed(input: GroupInput): readonly GroupRecord[] {
     const { records, replies } = this.shard.decide(input, this.now);
     for (const record of records) {
-      this.say(`writes ${describeRecord(record)}`);
+      this.print(`writes ${describeRecord(record)}`);
       const encoded = groupRecordCodec.encode(record);
       this.log.push(encoded);
       this.shard.replay(groupRecordCodec.decode(encoded)!);
@@ -91,16 +91,16 @@ export class GroupScript {
     return records;
   }
 
-  say(line: string): void {
+  print(line: string): void {
     this.lines.push(`  ${line}`);
   }
 
-  /** Lets time go by; what falls due happens at its own time. */
-  pass(ms: number): void {
+  /** Advances time, and runs each timer at its own deadline. */
+  advance(ms: number): void {
     const until = this.#nowMs + ms;
     let wakes = 0;
     for (let due = this.shard.nextDueMs(); due !== undefined && due <= until; due = this.shard.nextDueMs()) {
-      invariant(++wakes < WAKES_MAX, 'a shard that is woken has something to do');
+      invariant(++wakes < WAKES_MAX, 'every wake-up of a shard makes progress');
       this.#nowMs = Math.max(this.#nowMs, due);
       const mark = this.lines.length;
       for (const input of this.shard.due(this.now)) this.feed(input);
@@ -119,9 +119,9 @@ export class GroupScript {
   client(name: string): Client {
     const known = this.clients.get(name);
     if (known !== undefined) return known;
-    const made: Client = { memberId: '', generation: -1, instanceId: null };
-    this.clients.set(name, made);
-    return made;
+    const created: Client = { memberId: '', generation: -1, instanceId: null };
+    this.clients.set(name, created);
+    return created;
   }
 
   join(name: string, options: Record<string, string>, idRequired: boolean): void {
@@ -147,22 +147,22 @@ export class GroupScript {
       mayBeToldToSkip: options['v9'] !== undefined,
       freshId: String(++this.#ids),
     };
-    this.feed({ kind: 'join', request, reply: (answer) => this.joined(name, answer) });
+    this.feed({ kind: 'join', request, reply: (response) => this.joined(name, response) });
   }
 
-  joined(name: string, answer: JoinAnswer): void {
+  joined(name: string, response: JoinAnswer): void {
     const client = this.client(name);
-    if (answer.error === 'MEMBER_ID_REQUIRED') client.memberId = answer.memberId;
-    if (answer.error === 'UNKNOWN_MEMBER_ID') client.memberId = '';
-    if (answer.error !== 'NONE') {
-      this.say(`${name} <- join ${answer.error}${answer.memberId === '' ? '' : ` ${answer.memberId}`}`);
+    if (response.error === 'MEMBER_ID_REQUIRED') client.memberId = response.memberId;
+    if (response.error === 'UNKNOWN_MEMBER_ID') client.memberId = '';
+    if (response.error !== 'NONE') {
+      this.print(`${name} <- join ${response.error}${response.memberId === '' ? '' : ` ${response.memberId}`}`);
       return;
     }
-    client.memberId = answer.memberId;
-    client.generation = answer.generation;
-    const { generation, protocol, leader, memberId, members, skipAssignment } = answer;
+    client.memberId = response.memberId;
+    client.generation = response.generation;
+    const { generation, protocol, leader, memberId, members, skipAssignment } = response;
     const all = members.map((member) => member.memberId).join(' ');
-    this.say(
+    this.print(
       `${name} <- joined as ${memberId} generation ${generation} ${protocol} leader ${leader}` +
         (all === '' ? '' : ` members ${all}`) +
         (skipAssignment ? ' skip assignment' : ''),
@@ -180,11 +180,11 @@ export class GroupScript {
         assignment: utf8.encode(assignment),
       })),
     };
-    this.feed({ kind: 'sync', request, reply: (answer) => this.synced(name, client, answer) });
+    this.feed({ kind: 'sync', request, reply: (response) => this.synced(name, client, response) });
   }
 
   synced(name: string, _client: Client, { error, assignment }: SyncAnswer): void {
-    this.say(`${name} <- ${error === 'NONE' ? `assignment [${text(assignment)}]` : `sync ${error}`}`);
+    this.print(`${name} <- ${error === 'NONE' ? `assignment [${text(assignment)}]` : `sync ${error}`}`);
   }
 
   claim(name: string): { groupId: string; generation: number; memberId: string; instanceId: string | null } {
@@ -200,20 +200,20 @@ export class GroupScript {
       case 'config':
         return this.#configure(words);
       case 'join':
-      case 'knock':
-        return this.join(name, options, command === 'knock');
+      case 'join-v4':
+        return this.join(name, options, command === 'join-v4');
       case 'sync':
         return this.sync(name, options);
       case 'tick':
-        return this.pass(Number(name));
+        return this.advance(Number(name));
       case 'restart':
         return this.restart(name);
       case 'at':
         return void Object.assign(this.client(name), { generation: Number(options['generation']) });
-      case 'forgets':
+      case 'crash':
         return void Object.assign(this.client(name), { memberId: '', generation: -1 });
       default:
-        return this.#ask(command, words);
+        return this.#send(command, words);
     }
   }
 
@@ -232,32 +232,32 @@ export class GroupScript {
     this.restart();
   }
 
-  #ask(command: string, words: readonly string[]): void {
+  #send(command: string, words: readonly string[]): void {
     const [name = '', ...rest] = words;
     const request = this.claim(name);
     switch (command) {
       case 'heartbeat':
-        this.feed({ kind: 'heartbeat', request, reply: (error) => this.say(`${name} <- heartbeat ${error}`) });
+        this.feed({ kind: 'heartbeat', request, reply: (error) => this.print(`${name} <- heartbeat ${error}`) });
         return;
       case 'leave':
       case 'remove': {
         const { memberId, instanceId } = command === 'leave' ? request : { memberId: '', instanceId: name };
         const leaving = { groupId: 'g', members: [{ memberId, instanceId }] };
-        const reply = (answer: { members: readonly { error: string }[] }): void =>
-          this.say(`${name} <- ${command} ${answer.members.map(({ error }) => error).join(' ')}`);
+        const reply = (response: { members: readonly { error: string }[] }): void =>
+          this.print(`${name} <- ${command} ${response.members.map(({ error }) => error).join(' ')}`);
         this.feed({ kind: 'leave', request: leaving, reply });
         return;
       }
       case 'commit':
         return this.#commit(name, rest);
       default:
-        return this.#look(command, words);
+        return this.#query(command, words);
     }
   }
 
   #commit(name: string, words: readonly string[]): void {
     const offsets = words.map((word) => {
-      const { topic, partition } = place(word.split('=')[0]!);
+      const { topic, partition } = parseTopicPartition(word.split('=')[0]!);
       const [offset = '', metadata = ''] = word.split('=')[1]!.split(':');
       return { topic, partition, topicId: ZERO_UUID, offset: BigInt(offset), leaderEpoch: -1, metadata };
     });
@@ -265,34 +265,34 @@ export class GroupScript {
     this.feed({
       kind: 'commit',
       request,
-      reply: (answer) =>
-        this.say(`${name} <- commit ${answer.error === 'NONE' ? answer.offsets.join(' ') : answer.error}`),
+      reply: (response) =>
+        this.print(`${name} <- commit ${response.error === 'NONE' ? response.offsets.join(' ') : response.error}`),
     });
   }
 
-  #look(command: string, words: readonly string[]): void {
-    const places = words.map(place);
+  #query(command: string, words: readonly string[]): void {
+    const topicPartitions = words.map(parseTopicPartition);
     const request = { groupId: 'g' };
     switch (command) {
       case 'fetch':
-        for (const { topic, partition } of places) {
+        for (const { topic, partition } of topicPartitions) {
           const stored = this.shard.offset('g', topic, partition);
-          this.say(
-            `${topic}/${partition} = ${stored === undefined ? 'nothing' : `${stored.offset} ${stored.metadata}`.trim()}`,
+          this.print(
+            `${topic}/${partition} = ${stored === undefined ? 'none' : `${stored.offset} ${stored.metadata}`.trim()}`,
           );
         }
         return;
       case 'delete-offsets':
         this.feed({
           kind: 'delete-offsets',
-          request: { groupId: 'g', partitions: places },
-          reply: ({ error, partitions }) => this.say(`<- ${error === 'NONE' ? partitions.join(' ') : error}`),
+          request: { groupId: 'g', partitions: topicPartitions },
+          reply: ({ error, partitions }) => this.print(`<- ${error === 'NONE' ? partitions.join(' ') : error}`),
         });
         return;
       case 'delete-group':
-        this.feed({ kind: 'delete-group', request, reply: (error) => this.say(`<- ${error}`) });
+        this.feed({ kind: 'delete-group', request, reply: (error) => this.print(`<- ${error}`) });
         return;
-      case 'forget':
+      case 'delete-topic':
         this.feed({ kind: 'forget-topics', request: { ...request, topics: new Set(words) }, reply: () => {} });
         return;
       default:
@@ -303,21 +303,21 @@ export class GroupScript {
   #show(command: string): void {
     if (command === 'list') {
       for (const { groupId, protocolType, phase } of this.shard.list(this.now)) {
-        this.say(`${groupId} ${protocolType || '-'} ${phase}`);
+        this.print(`${groupId} ${protocolType || '-'} ${phase}`);
       }
     } else if (command === 'describe') {
       const group = this.shard.describe('g', this.now);
-      this.say(
+      this.print(
         group === undefined ? 'no such group' : `${group.phase} ${group.protocolType || '-'} ${group.protocol || '-'}`,
       );
       for (const member of group?.members ?? []) {
-        this.say(`  ${member.memberId} ${member.instanceId ?? ''} [${text(member.assignment)}]`.trimEnd());
+        this.print(`  ${member.memberId} ${member.instanceId ?? ''} [${text(member.assignment)}]`.trimEnd());
       }
     } else throw new Error(`no such command: ${command}`);
   }
 }
 
-function place(word: string): { topic: string; partition: number } {
+function parseTopicPartition(word: string): { topic: string; partition: number } {
   const [topic = '', partition = '0'] = word.split('/');
   return { topic, partition: Number(partition) };
 }
@@ -325,9 +325,9 @@ function place(word: string): { topic: string; partition: number } {
 export function describeRecord(record: GroupRecord): string {
   if (record.kind === 'offset') {
     const { topic, partition, value } = record;
-    return `offset ${topic}/${partition} ${value === null ? 'gone' : `= ${value.offset} ${value.metadata}`.trim()}`;
+    return `offset ${topic}/${partition} ${value === null ? 'deleted' : `= ${value.offset} ${value.metadata}`.trim()}`;
   }
-  if (record.value === null) return 'group gone';
+  if (record.value === null) return 'group deleted';
   const { generation, protocol, leader, members } = record.value;
   if (members.length === 0) return `group generation ${generation} empty`;
   const all = members.map(({ memberId, assignment }) => `${memberId}=[${text(assignment)}]`).join(' ');

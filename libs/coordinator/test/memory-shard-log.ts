@@ -7,23 +7,23 @@ interface Append {
 }
 
 /**
- * A shard's log in memory. While it is `held`, appends wait for `commit` or `fail`; what is not committed is lost with
- * a crash, or kept, as the test says.
+ * An in-memory shard log. While `held` is set, appends wait for `commit` or `fail`. The test decides whether
+ * uncommitted records survive a crash.
  */
 export class MemoryShardLog implements ShardLog {
   records: ShardRecord[] = [];
   startOffset = 0;
-  /** Records of each append, in their order. */
+  /** The record count of each append, in order. */
   readonly appends: number[] = [];
   readonly waiting: Append[] = [];
   held = false;
-  /** The log takes nothing, as on a full disk. */
-  refusal: Error | undefined;
+  /** If set, `append` throws it, as on a full disk. */
+  appendError: Error | undefined;
   /** Thrown by the next read of the log. */
   readFailure: Error | undefined;
   /** Reading waits for this. */
   readGate: Promise<void> = Promise.resolve();
-  /** What is read is committed when this resolves; undefined: it is. */
+  /** The promise that `whenCommitted` returns. */
   commitGate: Promise<void> | undefined;
 
   get endOffset(): number {
@@ -31,7 +31,7 @@ export class MemoryShardLog implements ShardLog {
   }
 
   append(records: readonly ShardRecord[]): Promise<void> {
-    if (this.refusal !== undefined) throw this.refusal;
+    if (this.appendError !== undefined) throw this.appendError;
     this.records.push(...records);
     this.appends.push(records.length);
     if (!this.held) return Promise.resolve();
@@ -53,12 +53,12 @@ export class MemoryShardLog implements ShardLog {
     this.startOffset = offset;
   }
 
-  /** The append that has waited longest is committed. */
+  /** Commits the oldest pending append. */
   commit(): void {
     this.waiting.shift()!.commit();
   }
 
-  /** The append that has waited longest fails, and its records are gone. */
+  /** Fails the oldest pending append and removes its records. */
   fail(reason: Error): void {
     const { records, fail } = this.waiting.shift()!;
     this.records.splice(this.records.length - records.length, records.length);

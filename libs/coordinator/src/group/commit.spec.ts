@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../../test/group-script.js';
 
 describe('commits', () => {
-  it('of a member that is no longer of the generation are refused', () => {
+  it('are rejected from a member that was removed from the group', () => {
     expect(
       play(`
         join m1
@@ -47,7 +47,7 @@ describe('commits', () => {
     `);
   });
 
-  it('of an earlier generation are refused though the member is still one, as its heartbeats and syncs are', () => {
+  it('with a stale generation are rejected from a current member, as are its heartbeats and syncs', () => {
     expect(
       play(`
         join m1
@@ -101,7 +101,7 @@ describe('commits', () => {
     `);
   });
 
-  it('wait for the assignment, and nobody may commit in the name of a group that has members', () => {
+  it('are rejected before the assignment, and from non-members while the group has members', () => {
     expect(
       play(`
         join m1
@@ -111,7 +111,7 @@ describe('commits', () => {
         commit - t/0=1
         commit m1 t/0=1
         leave m1
-        commit - t/0=9:by-hand
+        commit - t/0=9:manual
         fetch t/0`),
     ).toMatchInlineSnapshot(`
      "> join m1
@@ -131,15 +131,15 @@ describe('commits', () => {
      > leave m1
        writes group generation 2 empty
        m1 <- leave NONE
-     > commit - t/0=9:by-hand
-       writes offset t/0 = 9 by-hand
+     > commit - t/0=9:manual
+       writes offset t/0 = 9 manual
        - <- commit NONE
      > fetch t/0
-       t/0 = 9 by-hand"
+       t/0 = 9 manual"
     `);
   });
 
-  it('of nobody make a group that has offsets only, which a member may join', () => {
+  it('from a non-member create an offsets-only group, which a member can join later', () => {
     expect(
       play(`
         commit m1 t/0=3
@@ -172,7 +172,7 @@ describe('commits', () => {
     `);
   });
 
-  it('with too much metadata, or for more partitions than a group may have, are refused for that partition only', () => {
+  it('with too much metadata, or beyond the partition limit, are rejected for that partition only', () => {
     expect(
       play(`
         config metadata=4 offsets=2
@@ -186,7 +186,7 @@ describe('commits', () => {
        writes offset t/1 = 2 1234
        - <- commit OFFSET_METADATA_TOO_LARGE NONE
      > fetch t/0 t/1
-       t/0 = nothing
+       t/0 = none
        t/1 = 2 1234
      > commit - t/2=1 t/3=1 t/1=3
        writes offset t/2 = 1
@@ -195,7 +195,7 @@ describe('commits', () => {
      > fetch t/1 t/2 t/3
        t/1 = 3
        t/2 = 1
-       t/3 = nothing"
+       t/3 = none"
     `);
   });
 });

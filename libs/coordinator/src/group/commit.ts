@@ -3,45 +3,44 @@ import type { StoredEntry, StoredGroups } from './stored-groups.js';
 import type { LiveGroup } from './live-group.js';
 import { restartSession } from './rebalance.js';
 import type { CommitAnswer, CommitRequest, CommittedOffset, GroupError } from './requests.js';
-import type { Turn } from './turn.js';
+import type { DecisionContext } from './decision-context.js';
 
 /**
- * Offsets are committed, by a member of the generation or, while the group is empty, by anybody.
+ * Handles OffsetCommit. Members of the current generation may commit; while the group is empty, any client may.
  *
- * `group` is undefined when nobody is, or has been, in the group: then this makes a group that has offsets only.
+ * `group` is undefined if the group has never had a member. The commit then creates an offsets-only group.
  */
 export function decideCommit(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup | undefined,
   request: CommitRequest,
   reply: Reply<CommitAnswer>,
 ): void {
-  const error = commitRefused(turn.stored, group, request);
+  const error = validateCommit(context.stored, group, request);
   if (error !== 'NONE') {
-    turn.answer(reply, { error, offsets: [] });
+    context.respond(reply, { error, offsets: [] });
     return;
   }
   const member = group?.members.get(request.memberId);
-  if (member !== undefined) restartSession(turn, member);
-  const entry = turn.stored.get(request.groupId);
-  let room = turn.config.offsetsPerGroupMax - (entry?.offsetCount ?? 0);
+  if (member !== undefined) restartSession(context, member);
+  const entry = context.stored.get(request.groupId);
+  let capacity = context.config.offsetsPerGroupMax - (entry?.offsetCount ?? 0);
   const errors = request.offsets.map((committed): GroupError => {
-    if (committed.metadata.length > turn.config.offsetMetadataLengthMax) return 'OFFSET_METADATA_TOO_LARGE';
+    if (committed.metadata.length > context.config.offsetMetadataLengthMax) return 'OFFSET_METADATA_TOO_LARGE';
     if (!isKnown(entry, committed)) {
-      if (room <= 0) return 'INVALID_COMMIT_OFFSET_SIZE';
-      room -= 1;
+      if (capacity <= 0) return 'INVALID_COMMIT_OFFSET_SIZE';
+      capacity -= 1;
     }
-    record(turn, request, committed);
+    record(context, request, committed);
     return 'NONE';
   });
-  turn.answer(reply, { error: 'NONE', offsets: errors });
+  context.respond(reply, { error: 'NONE', offsets: errors });
 }
 
-function commitRefused(stored: StoredGroups, group: LiveGroup | undefined, request: CommitRequest): GroupError {
+function validateCommit(stored: StoredGroups, group: LiveGroup | undefined, request: CommitRequest): GroupError {
   const { generation, memberId, instanceId } = request;
   if (group === undefined) {
-    // A group with offsets only is an empty group: whoever claims to be a member of it is wrong, like one whose
-    // generation has passed.
+    // An offsets-only group is an empty group, so a client that claims a generation is not a member of it.
     if (generation < 0) return 'NONE';
     return stored.get(request.groupId) === undefined ? request.unknownGroup : 'UNKNOWN_MEMBER_ID';
   }
@@ -57,10 +56,10 @@ function isKnown(entry: StoredEntry | undefined, { topic, partition }: Committed
   return entry?.offsets.get(topic)?.has(partition) ?? false;
 }
 
-function record(turn: Turn, request: CommitRequest, committed: CommittedOffset): void {
+function record(context: DecisionContext, request: CommitRequest, committed: CommittedOffset): void {
   const { topic, topicId, partition, offset, leaderEpoch, metadata } = committed;
-  const committedMs = turn.now.wallMs;
+  const committedMs = context.now.wallMs;
   const expiresMs = request.retentionMs < 0 ? -1 : committedMs + request.retentionMs;
   const value = { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId };
-  turn.record({ kind: 'offset', groupId: request.groupId, topic, partition, value });
+  context.record({ kind: 'offset', groupId: request.groupId, topic, partition, value });
 }

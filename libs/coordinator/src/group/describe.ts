@@ -21,7 +21,7 @@ export interface DescribedMember {
   readonly instanceId: string | null;
   readonly clientId: string;
   readonly clientHost: string;
-  /** Empty unless the group is stable, as its assignment is. */
+  /** Empty unless the group is stable. The same holds for `assignment`. */
   readonly metadata: Uint8Array;
   readonly assignment: Uint8Array;
 }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { play } from '../../test/group-script.js';
 
-describe('what is old or not wanted', () => {
-  it('goes seven days after a group became empty, offsets and group together', () => {
+describe('expiry and deletion', () => {
+  it('removes a group and its offsets seven days after the group became empty', () => {
     expect(
       play(`
         join m1
@@ -30,13 +30,13 @@ describe('what is old or not wanted', () => {
        t/0 = 1
      > tick 1200000
        at 604800000 ms
-       writes offset t/0 gone
-       writes group gone
+       writes offset t/0 deleted
+       writes group deleted
      > list"
     `);
   });
 
-  it('goes seven days after its commit where nobody is a member, or the members do not read the topic any more', () => {
+  it('removes an offset seven days after its commit if no member subscribes to the topic', () => {
     expect(
       play(`
         commit - t/0=1 old/0=5
@@ -59,16 +59,16 @@ describe('what is old or not wanted', () => {
        m1 <- assignment [0]
      > tick 1200000
        at 604800000 ms
-       writes offset old/0 gone
+       writes offset old/0 deleted
      > fetch t/0 old/0
        t/0 = 1
-       old/0 = nothing
+       old/0 = none
      > list
        g consumer Stable"
     `);
   });
 
-  it('is deleted on demand, but not under the eyes of members', () => {
+  it('deletes groups and offsets on request, unless members use them', () => {
     expect(
       play(`
         delete-group
@@ -100,25 +100,25 @@ describe('what is old or not wanted', () => {
      > delete-group
        <- NON_EMPTY_GROUP
      > delete-offsets t/0 u/0 u/9
-       writes offset u/0 gone
+       writes offset u/0 deleted
        <- GROUP_SUBSCRIBED_TO_TOPIC NONE NONE
      > fetch t/0 u/0
        t/0 = 1
-       u/0 = nothing
+       u/0 = none
      > leave m1
        writes group generation 2 empty
        m1 <- leave NONE
      > delete-offsets t/0
-       writes offset t/0 gone
+       writes offset t/0 deleted
        <- NONE
      > delete-group
-       writes group gone
+       writes group deleted
        <- NONE
      > list"
     `);
   });
 
-  it('is kept from deletion in groups that are not of consumers, and where a subscription cannot be read', () => {
+  it('keeps the offsets of non-consumer groups, and of groups with an unreadable subscription', () => {
     expect(
       play(`
         join m1 metadata=garbage
@@ -153,11 +153,11 @@ describe('what is old or not wanted', () => {
     `);
   });
 
-  it('goes with its topic', () => {
+  it('removes the offsets of a deleted topic', () => {
     expect(
       play(`
         commit - t/0=1 t/1=1 u/0=2
-        forget t
+        delete-topic t
         fetch t/0 t/1 u/0`),
     ).toMatchInlineSnapshot(`
      "> commit - t/0=1 t/1=1 u/0=2
@@ -165,12 +165,12 @@ describe('what is old or not wanted', () => {
        writes offset t/1 = 1
        writes offset u/0 = 2
        - <- commit NONE NONE NONE
-     > forget t
-       writes offset t/0 gone
-       writes offset t/1 gone
+     > delete-topic t
+       writes offset t/0 deleted
+       writes offset t/1 deleted
      > fetch t/0 t/1 u/0
-       t/0 = nothing
-       t/1 = nothing
+       t/0 = none
+       t/1 = none
        u/0 = 2"
     `);
   });

@@ -3,108 +3,115 @@ import type { StoredOffset } from './group-records.js';
 import type { LiveGroup } from './live-group.js';
 import type { DeleteOffsetsAnswer, DeleteOffsetsRequest, GroupError } from './requests.js';
 import { CONSUMER_PROTOCOL_TYPE } from './subscription.js';
-import type { Turn } from './turn.js';
+import type { DecisionContext } from './decision-context.js';
 
-/** What may be asked of a group that has no members in memory: it is empty. */
+/** The properties of a group that expiry depends on. */
 type GroupView = Pick<LiveGroup, 'phase' | 'protocolType' | 'sinceMs' | 'subscribedTopics'> & {
   readonly pendingIds: { readonly size: number };
   isSubscribedTo(topic: string): boolean;
 };
 
-function removeOffset(turn: Turn, groupId: string, topic: string, partition: number): void {
-  turn.record({ kind: 'offset', groupId, topic, partition, value: null });
+function removeOffset(context: DecisionContext, groupId: string, topic: string, partition: number): void {
+  context.record({ kind: 'offset', groupId, topic, partition, value: null });
 }
 
-/** Everything that the log has of the group goes. */
-export function removeGroup(turn: Turn, groupId: string): void {
-  const entry = turn.stored.get(groupId);
+/** Writes tombstones for the group and all its offsets. */
+export function removeGroup(context: DecisionContext, groupId: string): void {
+  const entry = context.stored.get(groupId);
   if (entry === undefined) return;
   for (const [topic, partitions] of entry.offsets) {
-    for (const partition of partitions.keys()) removeOffset(turn, groupId, topic, partition);
+    for (const partition of partitions.keys()) removeOffset(context, groupId, topic, partition);
   }
-  if (entry.group !== null) turn.record({ kind: 'group', groupId, value: null });
+  if (entry.group !== null) context.record({ kind: 'group', groupId, value: null });
 }
 
-/** DeleteGroups: only a group without members may go. */
+/** Handles DeleteGroups. Only a group without members can be deleted. */
 export function decideDeleteGroup(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup | undefined,
   groupId: string,
   reply: Reply<GroupError>,
 ): void {
-  if (group === undefined && turn.stored.get(groupId) === undefined) turn.answer(reply, 'GROUP_ID_NOT_FOUND');
-  else if (group !== undefined && group.phase !== 'Empty') turn.answer(reply, 'NON_EMPTY_GROUP');
+  if (group === undefined && context.stored.get(groupId) === undefined) context.respond(reply, 'GROUP_ID_NOT_FOUND');
+  else if (group !== undefined && group.phase !== 'Empty') context.respond(reply, 'NON_EMPTY_GROUP');
   else {
     group?.pendingIds.clear();
-    removeGroup(turn, groupId);
-    turn.answer(reply, 'NONE');
+    removeGroup(context, groupId);
+    context.respond(reply, 'NONE');
   }
 }
 
-/** OffsetDelete: not for topics that the group reads now, and not from groups that keep more than offsets. */
+/**
+ * Handles OffsetDelete. It is rejected for subscribed topics, and for non-empty groups that are not consumer groups.
+ */
 export function decideDeleteOffsets(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup | undefined,
   request: DeleteOffsetsRequest,
   reply: Reply<DeleteOffsetsAnswer>,
 ): void {
   const { groupId, partitions } = request;
-  const entry = turn.stored.get(groupId);
+  const entry = context.stored.get(groupId);
   if (entry === undefined && group === undefined) {
-    turn.answer(reply, { error: 'GROUP_ID_NOT_FOUND', partitions: [] });
+    context.respond(reply, { error: 'GROUP_ID_NOT_FOUND', partitions: [] });
     return;
   }
   if (group !== undefined && group.phase !== 'Empty' && group.protocolType !== CONSUMER_PROTOCOL_TYPE) {
-    turn.answer(reply, { error: 'NON_EMPTY_GROUP', partitions: [] });
+    context.respond(reply, { error: 'NON_EMPTY_GROUP', partitions: [] });
     return;
   }
   const errors = partitions.map(({ topic, partition }): GroupError => {
     if (group?.isSubscribedTo(topic) === true) return 'GROUP_SUBSCRIBED_TO_TOPIC';
-    if (entry?.offsets.get(topic)?.has(partition) === true) removeOffset(turn, groupId, topic, partition);
+    if (entry?.offsets.get(topic)?.has(partition) === true) removeOffset(context, groupId, topic, partition);
     return 'NONE';
   });
-  turn.answer(reply, { error: 'NONE', partitions: errors });
+  context.respond(reply, { error: 'NONE', partitions: errors });
 }
 
-/** Topics were deleted: their offsets go, whoever is in the group. */
-export function decideForgetTopics(turn: Turn, groupId: string, topics: ReadonlySet<string>, reply: Reply<void>): void {
-  const entry = turn.stored.get(groupId);
+/** Removes the offsets of deleted topics, whether or not the group has members. */
+export function decideForgetTopics(
+  context: DecisionContext,
+  groupId: string,
+  topics: ReadonlySet<string>,
+  reply: Reply<void>,
+): void {
+  const entry = context.stored.get(groupId);
   for (const topic of topics) {
-    for (const partition of entry?.offsets.get(topic)?.keys() ?? []) removeOffset(turn, groupId, topic, partition);
+    for (const partition of entry?.offsets.get(topic)?.keys() ?? []) removeOffset(context, groupId, topic, partition);
   }
-  turn.answer(reply, undefined);
+  context.respond(reply, undefined);
 }
 
 /**
- * Removes offsets whose retention has passed (KIP-211), and an empty group that has no offset left.
+ * Removes offsets whose retention has passed (KIP-211), and an empty group that has no offsets left.
  *
- * An empty group's offsets expire together, counted from when it became empty; those of a group without members from
- * their commits; those of a stable consumer group, too, but only where it does not subscribe to the topic any more.
+ * The offsets of an empty group expire together, counted from when it became empty. In an offsets-only group each
+ * expires counted from its commit. The same holds in a stable consumer group, for topics it no longer subscribes to.
  */
-export function decideExpire(turn: Turn, groupId: string, group: GroupView | undefined): void {
-  const entry = turn.stored.get(groupId);
+export function decideExpire(context: DecisionContext, groupId: string, group: GroupView | undefined): void {
+  const entry = context.stored.get(groupId);
   if (entry === undefined) return;
   let left = entry.offsetCount;
   for (const [topic, partitions] of entry.offsets) {
     if (group?.isSubscribedTo(topic) === true) continue;
     for (const [partition, stored] of partitions) {
-      if (!isExpired(turn, group, stored)) continue;
-      removeOffset(turn, groupId, topic, partition);
+      if (!isExpired(context, group, stored)) continue;
+      removeOffset(context, groupId, topic, partition);
       left -= 1;
     }
   }
   const isEmpty = group === undefined || (group.phase === 'Empty' && group.pendingIds.size === 0);
-  if (left === 0 && isEmpty && entry.group !== null) turn.record({ kind: 'group', groupId, value: null });
+  if (left === 0 && isEmpty && entry.group !== null) context.record({ kind: 'group', groupId, value: null });
 }
 
-function isExpired(turn: Turn, group: GroupView | undefined, stored: StoredOffset): boolean {
+function isExpired(context: DecisionContext, group: GroupView | undefined, stored: StoredOffset): boolean {
   const fromMs = retentionStartsMs(group, stored);
   if (fromMs === undefined) return false;
-  const { wallMs } = turn.now;
-  return stored.expiresMs === -1 ? wallMs - fromMs >= turn.config.offsetsRetentionMs : wallMs >= stored.expiresMs;
+  const { wallMs } = context.now;
+  return stored.expiresMs === -1 ? wallMs - fromMs >= context.config.offsetsRetentionMs : wallMs >= stored.expiresMs;
 }
 
-/** Undefined: nothing of this group expires now. */
+/** Returns when the offset's retention period started, or undefined if the group's offsets cannot expire now. */
 function retentionStartsMs(group: GroupView | undefined, stored: StoredOffset): number | undefined {
   if (group === undefined || group.protocolType === null) return stored.committedMs;
   if (group.phase === 'Empty') return group.sinceMs === -1 ? stored.committedMs : group.sinceMs;

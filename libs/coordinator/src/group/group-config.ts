@@ -1,4 +1,4 @@
-/** Limits and times of consumer groups. Kafka's names in the comments where there are such. */
+/** Limits and timeouts of consumer groups. The comments give the name of the Kafka setting where there is one. */
 export interface GroupConfig {
   /** group.min.session.timeout.ms */
   readonly sessionTimeoutMsMin: number;
@@ -14,21 +14,21 @@ export interface GroupConfig {
   readonly offsetsRetentionMs: number;
   /** offsets.retention.check.interval.ms */
   readonly offsetsRetentionCheckIntervalMs: number;
-  /** How long a member that joins for the first time may wait for its answer before it is taken for dead. */
+  /** How long a new member may wait for its first JoinGroup response before it is removed. */
   readonly newMemberJoinTimeoutMs: number;
-  /** Member ids of one group that were given out and have not come back yet (KIP-394). */
+  /** Maximum member ids per group that were issued but have not been used to join yet (KIP-394). */
   readonly pendingMemberIdsMax: number;
-  /** Bytes of one group's stored record: all subscriptions, all assignments. */
+  /** Maximum size of a group's stored record, which holds all subscriptions and assignments. */
   readonly groupRecordBytesMax: number;
-  /** Groups of one shard. */
+  /** Maximum number of groups per shard. */
   readonly groupsMax: number;
-  /** Committed offsets of one group. */
+  /** Maximum number of committed offsets per group. */
   readonly offsetsPerGroupMax: number;
 }
 
 const MINUTE_MS = 60_000;
 
-/** Kafka's defaults, but for the initial delay, which is 0, the size of a group, and limits that Kafka does not have. */
+/** Kafka's defaults, except for the initial rebalance delay, the group size and the limits that Kafka does not have. */
 export const DEFAULT_GROUP_CONFIG: GroupConfig = Object.freeze({
   sessionTimeoutMsMin: 6_000,
   sessionTimeoutMsMax: 30 * MINUTE_MS,

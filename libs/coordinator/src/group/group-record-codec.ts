@@ -14,14 +14,17 @@ import {
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 import type { GroupRecord, StoredGroup, StoredOffset } from './group-records.js';
 
-/** What Apache Kafka 4.3.1 writes (seen in its log): version 1 of an offset only where it has an expiry of its own. */
+/** The versions that Apache Kafka 4.3.1 writes. An offset uses version 1 only if it has its own expiry time. */
 const GROUP_VERSION = 3;
 const OFFSET_VERSION = 4;
 const EXPIRING_OFFSET_VERSION = 1;
 
 type Pair<Message extends RecordMessage> = (writer: Writer, version: number, value: Encodable<Message>) => void;
 
-/** Records in Kafka's own format of `__consumer_offsets`: a key is its table's number and a body, a value its version and a body. */
+/**
+ * Kafka's `__consumer_offsets` format: a key is an int16 record type and a body; a value is an int16 version and a
+ * body.
+ */
 export const groupRecordCodec: RecordCodec<GroupRecord> = {
   encode: (record) => (record.kind === 'group' ? encodeGroup(record) : encodeOffset(record)),
   decode,
@@ -84,7 +87,7 @@ function offsetBody(stored: StoredOffset): Encodable<typeof OffsetCommitValue> {
   };
 }
 
-/** Throws MALFORMED when a known key or value cannot be read: then the log is not ours, or broken. */
+/** Throws MALFORMED if a key or value of a known type cannot be parsed, which means a foreign or corrupt log. */
 function decode({ key, value }: ShardRecord): GroupRecord | undefined {
   const reader = new Reader(key, 'coordinator key');
   const kind = reader.int16();

@@ -1,6 +1,6 @@
 import type { Uuid } from '@trunkline/kernel';
 
-/** A member as `__consumer_offsets` keeps it. */
+/** A member as stored in `__consumer_offsets`. */
 export interface StoredMember {
   readonly memberId: string;
   /** group.instance.id of a static member (KIP-345), or null. */
@@ -11,38 +11,38 @@ export interface StoredMember {
   readonly sessionTimeoutMs: number;
   /** The member's metadata for the group's protocol. Opaque. */
   readonly subscription: Uint8Array;
-  /** What the leader gave it. Opaque. */
+  /** The assignment from the group leader. Opaque. */
   readonly assignment: Uint8Array;
 }
 
-/** A group's last generation that was agreed upon, or its being empty. */
+/** A group's last completed generation, or the fact that the group is empty. */
 export interface StoredGroup {
-  /** `consumer`, `connect`, `sr` ...; empty for a group that nobody has joined. */
+  /** For example `consumer`, `connect` or `sr`. Empty if no member has ever joined. */
   readonly protocolType: string;
   readonly generation: number;
   readonly protocol: string | null;
   readonly leader: string | null;
-  /** Since when the group has been as it is, milliseconds since 1970; -1: unknown. */
+  /** When the group entered this state, in milliseconds since 1970; -1 if unknown. */
   readonly sinceMs: number;
   readonly members: readonly StoredMember[];
 }
 
-/** A committed offset. Comes back to its consumer as it was given. */
+/** A committed offset. It is returned to the consumer exactly as committed. */
 export interface StoredOffset {
-  /** int64. Not an `Offset`: clients may commit what they like. */
+  /** int64. Not an `Offset`, because clients may commit any value. */
   readonly offset: bigint;
-  /** -1: not told. */
+  /** -1 if the client sent none. */
   readonly leaderEpoch: number;
   readonly metadata: string;
   /** Milliseconds since 1970. */
   readonly committedMs: number;
-  /** When it expires, if the client said so (OffsetCommit v2 to v4); else -1 and the broker's retention holds. */
+  /** The expiry time if the client set a retention (OffsetCommit v2 to v4). -1 means the broker's retention applies. */
   readonly expiresMs: number;
-  /** The topic it belongs to; the zero id where that is not known. */
+  /** The id of the topic, or the zero id if it is unknown. */
   readonly topicId: Uuid;
 }
 
-/** What a shard of consumer groups writes. A null value is a tombstone. */
+/** A record in the log of a group shard. A null value is a tombstone. */
 export type GroupRecord =
   | { readonly kind: 'group'; readonly groupId: string; readonly value: StoredGroup | null }
   | {

@@ -5,14 +5,14 @@ import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from 
 import { decideDeleteGroup, decideDeleteOffsets, decideExpire, decideForgetTopics } from './expiry.js';
 import type { GroupConfig } from './group-config.js';
 import type { GroupRecord, StoredMember, StoredOffset } from './group-records.js';
-import { decideJoin, joinRefused } from './join.js';
+import { decideJoin, validateJoin } from './join.js';
 import { LiveGroup } from './live-group.js';
 import { decideHeartbeat, decideLeave, decideTick } from './membership.js';
 import { joinError, prepareRebalance, syncError } from './rebalance.js';
 import type { GroupInput, JoinRequest } from './requests.js';
 import { StoredGroups } from './stored-groups.js';
 import { decideSync } from './sync.js';
-import { Turn } from './turn.js';
+import { DecisionContext } from './decision-context.js';
 
 /** Identifies a stored member and the host it joined from. */
 export type MemberOrigin = Pick<StoredMember, 'memberId' | 'clientHost'>;
@@ -20,11 +20,12 @@ export type MemberOrigin = Pick<StoredMember, 'memberId' | 'clientHost'>;
 type InputOf<Kind extends GroupInput['kind']> = Extract<GroupInput, { readonly kind: Kind }>;
 
 /**
- * The consumer groups of one partition of `__consumer_offsets`, after the classic protocol: a state machine without
- * clock, dice or disk.
+ * The consumer groups of one `__consumer_offsets` partition, using the classic group protocol. It is a pure state
+ * machine: it has no clock, random source or disk.
  *
- * Durable: `StoredGroups`, the sum of the records. Soft, gone with a restart as it is with Kafka: `LiveGroup`s (who
- * joins, who waits, deadlines, the generation in progress), which requests and ticks change at once.
+ * `StoredGroups` is the durable state, derived from the records. Each `LiveGroup` is in-memory state (joining members,
+ * parked requests, deadlines, the generation in progress). Requests and ticks change it immediately, and it is lost on
+ * restart, as in Kafka.
  */
 export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   readonly #stored = new StoredGroups();
@@ -42,7 +43,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return input.request.groupId;
   }
 
-  /** Commits and heartbeats of one group go side by side: neither changes what the other reads. */
+  /** Commits and heartbeats of one group may run concurrently, because neither changes what the other reads. */
   modeOf(input: GroupInput): 'shared' | 'exclusive' {
     return input.kind === 'commit' || input.kind === 'heartbeat' ? 'shared' : 'exclusive';
   }
@@ -66,20 +67,22 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
         member.sessionTimeoutMs = 0; // Otherwise `waited` could grant it a new session before the tick.
         member.sessionDeadlineMs = now.monotonicMs;
       }
-      if (group.members.size > this.config.groupSizeMax) prepareRebalance(this.#turn(now), group);
+      if (group.members.size > this.config.groupSizeMax) prepareRebalance(this.#newContext(now), group);
       this.#deadlines.set(groupId, group.nextDeadlineMs);
     }
   }
 
   decide(input: GroupInput, now: Now): Step<GroupRecord> {
-    const turn = this.#turn(now);
+    const context = this.#newContext(now);
     const { groupId } = input.request;
-    this.#dispatch(turn, input);
-    this.#settle(groupId, input.kind, turn);
-    return turn;
+    this.#dispatch(context, input);
+    this.#evictOrReschedule(groupId, input.kind, context);
+    return context;
   }
 
-  /** Their heartbeats wait behind the decision, and its answers are only on their way now: all have a fresh session. */
+  /**
+   * Restarts all sessions, because heartbeats were queued behind the slow commit and its responses are only sent now.
+   */
   waited(groupId: string, now: Now): void {
     const group = this.#live.get(groupId);
     if (group === undefined) return;
@@ -114,7 +117,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return this.#stored.records;
   }
 
-  /** Groups that have offsets of a topic of `topics`. */
+  /** Returns the groups that have offsets for any of `topics`. */
   groupsWithOffsetsOf(topics: ReadonlySet<string>): readonly string[] {
     return [...this.#stored.ids()].filter((groupId) => {
       const offsets = this.#stored.get(groupId)?.offsets;
@@ -122,7 +125,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     });
   }
 
-  /** What is committed, and only that. Undefined: nothing is. */
+  /** Returns the committed offset, or undefined. Offsets whose records are not committed yet are not visible. */
   offset(groupId: string, topic: string, partition: number): StoredOffset | undefined {
     return this.#stored.offset(groupId, topic, partition);
   }
@@ -137,54 +140,54 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return [...ids].map((groupId) => listGroup(groupId, this.#peek(groupId, now)));
   }
 
-  /** Undefined: there is no such group. */
+  /** Returns undefined if the group does not exist. */
   describe(groupId: string, now: Now): DescribedGroup | undefined {
     if (!this.#exists(groupId)) return undefined;
     return describeGroup(groupId, this.#peek(groupId, now), this.#stored);
   }
 
-  #dispatch(turn: Turn, input: GroupInput): void {
+  #dispatch(context: DecisionContext, input: GroupInput): void {
     const { groupId } = input.request;
-    const group = this.#find(groupId, turn.now);
+    const group = this.#find(groupId, context.now);
     switch (input.kind) {
       case 'join':
-        return this.#join(turn, group, input);
+        return this.#join(context, group, input);
       case 'sync':
-        if (groupId === '') return turn.answer(input.reply, syncError('INVALID_GROUP_ID'));
-        if (group === undefined) return turn.answer(input.reply, syncError('UNKNOWN_MEMBER_ID'));
-        return decideSync(turn, group, input.request, input.reply);
+        if (groupId === '') return context.respond(input.reply, syncError('INVALID_GROUP_ID'));
+        if (group === undefined) return context.respond(input.reply, syncError('UNKNOWN_MEMBER_ID'));
+        return decideSync(context, group, input.request, input.reply);
       case 'heartbeat':
-        if (groupId === '') return turn.answer(input.reply, 'INVALID_GROUP_ID');
-        if (group === undefined) return turn.answer(input.reply, 'UNKNOWN_MEMBER_ID');
-        return decideHeartbeat(turn, group, input.request, input.reply);
+        if (groupId === '') return context.respond(input.reply, 'INVALID_GROUP_ID');
+        if (group === undefined) return context.respond(input.reply, 'UNKNOWN_MEMBER_ID');
+        return decideHeartbeat(context, group, input.request, input.reply);
       case 'leave':
-        return this.#leave(turn, group, input);
+        return this.#leave(context, group, input);
       case 'commit':
-        return this.#commit(turn, group, input);
+        return this.#commit(context, group, input);
       case 'delete-offsets':
-        if (groupId === '') return turn.answer(input.reply, { error: 'INVALID_GROUP_ID', partitions: [] });
-        return decideDeleteOffsets(turn, group, input.request, input.reply);
+        if (groupId === '') return context.respond(input.reply, { error: 'INVALID_GROUP_ID', partitions: [] });
+        return decideDeleteOffsets(context, group, input.request, input.reply);
       case 'delete-group':
-        return decideDeleteGroup(turn, group, groupId, input.reply);
+        return decideDeleteGroup(context, group, groupId, input.reply);
       case 'forget-topics':
-        return decideForgetTopics(turn, groupId, input.request.topics, input.reply);
+        return decideForgetTopics(context, groupId, input.request.topics, input.reply);
       case 'expire':
-        return decideExpire(turn, groupId, group);
+        return decideExpire(context, groupId, group);
       case 'tick':
-        if (group !== undefined) decideTick(turn, group);
+        if (group !== undefined) decideTick(context, group);
     }
   }
 
-  #join(turn: Turn, known: LiveGroup | undefined, { request, reply }: InputOf<'join'>): void {
-    const refused = joinRefused(turn, request);
-    if (refused !== 'NONE') return turn.answer(reply, joinError(refused, request.memberId));
+  #join(context: DecisionContext, known: LiveGroup | undefined, { request, reply }: InputOf<'join'>): void {
+    const error = validateJoin(context, request);
+    if (error !== 'NONE') return context.respond(reply, joinError(error, request.memberId));
     const group = known ?? this.#create(request);
-    if (group === 'full') return turn.answer(reply, joinError('POLICY_VIOLATION', ''));
-    if (group === 'unknown') return turn.answer(reply, joinError('UNKNOWN_MEMBER_ID', request.memberId));
-    return decideJoin(turn, group, request, reply);
+    if (group === 'full') return context.respond(reply, joinError('POLICY_VIOLATION', ''));
+    if (group === 'unknown') return context.respond(reply, joinError('UNKNOWN_MEMBER_ID', request.memberId));
+    return decideJoin(context, group, request, reply);
   }
 
-  /** Only a member without an id makes a group: one with an id must have got it from somewhere. */
+  /** Only a member without an id can create a group. An id that no group has issued is unknown. */
   #create(request: JoinRequest): LiveGroup | 'full' | 'unknown' {
     if (request.memberId !== '') return 'unknown';
     if (this.#isFull(request.groupId)) return 'full';
@@ -193,16 +196,16 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return group;
   }
 
-  #leave(turn: Turn, group: LiveGroup | undefined, { request, reply }: InputOf<'leave'>): void {
-    if (request.groupId === '') return turn.answer(reply, { error: 'INVALID_GROUP_ID', members: [] });
-    if (group !== undefined) return decideLeave(turn, group, request, reply);
+  #leave(context: DecisionContext, group: LiveGroup | undefined, { request, reply }: InputOf<'leave'>): void {
+    if (request.groupId === '') return context.respond(reply, { error: 'INVALID_GROUP_ID', members: [] });
+    if (group !== undefined) return decideLeave(context, group, request, reply);
     const members = request.members.map((member) => ({ ...member, error: 'UNKNOWN_MEMBER_ID' as const }));
-    return turn.answer(reply, { error: 'NONE', members });
+    return context.respond(reply, { error: 'NONE', members });
   }
 
-  #commit(turn: Turn, group: LiveGroup | undefined, { request, reply }: InputOf<'commit'>): void {
-    if (this.#isFull(request.groupId)) turn.answer(reply, { error: 'POLICY_VIOLATION', offsets: [] });
-    else decideCommit(turn, group, request, reply);
+  #commit(context: DecisionContext, group: LiveGroup | undefined, { request, reply }: InputOf<'commit'>): void {
+    if (this.#isFull(request.groupId)) context.respond(reply, { error: 'POLICY_VIOLATION', offsets: [] });
+    else decideCommit(context, group, request, reply);
   }
 
   #isFull(groupId: string): boolean {
@@ -213,7 +216,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return this.#live.has(groupId) || this.#stored.get(groupId) !== undefined;
   }
 
-  /** The group as memory has it; made of what is stored when memory has let it go. */
+  /** Returns the live group, and restores it from the stored group if it was evicted. */
   #find(groupId: string, now: Now): LiveGroup | undefined {
     const found = this.#peek(groupId, now);
     if (found !== undefined) this.#live.set(groupId, found);
@@ -227,18 +230,18 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return stored ? LiveGroup.fromStored(groupId, stored, now.monotonicMs) : undefined;
   }
 
-  /** Memory lets go of an empty group, all of which is stored; of others it knows when they want to be woken. */
-  #settle(groupId: string, kind: GroupInput['kind'], turn: Turn): void {
+  /** Evicts an empty group that is fully stored. For any other group, updates its next deadline. */
+  #evictOrReschedule(groupId: string, kind: GroupInput['kind'], context: DecisionContext): void {
     const group = this.#live.get(groupId);
     if (group === undefined) return;
-    const changesGroup = turn.records.some((record) => record.kind === 'group' && record.value !== null);
+    const changesGroup = context.records.some((record) => record.kind === 'group' && record.value !== null);
     if (group.phase === 'Empty' && group.pendingIds.size === 0 && !changesGroup) {
       this.#live.delete(groupId);
       this.#deadlines.set(groupId, undefined);
     } else if (kind !== 'heartbeat' && kind !== 'commit') this.#deadlines.set(groupId, group.nextDeadlineMs);
   }
 
-  #turn(now: Now): Turn {
-    return new Turn(this.config, this.#stored, now);
+  #newContext(now: Now): DecisionContext {
+    return new DecisionContext(this.config, this.#stored, now);
   }
 }

@@ -1,11 +1,11 @@
 import { type LiveGroup, sameProtocols } from './live-group.js';
 import { type LiveMember, memberOfRequest, metadataFor, protocolBytes } from './live-member.js';
 import {
-  answerJoin,
-  answerSync,
+  respondToJoin,
+  respondToSync,
   completeJoinIfAllJoined,
   dropMember,
-  joinAnswer,
+  joinResponse,
   joinError,
   joinedMembers,
   membersChanged,
@@ -17,42 +17,47 @@ import {
 import type { GroupError, JoinAnswer, JoinRequest } from './requests.js';
 import type { Reply } from '../state-machine.js';
 import { CONSUMER_PROTOCOL_TYPE, subscribedTopics } from './subscription.js';
-import type { Turn } from './turn.js';
+import type { DecisionContext } from './decision-context.js';
 
-/** What is wrong with a join whatever group it is for. */
-export function joinRefused(turn: Turn, request: JoinRequest): GroupError {
+/** Validates the fields of a JoinGroup request that do not depend on the group. */
+export function validateJoin(context: DecisionContext, request: JoinRequest): GroupError {
   const { sessionTimeoutMs } = request;
-  const { sessionTimeoutMsMin, sessionTimeoutMsMax } = turn.config;
+  const { sessionTimeoutMsMin, sessionTimeoutMsMax } = context.config;
   if (request.groupId === '') return 'INVALID_GROUP_ID';
   if (sessionTimeoutMs < sessionTimeoutMsMin || sessionTimeoutMs > sessionTimeoutMsMax)
     return 'INVALID_SESSION_TIMEOUT';
   return 'NONE';
 }
 
-/** A member joins, for the first time or again. Answered at once, or when the rebalance ends. */
-export function decideJoin(turn: Turn, group: LiveGroup, request: JoinRequest, reply: Reply<JoinAnswer>): void {
+/** Handles JoinGroup. The response is sent immediately, or when the join phase of the rebalance completes. */
+export function decideJoin(
+  context: DecisionContext,
+  group: LiveGroup,
+  request: JoinRequest,
+  reply: Reply<JoinAnswer>,
+): void {
   const { memberId, protocolType, protocols } = request;
-  if (!hasRoom(turn, group, request)) {
-    dropMember(turn, group, memberId);
-    completeJoinIfAllJoined(turn, group);
-    turn.answer(reply, joinError('GROUP_MAX_SIZE_REACHED', ''));
+  if (!hasCapacity(context, group, request)) {
+    dropMember(context, group, memberId);
+    completeJoinIfAllJoined(context, group);
+    context.respond(reply, joinError('GROUP_MAX_SIZE_REACHED', ''));
   } else if (!group.accepts(protocolType, protocols)) {
-    turn.answer(reply, joinError('INCONSISTENT_GROUP_PROTOCOL', memberId));
-  } else if (memberId === '') joinWithoutId(turn, group, request, reply);
+    context.respond(reply, joinError('INCONSISTENT_GROUP_PROTOCOL', memberId));
+  } else if (memberId === '') joinWithoutId(context, group, request, reply);
   else if (group.pendingIds.has(memberId) && request.instanceId === null)
-    addMember(turn, group, memberId, request, reply);
-  else joinWithId(turn, group, request, reply);
+    addMember(context, group, memberId, request, reply);
+  else joinWithId(context, group, request, reply);
 }
 
 /**
- * Room for this member. While members come back for a rebalance those that are back already count, so that a group
- * which is over its size (the limit was lowered) loses whoever comes last.
+ * Checks the size limits. During a rebalance only members that have already rejoined count, so a group that exceeds a
+ * lowered limit drops the members that rejoin last.
  */
-function hasRoom(turn: Turn, group: LiveGroup, request: JoinRequest): boolean {
-  const { groupSizeMax, groupRecordBytesMax } = turn.config;
+function hasCapacity(context: DecisionContext, group: LiveGroup, request: JoinRequest): boolean {
+  const { groupSizeMax, groupRecordBytesMax } = context.config;
   const member = group.members.get(request.memberId);
-  const saidBefore = member === undefined ? 0 : protocolBytes(member.protocols);
-  const bytes = group.protocolBytes - saidBefore + protocolBytes(request.protocols);
+  const previousBytes = member === undefined ? 0 : protocolBytes(member.protocols);
+  const bytes = group.protocolBytes - previousBytes + protocolBytes(request.protocols);
   if (bytes > groupRecordBytesMax / 2) return false;
   if (group.phase === 'Empty') return true;
   if (group.phase === 'PreparingRebalance') {
@@ -61,27 +66,32 @@ function hasRoom(turn: Turn, group: LiveGroup, request: JoinRequest): boolean {
   return member !== undefined || group.members.size < groupSizeMax;
 }
 
-function joinWithoutId(turn: Turn, group: LiveGroup, request: JoinRequest, reply: Reply<JoinAnswer>): void {
+function joinWithoutId(
+  context: DecisionContext,
+  group: LiveGroup,
+  request: JoinRequest,
+  reply: Reply<JoinAnswer>,
+): void {
   const { instanceId, clientId, freshId } = request;
   const memberId = `${(instanceId ?? clientId).slice(0, MEMBER_ID_PREFIX_LENGTH_MAX)}-${freshId}`;
   if (instanceId !== null) {
     const known = group.idOfInstance(instanceId);
-    if (known === undefined) addMember(turn, group, memberId, request, reply);
-    else replaceStaticMember(turn, group, known, memberId, request, reply);
-  } else if (!request.idRequired) addMember(turn, group, memberId, request, reply);
-  else if (group.pendingIds.size >= turn.config.pendingMemberIdsMax) {
-    turn.answer(reply, joinError('COORDINATOR_NOT_AVAILABLE', ''));
+    if (known === undefined) addMember(context, group, memberId, request, reply);
+    else replaceStaticMember(context, group, known, memberId, request, reply);
+  } else if (!request.idRequired) addMember(context, group, memberId, request, reply);
+  else if (group.pendingIds.size >= context.config.pendingMemberIdsMax) {
+    context.respond(reply, joinError('COORDINATOR_NOT_AVAILABLE', ''));
   } else {
-    group.pendingIds.set(memberId, turn.now.monotonicMs + request.sessionTimeoutMs);
-    turn.answer(reply, joinError('MEMBER_ID_REQUIRED', memberId));
+    group.pendingIds.set(memberId, context.now.monotonicMs + request.sessionTimeoutMs);
+    context.respond(reply, joinError('MEMBER_ID_REQUIRED', memberId));
   }
 }
 
-/** UTF-16 units of the client's own text in a member id. */
+/** Maximum length, in UTF-16 units, of the client-supplied prefix of a member id. */
 const MEMBER_ID_PREFIX_LENGTH_MAX = 255;
 
 function addMember(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup,
   memberId: string,
   request: JoinRequest,
@@ -89,48 +99,48 @@ function addMember(
 ): void {
   const member = memberOfRequest(memberId, request);
   member.awaitingJoin = reply;
-  member.sessionDeadlineMs = turn.now.monotonicMs + turn.config.newMemberJoinTimeoutMs;
+  member.sessionDeadlineMs = context.now.monotonicMs + context.config.newMemberJoinTimeoutMs;
   if (group.members.size === 0) group.protocolType = request.protocolType;
   group.add(member);
   if (group.initialDelay !== undefined) group.initialDelay.memberAdded = true;
-  membersChanged(turn, group);
+  membersChanged(context, group);
 }
 
-function joinWithId(turn: Turn, group: LiveGroup, request: JoinRequest, reply: Reply<JoinAnswer>): void {
+function joinWithId(context: DecisionContext, group: LiveGroup, request: JoinRequest, reply: Reply<JoinAnswer>): void {
   const { memberId, instanceId, protocols } = request;
   const error = group.check(memberId, instanceId);
   const member = group.members.get(memberId);
   if (error !== 'NONE' || member === undefined || group.phase === 'Empty') {
-    turn.answer(reply, joinError(error === 'NONE' ? 'UNKNOWN_MEMBER_ID' : error, memberId));
+    context.respond(reply, joinError(error === 'NONE' ? 'UNKNOWN_MEMBER_ID' : error, memberId));
     return;
   }
-  // A leader that joins again in a stable group has seen something that the members' metadata does not show.
-  const asksForRebalance = group.phase === 'Stable' && group.leader === memberId;
-  if (group.phase !== 'PreparingRebalance' && !asksForRebalance && sameProtocols(member.protocols, protocols)) {
-    turn.answer(reply, joinAnswer(group, member));
+  // A leader that rejoins a stable group has seen a change that member metadata does not show, such as new partitions.
+  const forcesRebalance = group.phase === 'Stable' && group.leader === memberId;
+  if (group.phase !== 'PreparingRebalance' && !forcesRebalance && sameProtocols(member.protocols, protocols)) {
+    context.respond(reply, joinResponse(group, member));
     return;
   }
-  waitForJoin(turn, group, member, request, reply);
-  membersChanged(turn, group);
+  waitForJoin(context, group, member, request, reply);
+  membersChanged(context, group);
 }
 
 function waitForJoin(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup,
   member: LiveMember,
   request: JoinRequest,
   reply: Reply<JoinAnswer>,
 ): void {
-  answerJoin(turn, member, joinError('REBALANCE_IN_PROGRESS', member.memberId)); // It asked twice: the later one counts.
+  respondToJoin(context, member, joinError('REBALANCE_IN_PROGRESS', member.memberId)); // A retry supersedes the parked request.
   group.setProtocols(member, request.protocols);
   member.sessionTimeoutMs = request.sessionTimeoutMs;
   member.rebalanceTimeoutMs = request.rebalanceTimeoutMs;
   member.awaitingJoin = reply;
 }
 
-/** KIP-345: a static member came back without its id. It gets a new one, and the old one is fenced. */
+/** Handles a static member that rejoins without its member id (KIP-345): issues a new id and fences the old one. */
 function replaceStaticMember(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup,
   oldId: string,
   newId: string,
@@ -140,46 +150,46 @@ function replaceStaticMember(
   const old = group.members.get(oldId)!;
   const topicsBefore = topicsOf(group, old);
   const leaderBefore = group.leader ?? '';
-  answerJoin(turn, old, joinError('FENCED_INSTANCE_ID', oldId));
-  answerSync(turn, old, syncError('FENCED_INSTANCE_ID'));
+  respondToJoin(context, old, joinError('FENCED_INSTANCE_ID', oldId));
+  respondToSync(context, old, syncError('FENCED_INSTANCE_ID'));
   const member = group.replace(old, newId);
   const { phase } = group;
-  waitForJoin(turn, group, member, request, reply);
-  restartSession(turn, member);
-  if (phase === 'PreparingRebalance') completeJoinIfAllJoined(turn, group);
+  waitForJoin(context, group, member, request, reply);
+  restartSession(context, member);
+  if (phase === 'PreparingRebalance') completeJoinIfAllJoined(context, group);
   else if (phase === 'CompletingRebalance')
-    prepareRebalance(turn, group); // The leader assigns to the old id.
+    prepareRebalance(context, group); // The leader is computing an assignment for the old id.
   else if (group.electProtocol() !== group.protocol || topicsOf(group, member) !== topicsBefore) {
-    membersChanged(turn, group);
-  } else keepGeneration(turn, group, member, oldId, leaderBefore, request);
+    membersChanged(context, group);
+  } else keepGeneration(context, group, member, oldId, leaderBefore, request);
 }
 
 /**
- * The topics that a member subscribes to, as one comparable text. The rest of its metadata may differ: sticky members
- * say what they own, and after a restart that is nothing.
+ * Returns a member's subscribed topics as a comparable string. The rest of the metadata is ignored, because sticky
+ * assignors report their owned partitions there, and a restarted member owns none.
  */
 function topicsOf(group: LiveGroup, member: LiveMember): string | undefined {
   if (group.protocolType !== CONSUMER_PROTOCOL_TYPE) return undefined;
   return subscribedTopics(metadataFor(member, group.protocol))?.toSorted().join(' ');
 }
 
-/** The member takes over what its old id had, without a rebalance. */
+/** Transfers the old member id's assignment to the new id, without a rebalance. */
 function keepGeneration(
-  turn: Turn,
+  context: DecisionContext,
   group: LiveGroup,
   member: LiveMember,
   oldId: string,
   leaderBefore: string,
   request: JoinRequest,
 ): void {
-  const { stored } = turn;
+  const { stored } = context;
   const assignmentOf = (memberId: string): Uint8Array =>
     stored.member(group.groupId, memberId === member.memberId ? oldId : memberId)?.assignment ?? new Uint8Array(0);
-  recordGroup(turn, group, assignmentOf);
-  const leads = group.leader === member.memberId;
-  // Before v9 a leader cannot be told to keep the assignment, so it is told that somebody else leads.
-  const answer = request.mayBeToldToSkip
-    ? { ...joinAnswer(group, member), members: leads ? joinedMembers(group) : [], skipAssignment: leads }
-    : { ...joinAnswer(group, member), members: [], leader: leaderBefore };
-  answerJoin(turn, member, answer);
+  recordGroup(context, group, assignmentOf);
+  const isLeader = group.leader === member.memberId;
+  // Before v9 there is no SkipAssignment flag, so the response names the old id as leader to stop the member assigning.
+  const response = request.mayBeToldToSkip
+    ? { ...joinResponse(group, member), members: isLeader ? joinedMembers(group) : [], skipAssignment: isLeader }
+    : { ...joinResponse(group, member), members: [], leader: leaderBefore };
+  respondToJoin(context, member, response);
 }

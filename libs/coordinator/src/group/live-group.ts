@@ -4,7 +4,7 @@ import { type LiveMember, memberOfStored, metadataFor, protocolBytes } from './l
 import type { MemberProtocol } from './requests.js';
 import { CONSUMER_PROTOCOL_TYPE, unionOfTopics } from './subscription.js';
 
-/** Where a group is, by the names that DescribeGroups and ListGroups show. */
+/** The state of a group, as DescribeGroups and ListGroups name it. */
 export type GroupPhase = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable';
 
 /** The first rebalance of an empty group waits a while for more members. */
@@ -15,10 +15,10 @@ export interface InitialDelay {
 }
 
 /**
- * A group as memory has it: members with all they said, who waits for what, deadlines, the generation in progress.
+ * The in-memory state of a group: members and their metadata, parked requests, deadlines, the generation in progress.
  *
- * Soft state. What must survive stands in `StoredGroups`; after a restart this is built from it (`fromStored`), and
- * what was in progress is gone, as it is with Kafka.
+ * Durable state is in `StoredGroups`. After a restart `fromStored` rebuilds this object, and a rebalance that was in
+ * progress is lost, as in Kafka.
  */
 export class LiveGroup {
   phase: GroupPhase = 'Empty';
@@ -26,22 +26,22 @@ export class LiveGroup {
   protocolType: string | null = null;
   protocol: string | null = null;
   leader: string | null = null;
-  /** Since when it is in this phase, milliseconds since 1970. */
+  /** When the group entered this phase, in milliseconds since 1970. */
   sinceMs = -1;
-  /** In the order in which they came. */
+  /** The members, in join order. */
   readonly members = new Map<string, LiveMember>();
-  /** Member ids that were given out and have not come back yet, with the monotonic time when they expire. */
+  /** Member ids that were issued but have not joined yet, with the monotonic time at which they expire. */
   readonly pendingIds = new Map<string, number>();
-  /** Members of this generation that have not asked for their assignment. */
+  /** Members of this generation that have not sent SyncGroup yet. */
   readonly pendingSync = new Set<string>();
-  /** Undefined: cannot be told. */
+  /** Undefined if the subscriptions cannot be parsed, or if this is not a consumer group. */
   subscribedTopics: ReadonlySet<string> | undefined;
   joinDeadlineMs: number | undefined;
   syncDeadlineMs: number | undefined;
-  /** There while the rebalance in progress is the first of an empty group. */
+  /** Set during the first rebalance of an empty group. */
   initialDelay: InitialDelay | undefined;
   readonly #staticIds = new Map<string, string>();
-  readonly #speakers = new Map<string, number>();
+  readonly #supporterCounts = new Map<string, number>();
   #protocolBytes = 0;
 
   constructor(readonly groupId: string) {}
@@ -64,9 +64,9 @@ export class LiveGroup {
     this.sinceMs = wallMs;
   }
 
-  /** The first member makes the group's protocol type and leads it until the next election. */
+  /** Adds a member. The first member leads the group until the next election. */
   add(member: LiveMember): void {
-    invariant(!this.members.has(member.memberId), 'a member joins its group once');
+    invariant(!this.members.has(member.memberId), 'a member is added to its group only once');
     this.members.set(member.memberId, member);
     this.#countProtocols(member.protocols, 1);
     this.leader ??= member.memberId;
@@ -74,7 +74,9 @@ export class LiveGroup {
     this.pendingIds.delete(member.memberId);
   }
 
-  /** Takes the member out; the longest-standing one leads in its place. Whoever it let wait is the caller's to answer. */
+  /**
+   * Removes a member. If it was the leader, the oldest member takes over. The caller responds to its parked requests.
+   */
   remove(memberId: string): LiveMember | undefined {
     const member = this.members.get(memberId);
     if (member !== undefined) this.#countProtocols(member.protocols, -1);
@@ -86,7 +88,7 @@ export class LiveGroup {
     return member;
   }
 
-  /** Gives a static member that came back a new id, in its old place. The old one is fenced from here on. */
+  /** Gives a rejoining static member a new id and keeps its position in the join order. This fences the old id. */
   replace(old: LiveMember, memberId: string): LiveMember {
     const renewed: LiveMember = { ...old, memberId, isNew: false, awaitingJoin: undefined, awaitingSync: undefined };
     const members = [...this.members.values()].map((member) => (member === old ? renewed : member));
@@ -99,24 +101,24 @@ export class LiveGroup {
     return renewed;
   }
 
-  /** The member has other protocols from here on. */
+  /** Replaces the member's protocols. */
   setProtocols(member: LiveMember, protocols: readonly MemberProtocol[]): void {
     this.#countProtocols(member.protocols, -1);
     member.protocols = protocols;
     this.#countProtocols(protocols, 1);
   }
 
-  /** Bytes of all that all members said. */
+  /** The total size of all members' protocol names and metadata. */
   get protocolBytes(): number {
     return this.#protocolBytes;
   }
 
-  /** The member id that a static member has now. */
+  /** Returns the current member id of a static member. */
   idOfInstance(instanceId: string): string | undefined {
     return this.#staticIds.get(instanceId);
   }
 
-  /** Whether `memberId`, under `instanceId` if it has one, is a member: the error says why not. */
+  /** Checks that `memberId` is a member and, for a static member, that it is the current id of `instanceId`. */
   check(memberId: string, instanceId: string | null): 'NONE' | 'UNKNOWN_MEMBER_ID' | 'FENCED_INSTANCE_ID' {
     if (instanceId !== null) {
       const current = this.#staticIds.get(instanceId);
@@ -132,28 +134,28 @@ export class LiveGroup {
     return count;
   }
 
-  /** All known members wait for the join to end, and nobody was told to come back with an id. */
+  /** Whether every member has sent JoinGroup and no member id is pending. */
   get allJoined(): boolean {
     if (this.pendingIds.size > 0) return false;
     for (const member of this.members.values()) if (member.awaitingJoin === undefined) return false;
     return true;
   }
 
-  /** The slowest member's. */
+  /** The longest rebalance timeout of any member. */
   get rebalanceTimeoutMs(): number {
     let slowest = 0;
     for (const { rebalanceTimeoutMs } of this.members.values()) slowest = Math.max(slowest, rebalanceTimeoutMs);
     return slowest;
   }
 
-  /** Whether a member of this type and these protocols could be in the group together with those who are. */
+  /** Whether a member with this protocol type and these protocols is compatible with the current members. */
   accepts(protocolType: string, protocols: readonly MemberProtocol[]): boolean {
     if (this.phase === 'Empty') return protocolType !== '' && protocols.length > 0;
     if (this.protocolType !== protocolType) return false;
     return protocols.some(({ name }) => this.#isCommon(name));
   }
 
-  /** Each member votes for the first of its protocols that all can speak; of equals the longest-standing voter's wins. */
+  /** Each member votes for its most preferred protocol that all members support. The oldest voter breaks a tie. */
   electProtocol(): string {
     const votes = new Map<string, number>();
     for (const { protocols } of this.members.values()) {
@@ -163,7 +165,7 @@ export class LiveGroup {
     }
     let winner: string | undefined;
     for (const [name, count] of votes) if (winner === undefined || count > votes.get(winner)!) winner = name;
-    invariant(winner !== undefined, 'a protocol is elected by members');
+    invariant(winner !== undefined, 'a group that elects a protocol has members');
     return winner;
   }
 
@@ -177,7 +179,7 @@ export class LiveGroup {
     return this.subscribedTopics?.has(topic) ?? this.protocolType === CONSUMER_PROTOCOL_TYPE;
   }
 
-  /** When the group has to be looked at again, monotonic; undefined when nothing can run out. */
+  /** The group's earliest deadline, in monotonic time, or undefined if it has none. */
   get nextDeadlineMs(): number | undefined {
     let next = Math.min(this.joinDeadlineMs ?? Infinity, this.syncDeadlineMs ?? Infinity);
     for (const atMs of this.pendingIds.values()) next = Math.min(next, atMs);
@@ -185,22 +187,22 @@ export class LiveGroup {
     return next === Infinity ? undefined : next;
   }
 
-  /** All members can speak it. */
+  /** Whether all members support the protocol. */
   #isCommon(protocol: string): boolean {
-    return this.#speakers.get(protocol) === this.members.size;
+    return this.#supporterCounts.get(protocol) === this.members.size;
   }
 
   #countProtocols(protocols: readonly MemberProtocol[], by: 1 | -1): void {
     for (const name of new Set(protocols.map((protocol) => protocol.name))) {
-      const count = (this.#speakers.get(name) ?? 0) + by;
-      if (count === 0) this.#speakers.delete(name);
-      else this.#speakers.set(name, count);
+      const count = (this.#supporterCounts.get(name) ?? 0) + by;
+      if (count === 0) this.#supporterCounts.delete(name);
+      else this.#supporterCounts.set(name, count);
     }
     this.#protocolBytes += by * protocolBytes(protocols);
   }
 }
 
-/** Whether both say the same, in the same order of liking. */
+/** Whether both lists have the same protocols and metadata, in the same order of preference. */
 export function sameProtocols(left: readonly MemberProtocol[], right: readonly MemberProtocol[]): boolean {
   return (
     left.length === right.length &&

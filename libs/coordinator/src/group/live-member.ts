@@ -2,7 +2,7 @@ import type { Reply } from '../state-machine.js';
 import type { StoredMember } from './group-records.js';
 import type { JoinAnswer, JoinRequest, MemberProtocol, SyncAnswer } from './requests.js';
 
-/** A member as memory has it: what it said last, and what it waits for. */
+/** The in-memory state of a member: its latest metadata and its parked requests. */
 export interface LiveMember {
   readonly memberId: string;
   readonly instanceId: string | null;
@@ -11,9 +11,9 @@ export interface LiveMember {
   protocols: readonly MemberProtocol[];
   sessionTimeoutMs: number;
   rebalanceTimeoutMs: number;
-  /** Has not had an answer to its first join: no heartbeat can be expected, and waiting does not keep it alive. */
+  /** Its first JoinGroup has no response yet. It sends no heartbeats, and a parked request does not keep it alive. */
   isNew: boolean;
-  /** When it is taken for dead, monotonic; undefined while it waits for us. */
+  /** When its session expires, in monotonic time. Undefined while it waits for a response from the coordinator. */
   sessionDeadlineMs: number | undefined;
   awaitingJoin: Reply<JoinAnswer> | undefined;
   awaitingSync: Reply<SyncAnswer> | undefined;
@@ -35,7 +35,7 @@ export function memberOfRequest(memberId: string, request: JoinRequest): LiveMem
   };
 }
 
-/** A member that was there before a restart: it has a whole session to be heard of. */
+/** Restores a member after a restart, with a full session timeout. */
 export function memberOfStored(stored: StoredMember, protocol: string, nowMs: number): LiveMember {
   return {
     memberId: stored.memberId,
@@ -54,12 +54,12 @@ export function memberOfStored(stored: StoredMember, protocol: string, nowMs: nu
 
 const NO_METADATA = new Uint8Array(0);
 
-/** What the member said for `protocol`. */
+/** Returns the member's metadata for `protocol`. */
 export function metadataFor(member: LiveMember, protocol: string | null): Uint8Array {
   return member.protocols.find(({ name }) => name === protocol)?.metadata ?? NO_METADATA;
 }
 
-/** Bytes of all that the member said. */
+/** Returns the total size of the protocol names and metadata. */
 export function protocolBytes(protocols: readonly MemberProtocol[]): number {
   let total = 0;
   for (const { name, metadata } of protocols) total += name.length + metadata.byteLength;

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../../test/group-script.js';
 
 describe('a rebalance', () => {
-  it('starts again when the leader dies before it has brought the assignments', () => {
+  it('restarts if the leader dies before it sends the assignments', () => {
     expect(
       play(`
         config delay=3000
@@ -45,7 +45,7 @@ describe('a rebalance', () => {
     `);
   });
 
-  it('throws out a member that never asks for its assignment', () => {
+  it('removes a member that never sends SyncGroup', () => {
     expect(
       play(`
         config delay=100
@@ -90,7 +90,7 @@ describe('a rebalance', () => {
     `);
   });
 
-  it('goes on without members that do not come to a rebalance in time', () => {
+  it('completes without members that do not rejoin in time', () => {
     expect(
       play(`
         config delay=100
@@ -144,7 +144,7 @@ describe('a rebalance', () => {
     `);
   });
 
-  it('hears a dead member out for its session, and no longer', () => {
+  it('removes a silent member exactly at its session timeout', () => {
     expect(
       play(`
         join m1 session=6000
@@ -176,7 +176,7 @@ describe('a rebalance', () => {
     `);
   });
 
-  it('waits for more members before its first generation, as long as new ones come and no longer than they would', () => {
+  it('extends the initial delay while new members join, up to the rebalance timeout', () => {
     expect(
       play(`
         config delay=3000

@@ -3,7 +3,7 @@ import type { StoredMember } from './group-records.js';
 import type { LiveGroup } from './live-group.js';
 import { type LiveMember, metadataFor } from './live-member.js';
 import type { GroupError, JoinAnswer, JoinedMember, SyncAnswer } from './requests.js';
-import type { Turn } from './turn.js';
+import type { DecisionContext } from './decision-context.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -24,8 +24,8 @@ export function syncError(error: GroupError): SyncAnswer {
   return { error, protocolType: null, protocol: null, assignment: NO_BYTES };
 }
 
-/** The generation in progress, as `member` is told of it: all members if it leads, else none. */
-export function joinAnswer(group: LiveGroup, member: LiveMember): JoinAnswer {
+/** Builds the JoinGroup response for the current generation. Only the leader receives the member list. */
+export function joinResponse(group: LiveGroup, member: LiveMember): JoinAnswer {
   return {
     error: 'NONE',
     generation: group.generation,
@@ -46,111 +46,112 @@ export function joinedMembers(group: LiveGroup): readonly JoinedMember[] {
   }));
 }
 
-/** Gives a member a whole session from now. */
-export function restartSession(turn: Turn, member: LiveMember): void {
-  member.sessionDeadlineMs = turn.now.monotonicMs + member.sessionTimeoutMs;
+/** Gives a member a full session timeout from now. */
+export function restartSession(context: DecisionContext, member: LiveMember): void {
+  member.sessionDeadlineMs = context.now.monotonicMs + member.sessionTimeoutMs;
 }
 
-export function answerJoin(turn: Turn, member: LiveMember, answer: JoinAnswer): void {
+export function respondToJoin(context: DecisionContext, member: LiveMember, response: JoinAnswer): void {
   if (member.awaitingJoin === undefined) return;
-  turn.answer(member.awaitingJoin, answer);
+  context.respond(member.awaitingJoin, response);
   member.awaitingJoin = undefined;
 }
 
-export function answerSync(turn: Turn, member: LiveMember, answer: SyncAnswer): void {
+export function respondToSync(context: DecisionContext, member: LiveMember, response: SyncAnswer): void {
   if (member.awaitingSync === undefined) return;
-  turn.answer(member.awaitingSync, answer);
+  context.respond(member.awaitingSync, response);
   member.awaitingSync = undefined;
 }
 
-/** Takes a member out of its group, and tells it so where it waits. What becomes of the group is the caller's. */
-export function dropMember(turn: Turn, group: LiveGroup, memberId: string): void {
+/** Removes a member and fails its parked requests. The caller decides whether the group rebalances. */
+export function dropMember(context: DecisionContext, group: LiveGroup, memberId: string): void {
   const member = group.remove(memberId);
   if (member === undefined) return;
-  answerJoin(turn, member, joinError('UNKNOWN_MEMBER_ID', ''));
-  answerSync(turn, member, syncError('UNKNOWN_MEMBER_ID'));
+  respondToJoin(context, member, joinError('UNKNOWN_MEMBER_ID', ''));
+  respondToSync(context, member, syncError('UNKNOWN_MEMBER_ID'));
 }
 
-/** Members changed: a rebalance begins, or the one in progress may have become complete. */
-export function membersChanged(turn: Turn, group: LiveGroup): void {
-  if (group.phase !== 'PreparingRebalance') prepareRebalance(turn, group);
-  else completeJoinIfAllJoined(turn, group);
+/** Starts a rebalance after a membership change, or completes the join phase of the one in progress if possible. */
+export function membersChanged(context: DecisionContext, group: LiveGroup): void {
+  if (group.phase !== 'PreparingRebalance') prepareRebalance(context, group);
+  else completeJoinIfAllJoined(context, group);
 }
 
-/** Calls all members to join again. The first rebalance of an empty group waits for its initial delay instead. */
-export function prepareRebalance(turn: Turn, group: LiveGroup): void {
-  const nowMs = turn.now.monotonicMs;
+/** Starts a rebalance, in which all members must rejoin. An empty group waits for the initial delay instead. */
+export function prepareRebalance(context: DecisionContext, group: LiveGroup): void {
+  const nowMs = context.now.monotonicMs;
   for (const member of group.members.values()) {
     if (member.awaitingSync === undefined) continue;
-    answerSync(turn, member, syncError('REBALANCE_IN_PROGRESS'));
-    restartSession(turn, member);
+    respondToSync(context, member, syncError('REBALANCE_IN_PROGRESS'));
+    restartSession(context, member);
   }
   group.pendingSync.clear();
   group.syncDeadlineMs = undefined;
   const isInitial = group.phase === 'Empty';
-  group.enter('PreparingRebalance', turn.now.wallMs);
+  group.enter('PreparingRebalance', context.now.wallMs);
   if (!isInitial) {
     group.initialDelay = undefined;
     group.joinDeadlineMs = nowMs + group.rebalanceTimeoutMs;
-    completeJoinIfAllJoined(turn, group);
+    completeJoinIfAllJoined(context, group);
     return;
   }
-  const stepMs = turn.config.initialRebalanceDelayMs;
+  const stepMs = context.config.initialRebalanceDelayMs;
   const remainingMs = Math.max(group.rebalanceTimeoutMs - stepMs, 0);
   group.initialDelay = { stepMs, remainingMs, memberAdded: false };
   group.joinDeadlineMs = nowMs + stepMs;
-  if (stepMs === 0) completeJoin(turn, group);
+  if (stepMs === 0) completeJoin(context, group);
 }
 
-export function completeJoinIfAllJoined(turn: Turn, group: LiveGroup): void {
+export function completeJoinIfAllJoined(context: DecisionContext, group: LiveGroup): void {
   if (group.phase === 'PreparingRebalance' && group.initialDelay === undefined && group.allJoined)
-    completeJoin(turn, group);
+    completeJoin(context, group);
 }
 
-/** The time to join is over. */
-export function joinDeadlinePassed(turn: Turn, group: LiveGroup): void {
+/** Completes the join phase at its deadline, or extends the initial delay if members are still arriving. */
+export function joinDeadlinePassed(context: DecisionContext, group: LiveGroup): void {
   const delay = group.initialDelay;
   if (delay === undefined || !delay.memberAdded || delay.remainingMs === 0) {
-    completeJoin(turn, group);
+    completeJoin(context, group);
     return;
   }
-  const stepMs = Math.min(turn.config.initialRebalanceDelayMs, delay.remainingMs);
+  const stepMs = Math.min(context.config.initialRebalanceDelayMs, delay.remainingMs);
   group.initialDelay = { stepMs, remainingMs: Math.max(delay.remainingMs - delay.stepMs, 0), memberAdded: false };
-  group.joinDeadlineMs = turn.now.monotonicMs + stepMs;
+  group.joinDeadlineMs = context.now.monotonicMs + stepMs;
 }
 
 /**
- * Ends the join: members that did not come are out (static ones stay until their session ends), the next generation
- * begins, and who waits is told of it. With nobody left the group is empty, which is recorded.
+ * Completes the join phase. Dynamic members that did not rejoin are removed; static ones stay until their session
+ * expires. The next generation starts and the parked joins get their responses. If no member is left, the group is
+ * recorded as empty.
  */
-function completeJoin(turn: Turn, group: LiveGroup): void {
+function completeJoin(context: DecisionContext, group: LiveGroup): void {
   group.initialDelay = undefined;
   group.joinDeadlineMs = undefined;
   for (const member of group.members.values()) {
-    if (member.awaitingJoin === undefined && member.instanceId === null) dropMember(turn, group, member.memberId);
+    if (member.awaitingJoin === undefined && member.instanceId === null) dropMember(context, group, member.memberId);
   }
   if (group.members.size === 0) {
-    becomeEmpty(turn, group);
+    becomeEmpty(context, group);
     return;
   }
   if (!electLeader(group)) {
-    group.joinDeadlineMs = turn.now.monotonicMs + group.rebalanceTimeoutMs;
+    group.joinDeadlineMs = context.now.monotonicMs + group.rebalanceTimeoutMs;
     return;
   }
   group.generation += 1;
   group.protocol = group.electProtocol();
   group.updateSubscribedTopics();
-  group.enter('CompletingRebalance', turn.now.wallMs);
+  group.enter('CompletingRebalance', context.now.wallMs);
   for (const member of group.members.values()) {
-    answerJoin(turn, member, joinAnswer(group, member));
-    restartSession(turn, member);
+    respondToJoin(context, member, joinResponse(group, member));
+    restartSession(context, member);
     member.isNew = false;
     group.pendingSync.add(member.memberId);
   }
-  group.syncDeadlineMs = turn.now.monotonicMs + group.rebalanceTimeoutMs;
+  group.syncDeadlineMs = context.now.monotonicMs + group.rebalanceTimeoutMs;
 }
 
-/** The leader stays if it joined; else the longest-standing member that did leads. False: nobody did. */
+/** Keeps the leader if it has rejoined, or else picks the oldest member that has. Returns false if none has. */
 function electLeader(group: LiveGroup): boolean {
   invariant(group.leader !== null, 'a group with members has a leader');
   if (group.members.get(group.leader)?.awaitingJoin !== undefined) return true;
@@ -162,16 +163,20 @@ function electLeader(group: LiveGroup): boolean {
   return false;
 }
 
-function becomeEmpty(turn: Turn, group: LiveGroup): void {
+function becomeEmpty(context: DecisionContext, group: LiveGroup): void {
   group.generation += 1;
   group.protocol = null;
   group.updateSubscribedTopics();
-  group.enter('Empty', turn.now.wallMs);
-  recordGroup(turn, group, () => NO_BYTES);
+  group.enter('Empty', context.now.wallMs);
+  recordGroup(context, group, () => NO_BYTES);
 }
 
-/** Records the group as it is, with the assignment that `assignmentOf` gives each member. */
-export function recordGroup(turn: Turn, group: LiveGroup, assignmentOf: (memberId: string) => Uint8Array): void {
+/** Writes the group's current state, with the assignment that `assignmentOf` returns for each member. */
+export function recordGroup(
+  context: DecisionContext,
+  group: LiveGroup,
+  assignmentOf: (memberId: string) => Uint8Array,
+): void {
   const members = [...group.members.values()].map((member): StoredMember => ({
     memberId: member.memberId,
     instanceId: member.instanceId,
@@ -184,5 +189,5 @@ export function recordGroup(turn: Turn, group: LiveGroup, assignmentOf: (memberI
   }));
   const { groupId, generation, protocol, leader, sinceMs } = group;
   const protocolType = group.protocolType ?? '';
-  turn.record({ kind: 'group', groupId, value: { protocolType, generation, protocol, leader, sinceMs, members } });
+  context.record({ kind: 'group', groupId, value: { protocolType, generation, protocol, leader, sinceMs, members } });
 }

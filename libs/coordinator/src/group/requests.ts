@@ -1,7 +1,7 @@
 import type { Uuid } from '@trunkline/kernel';
 import type { Reply } from '../state-machine.js';
 
-/** The errors that a group's requests end with, by Kafka's names. */
+/** The error codes of group requests, by their Kafka names. */
 export type GroupError =
   | 'NONE'
   | 'COORDINATOR_NOT_AVAILABLE'
@@ -22,7 +22,7 @@ export type GroupError =
   | 'UNKNOWN_MEMBER_ID'
   | 'UNKNOWN_SERVER_ERROR';
 
-/** A protocol that a member can speak, the one it likes best first. The metadata is opaque. */
+/** A protocol that a member supports. Members list them in order of preference. The metadata is opaque. */
 export interface MemberProtocol {
   readonly name: string;
   readonly metadata: Uint8Array;
@@ -30,11 +30,11 @@ export interface MemberProtocol {
 
 export interface JoinRequest {
   readonly groupId: string;
-  /** Empty: not a member yet. */
+  /** Empty if the client is not a member yet. */
   readonly memberId: string;
   readonly instanceId: string | null;
   readonly clientId: string;
-  /** `/127.0.0.1` */
+  /** For example `/127.0.0.1`. */
   readonly clientHost: string;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
@@ -42,22 +42,22 @@ export interface JoinRequest {
   readonly protocols: readonly MemberProtocol[];
   /** A dynamic member without an id gets one first and joins again with it (v4 and up, KIP-394). */
   readonly idRequired: boolean;
-  /** A static leader that comes back may be told to keep the assignment (v9, KIP-814). */
+  /** Whether a rejoining static leader understands SkipAssignment (v9, KIP-814). */
   readonly mayBeToldToSkip: boolean;
-  /** Fresh and unique: becomes part of the member id if this join makes one. */
+  /** A unique string that becomes part of the member id if this join creates one. */
   readonly freshId: string;
 }
 
 export interface JoinAnswer {
   readonly error: GroupError;
-  /** -1 with an error. */
+  /** -1 if there is an error. */
   readonly generation: number;
   readonly protocolType: string | null;
   readonly protocol: string | null;
   readonly leader: string;
   readonly skipAssignment: boolean;
   readonly memberId: string;
-  /** All members, for the leader; else none. */
+  /** All members if the recipient is the leader, otherwise empty. */
   readonly members: readonly JoinedMember[];
 }
 
@@ -67,7 +67,7 @@ export interface JoinedMember {
   readonly metadata: Uint8Array;
 }
 
-/** Who speaks, in which generation. */
+/** The member identity and generation that a request claims. */
 export interface MemberClaim {
   readonly groupId: string;
   readonly generation: number;
@@ -76,7 +76,7 @@ export interface MemberClaim {
 }
 
 export interface SyncRequest extends MemberClaim {
-  /** Checked where given (v5, KIP-559). */
+  /** Validated if present (v5, KIP-559). */
   readonly protocolType: string | null;
   readonly protocol: string | null;
   readonly assignments: readonly { readonly memberId: string; readonly assignment: Uint8Array }[];
@@ -105,9 +105,11 @@ export interface LeaveAnswer {
 }
 
 export interface CommitRequest extends MemberClaim {
-  /** What an unknown group with a generation is answered with: ILLEGAL_GENERATION up to v8, then GROUP_ID_NOT_FOUND. */
+  /**
+   * The error for a commit with a generation to an unknown group: ILLEGAL_GENERATION up to v8, then GROUP_ID_NOT_FOUND.
+   */
   readonly unknownGroup: 'ILLEGAL_GENERATION' | 'GROUP_ID_NOT_FOUND';
-  /** -1: the broker's retention. */
+  /** -1 selects the broker's retention. */
   readonly retentionMs: number;
   readonly offsets: readonly CommittedOffset[];
 }
@@ -122,7 +124,7 @@ export interface CommittedOffset {
 }
 
 export interface CommitAnswer {
-  /** Holds for every offset of the request. */
+  /** Applies to every offset of the request. */
   readonly error: GroupError;
   /** One for each offset of the request, in its order, when `error` is NONE. */
   readonly offsets: readonly GroupError[];
@@ -139,7 +141,7 @@ export interface DeleteOffsetsAnswer {
   readonly partitions: readonly GroupError[];
 }
 
-/** What can happen to a group: requests, time, and topics that went away. */
+/** The inputs of the group state machine: requests, timer events and topic deletions. */
 export type GroupInput =
   | { readonly kind: 'join'; readonly request: JoinRequest; readonly reply: Reply<JoinAnswer> }
   | { readonly kind: 'sync'; readonly request: SyncRequest; readonly reply: Reply<SyncAnswer> }

@@ -44,7 +44,7 @@ describe('a restart', () => {
     `);
   });
 
-  it('keeps members, generation, assignments and offsets, and gives everybody a fresh session', () => {
+  it('keeps members, generation, assignments and offsets, and restarts every session', () => {
     expect(
       play(`
         config delay=1
@@ -103,7 +103,7 @@ describe('a restart', () => {
     `);
   });
 
-  it('in the middle of a rebalance goes back to the last generation, and members find together again', () => {
+  it('during a rebalance returns to the last stored generation, and the members rejoin', () => {
     expect(
       play(`
         join m1
@@ -113,7 +113,7 @@ describe('a restart', () => {
         heartbeat m1
         heartbeat m2
         join m2
-        forgets m2
+        crash m2
         join m2
         join m1
         sync m1 m1=0 m2=1
@@ -131,7 +131,7 @@ describe('a restart', () => {
      > heartbeat m2
        m2 <- heartbeat UNKNOWN_MEMBER_ID
      > join m2
-     > forgets m2
+     > crash m2
      > join m2
      > join m1
        m1 <- joined as m1-1 generation 2 range leader m1-1 members m1-1 m2-3 m2-4

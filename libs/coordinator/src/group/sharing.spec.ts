@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../../test/group-script.js';
 
 describe('a group', () => {
-  it('lets two members share, and gives the rest what one leaves', () => {
+  it('splits partitions between two members, and reassigns them when one leaves', () => {
     expect(
       play(`
         join m1
@@ -56,7 +56,7 @@ describe('a group', () => {
     `);
   });
 
-  it('becomes empty when the last member leaves, and begins a new generation for the next', () => {
+  it('becomes empty when the last member leaves, and starts a new generation for the next member', () => {
     expect(
       play(`
         join m1
@@ -66,7 +66,7 @@ describe('a group', () => {
         heartbeat m1
         sync m1
         join m1
-        forgets m1
+        crash m1
         join m1
         sync m1 m1=0`),
     ).toMatchInlineSnapshot(`
@@ -86,7 +86,7 @@ describe('a group', () => {
        m1 <- sync UNKNOWN_MEMBER_ID
      > join m1
        m1 <- join UNKNOWN_MEMBER_ID m1-1
-     > forgets m1
+     > crash m1
      > join m1
        m1 <- joined as m1-3 generation 3 range leader m1-3 members m1-3
      > sync m1 m1=0
@@ -95,7 +95,7 @@ describe('a group', () => {
     `);
   });
 
-  it('tells the leader alone of the members, a follower with the same metadata the same generation, and calls all for a leader that joins again', () => {
+  it('sends the member list only to the leader, and rebalances when the leader rejoins but not for an unchanged follower', () => {
     expect(
       play(`
         config delay=1
@@ -147,7 +147,7 @@ describe('a group', () => {
     `);
   });
 
-  it('elects the protocol that most like best of those that all can speak', () => {
+  it('elects the most preferred protocol that all members support', () => {
     expect(
       play(`
         config delay=1
@@ -189,7 +189,7 @@ describe('a group', () => {
     `);
   });
 
-  it('hands on assignments of the cooperative protocol without looking into them', () => {
+  it('passes cooperative assignments through without parsing them', () => {
     expect(
       play(`
         join m1 protocols=cooperative-sticky metadata=owned:none

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../../test/group-script.js';
 
 describe('a static member', () => {
-  it('restarts without a rebalance, takes over its assignment, and fences who it was', () => {
+  it('restarts without a rebalance, keeps its assignment and fences its old id', () => {
     expect(
       play(`
         join m1 static=i1
@@ -11,7 +11,7 @@ describe('a static member', () => {
         join m1
         sync m1 m1=0 m2=1
         sync m2
-        forgets m2
+        crash m2
         join m2 static=i2
         sync m2
         heartbeat m1
@@ -32,7 +32,7 @@ describe('a static member', () => {
        m1 <- assignment [0]
      > sync m2
        m2 <- assignment [1]
-     > forgets m2
+     > crash m2
      > join m2 static=i2
        writes group generation 2 range leader i1-1 i1-1=[0] i2-4=[1]
        m2 <- joined as i2-4 generation 2 range leader i1-1
@@ -49,15 +49,15 @@ describe('a static member', () => {
     `);
   });
 
-  it('that leads and restarts is told to keep the assignment where its version can hear it', () => {
+  it('that restarts as leader receives SkipAssignment if its version supports it', () => {
     expect(
       play(`
         join m1 static=i1
         sync m1 m1=0
-        forgets m1
+        crash m1
         join m1 v9
         sync m1
-        forgets m1
+        crash m1
         join m1
         sync m1`),
     ).toMatchInlineSnapshot(`
@@ -66,13 +66,13 @@ describe('a static member', () => {
      > sync m1 m1=0
        writes group generation 1 range leader i1-1 i1-1=[0]
        m1 <- assignment [0]
-     > forgets m1
+     > crash m1
      > join m1 v9
        writes group generation 1 range leader i1-2 i1-2=[0]
        m1 <- joined as i1-2 generation 1 range leader i1-2 members i1-2 skip assignment
      > sync m1
        m1 <- assignment [0]
-     > forgets m1
+     > crash m1
      > join m1
        writes group generation 1 range leader i1-3 i1-3=[0]
        m1 <- joined as i1-3 generation 1 range leader i1-2
@@ -81,7 +81,7 @@ describe('a static member', () => {
     `);
   });
 
-  it('that restarts during a rebalance lets the old one go and does not lose its place', () => {
+  it('that restarts during a rebalance fences its old id and keeps its position', () => {
     expect(
       play(`
         config delay=1
@@ -89,7 +89,7 @@ describe('a static member', () => {
         join m2 static=i2
         tick 2
         sync m2
-        forgets m2
+        crash m2
         join m2
         join m1
         sync m1 m1=0 m2=1
@@ -103,7 +103,7 @@ describe('a static member', () => {
        m1 <- joined as i1-1 generation 1 range leader i1-1 members i1-1 i2-2
        m2 <- joined as i2-2 generation 1 range leader i1-1
      > sync m2
-     > forgets m2
+     > crash m2
      > join m2
        m2 <- sync FENCED_INSTANCE_ID
      > join m1
@@ -117,7 +117,7 @@ describe('a static member', () => {
     `);
   });
 
-  it('does not leave when it is away, but when its session ends or somebody removes it', () => {
+  it('stays in the group until its session expires or it is removed', () => {
     expect(
       play(`
         config delay=1
@@ -168,7 +168,7 @@ describe('a static member', () => {
     `);
   });
 
-  it('with another protocol makes the group join again', () => {
+  it('triggers a rebalance when it rejoins with another protocol', () => {
     expect(
       play(`
         config delay=1
@@ -177,7 +177,7 @@ describe('a static member', () => {
         tick 2
         sync m1 m1=0 m2=1
         sync m2
-        forgets m2
+        crash m2
         join m2 protocols=sticky
         heartbeat m1
         join m1 protocols=range,sticky
@@ -196,7 +196,7 @@ describe('a static member', () => {
        m1 <- assignment [0]
      > sync m2
        m2 <- assignment [1]
-     > forgets m2
+     > crash m2
      > join m2 protocols=sticky
      > heartbeat m1
        m1 <- heartbeat REBALANCE_IN_PROGRESS
@@ -211,18 +211,18 @@ describe('a static member', () => {
     `);
   });
 
-  it('with other topics makes the group join again, with another memory of what it owned it does not', () => {
+  it('triggers a rebalance when its topics change, but not when only its owned partitions do', () => {
     expect(
       play(`
         join m1 static=i1 topics=t
         sync m1 m1=0
-        forgets m1
+        crash m1
         join m1 topics=u,t
         sync m1 m1=0,1
         join m2 static=i2 metadata=owned:none
         join m1 topics=u,t
         sync m1 m1=0 m2=1
-        forgets m2
+        crash m2
         join m2 metadata=owned:1
         heartbeat m1`),
     ).toMatchInlineSnapshot(`
@@ -231,7 +231,7 @@ describe('a static member', () => {
      > sync m1 m1=0
        writes group generation 1 range leader i1-1 i1-1=[0]
        m1 <- assignment [0]
-     > forgets m1
+     > crash m1
      > join m1 topics=u,t
        m1 <- joined as i1-2 generation 2 range leader i1-2 members i1-2
      > sync m1 m1=0,1
@@ -244,7 +244,7 @@ describe('a static member', () => {
      > sync m1 m1=0 m2=1
        writes group generation 3 range leader i1-2 i1-2=[0] i2-3=[1]
        m1 <- assignment [0]
-     > forgets m2
+     > crash m2
      > join m2 metadata=owned:1
        writes group generation 3 range leader i1-2 i1-2=[0] i2-5=[1]
        m2 <- joined as i2-5 generation 3 range leader i1-2

@@ -1,9 +1,9 @@
 import type { ReplicatedState } from '@trunkline/kernel';
 import type { GroupRecord, StoredGroup, StoredMember, StoredOffset } from './group-records.js';
 
-/** A group as the log has it. */
+/** The stored state of one group. */
 export interface StoredEntry {
-  /** Null when the group has offsets only: a consumer that assigns its partitions itself. */
+  /** Null for an offsets-only group, whose consumers assign their partitions manually. */
   readonly group: StoredGroup | null;
   readonly offsets: ReadonlyMap<string, ReadonlyMap<number, StoredOffset>>;
   readonly offsetCount: number;
@@ -30,10 +30,10 @@ class Entry implements StoredEntry {
 }
 
 /**
- * The durable half of a shard: the groups and offsets that the log says. `replay` alone changes it.
+ * The durable state of a shard: the groups and offsets in its log. Only `replay` changes it.
  *
- * Replaying a record twice, or a later record before an earlier one of the same key was replayed a second time, gives
- * the same state: each record says the whole value of its key.
+ * Each record contains the complete value of its key, so replaying a snapshot on top of the records that it summarises
+ * leaves the state unchanged.
  */
 export class StoredGroups implements ReplicatedState<GroupRecord> {
   readonly #entries = new Map<string, Entry>();
@@ -55,12 +55,12 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
     return this.#entries.keys();
   }
 
-  /** Groups, those with offsets only included. */
+  /** The number of groups, including offsets-only groups. */
   get size(): number {
     return this.#entries.size;
   }
 
-  /** Keys that have a value. */
+  /** The number of keys that have a value. */
   get records(): number {
     return this.#records;
   }
@@ -75,7 +75,7 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
     }
   }
 
-  /** The whole state as records. Must be read to its end before the next replay that changes something. */
+  /** Yields the complete state as records. Consume it fully before the next replay that changes the state. */
   *snapshot(): Generator<GroupRecord> {
     for (const [groupId, { group, offsets }] of this.#entries) {
       if (group !== null) yield { kind: 'group', groupId, value: group };
@@ -86,16 +86,16 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
   }
 
   #apply(entry: Entry, record: GroupRecord): void {
-    const before = weight(entry);
+    const before = recordCount(entry);
     if (record.kind === 'group') entry.group = record.value;
     else if (record.value === null) entry.removeOffset(record.topic, record.partition);
     else entry.setOffset(record.topic, record.partition, record.value);
-    const after = weight(entry);
+    const after = recordCount(entry);
     this.#records += after - before;
     if (after === 0) this.#entries.delete(record.groupId);
   }
 }
 
-function weight(entry: Entry): number {
+function recordCount(entry: Entry): number {
   return entry.offsetCount + (entry.group === null ? 0 : 1);
 }

@@ -1,13 +1,13 @@
 import { ApiError } from '@trunkline/kernel';
 import { ConsumerProtocolSubscription, Reader } from '@trunkline/protocol';
 
-/** The protocol type of consumers. Only theirs is looked into, and only to know which topics they subscribe to. */
+/** The protocol type of consumers. Only their metadata is parsed, and only to find the subscribed topics. */
 export const CONSUMER_PROTOCOL_TYPE = 'consumer';
 
 /**
- * The topics of a consumer's subscription, or undefined when the bytes are none.
+ * Returns the topics of a consumer subscription, or undefined if the bytes are not a valid subscription.
  *
- * Reads version 0's fields, which begin every later version; what follows is not looked at. Never throws.
+ * It reads only the version 0 fields, which every later version starts with. Invalid bytes never throw.
  */
 export function subscribedTopics(metadata: Uint8Array): readonly string[] | undefined {
   try {
@@ -20,7 +20,7 @@ export function subscribedTopics(metadata: Uint8Array): readonly string[] | unde
   }
 }
 
-/** The topics of all subscriptions together, or undefined when one of them cannot be read. */
+/** Returns the union of the subscribed topics, or undefined if any subscription cannot be parsed. */
 export function unionOfTopics(subscriptions: Iterable<Uint8Array>): ReadonlySet<string> | undefined {
   const all = new Set<string>();
   for (const subscription of subscriptions) {

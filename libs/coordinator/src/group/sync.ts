@@ -1,16 +1,21 @@
 import type { Reply } from '../state-machine.js';
 import type { LiveGroup } from './live-group.js';
-import { answerSync, prepareRebalance, recordGroup, restartSession, syncError } from './rebalance.js';
+import { respondToSync, prepareRebalance, recordGroup, restartSession, syncError } from './rebalance.js';
 import type { GroupError, SyncAnswer, SyncRequest } from './requests.js';
-import type { Turn } from './turn.js';
+import type { DecisionContext } from './decision-context.js';
 
 const NO_BYTES = new Uint8Array(0);
 
-/** A member asks for its assignment; the leader brings everybody's. */
-export function decideSync(turn: Turn, group: LiveGroup, request: SyncRequest, reply: Reply<SyncAnswer>): void {
-  const error = syncRefused(group, request);
+/** Handles SyncGroup: a member requests its assignment, and the leader supplies the assignments of all members. */
+export function decideSync(
+  context: DecisionContext,
+  group: LiveGroup,
+  request: SyncRequest,
+  reply: Reply<SyncAnswer>,
+): void {
+  const error = validateSync(group, request);
   if (error !== 'NONE') {
-    turn.answer(reply, syncError(error));
+    context.respond(reply, syncError(error));
     return;
   }
   const { memberId } = request;
@@ -18,16 +23,16 @@ export function decideSync(turn: Turn, group: LiveGroup, request: SyncRequest, r
   group.pendingSync.delete(memberId);
   if (group.pendingSync.size === 0) group.syncDeadlineMs = undefined;
   if (group.phase === 'Stable') {
-    const assignment = turn.stored.member(group.groupId, memberId)?.assignment ?? NO_BYTES;
-    turn.answer(reply, { error: 'NONE', protocolType: group.protocolType, protocol: group.protocol, assignment });
+    const assignment = context.stored.member(group.groupId, memberId)?.assignment ?? NO_BYTES;
+    context.respond(reply, { error: 'NONE', protocolType: group.protocolType, protocol: group.protocol, assignment });
     return;
   }
-  answerSync(turn, member, syncError('REBALANCE_IN_PROGRESS')); // It asked twice: the later one counts.
+  respondToSync(context, member, syncError('REBALANCE_IN_PROGRESS')); // A retry supersedes the parked request.
   member.awaitingSync = reply;
-  if (group.leader === memberId) becomeStable(turn, group, request);
+  if (group.leader === memberId) becomeStable(context, group, request);
 }
 
-function syncRefused(group: LiveGroup, request: SyncRequest): GroupError {
+function validateSync(group: LiveGroup, request: SyncRequest): GroupError {
   if (group.phase === 'Empty') return 'UNKNOWN_MEMBER_ID';
   const error = group.check(request.memberId, request.instanceId);
   if (error !== 'NONE') return error;
@@ -38,28 +43,28 @@ function syncRefused(group: LiveGroup, request: SyncRequest): GroupError {
   return group.phase === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE';
 }
 
-function differs(asked: string | null, has: string | null): boolean {
-  return asked !== null && has !== null && asked !== has;
+function differs(requested: string | null, current: string | null): boolean {
+  return requested !== null && current !== null && requested !== current;
 }
 
-/** Records the generation with its assignments, and answers all who wait for theirs. */
-function becomeStable(turn: Turn, group: LiveGroup, request: SyncRequest): void {
+/** Writes the generation with its assignments, and responds to all parked SyncGroup requests. */
+function becomeStable(context: DecisionContext, group: LiveGroup, request: SyncRequest): void {
   const assignments = new Map(request.assignments.map(({ memberId, assignment }) => [memberId, assignment]));
   const assignmentOf = (memberId: string): Uint8Array => assignments.get(memberId) ?? NO_BYTES;
   let bytes = group.protocolBytes;
   for (const memberId of group.members.keys()) bytes += assignmentOf(memberId).byteLength;
-  if (bytes > turn.config.groupRecordBytesMax) {
-    for (const member of group.members.values()) answerSync(turn, member, syncError('UNKNOWN_SERVER_ERROR'));
-    prepareRebalance(turn, group);
+  if (bytes > context.config.groupRecordBytesMax) {
+    for (const member of group.members.values()) respondToSync(context, member, syncError('UNKNOWN_SERVER_ERROR'));
+    prepareRebalance(context, group);
     return;
   }
-  group.enter('Stable', turn.now.wallMs);
-  recordGroup(turn, group, assignmentOf);
+  group.enter('Stable', context.now.wallMs);
+  recordGroup(context, group, assignmentOf);
   const { protocolType, protocol } = group;
   for (const member of group.members.values()) {
     if (member.awaitingSync === undefined) continue;
     const assignment = assignmentOf(member.memberId);
-    answerSync(turn, member, { error: 'NONE', protocolType, protocol, assignment });
-    restartSession(turn, member);
+    respondToSync(context, member, { error: 'NONE', protocolType, protocol, assignment });
+    restartSession(context, member);
   }
 }

@@ -15,34 +15,34 @@ import {
 } from '@trunkline/coordinator';
 import { ManualClock } from '@trunkline/testing';
 import { subscription } from './group-script.js';
-import { GroupLaws } from './group-laws.js';
+import { GroupInvariants } from './group-invariants.js';
 import { MemoryShardLog } from './memory-shard-log.js';
 
 export const PARTITIONS = 6;
 const GROUP = 'g';
 
-/** Lets every promise that can go on go on. */
+/** Runs the pending promise callbacks. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 24; turn++) await Promise.resolve();
+  for (let round = 0; round < 24; round++) await Promise.resolve();
 }
 
-/** Who a client is to the coordinator. */
+/** The identity that a client claims in its requests. */
 export interface Claim {
   readonly generation: number;
   readonly memberId: string;
   readonly instanceId: string | null;
 }
 
-/** A consumer as clients are: joins, syncs, beats, commits, and believes what it is told. */
+/** A simulated consumer. It joins, syncs, sends heartbeats and commits, and trusts every response. */
 export class Client {
   state: 'out' | 'joined' | 'stable' | 'gone' = 'out';
   claim: Claim;
-  /** The leader's to assign. */
+  /** The members to assign partitions to. Empty unless this client is the leader. */
   members: readonly string[] = [];
   assigned: readonly number[] = [];
   waiting = false;
-  /** Answers to an earlier life are nobody's. */
-  life = 0;
+  /** Incremented on each restart, so that responses to an earlier incarnation are ignored. */
+  incarnation = 0;
 
   constructor(
     readonly name: string,
@@ -51,9 +51,9 @@ export class Client {
     this.claim = { generation: -1, memberId: '', instanceId };
   }
 
-  /** The process dies, and is started again, knowing nothing. */
-  reborn(): void {
-    this.life += 1;
+  /** Restarts the client without any state. */
+  restart(): void {
+    this.incarnation += 1;
     this.waiting = false;
     this.forget();
   }
@@ -71,13 +71,13 @@ export class Client {
 }
 
 /**
- * A shard with its runtime, a log that can be slow, fail and lose what was not committed, and clients: all that may
- * happen to a group, one action at a time, against {@link GroupLaws}.
+ * Simulates a shard, its clients, and a log that can stall, fail and lose uncommitted records. Actions run one at a
+ * time and are checked against {@link GroupInvariants}.
  */
-export class GroupWorld {
+export class GroupSimulation {
   readonly clock = new ManualClock();
   readonly log = new MemoryShardLog();
-  readonly laws = new GroupLaws();
+  readonly invariants = new GroupInvariants();
   readonly clients: readonly Client[] = [
     new Client('d1', null),
     new Client('d2', null),
@@ -85,13 +85,13 @@ export class GroupWorld {
     new Client('s2', 'i2'),
   ];
   readonly oldClaims: Claim[] = [];
-  /** Laws that were broken while an answer was taken in. */
-  readonly faults: Error[] = [];
-  runtime = this.#make();
+  /** The invariant violations that were found while responses were handled. */
+  readonly violations: Error[] = [];
+  runtime = this.#createRuntime();
   #ids = 0;
   #commits = 0;
 
-  #make(): ShardRuntime<GroupInput, GroupRecord, GroupShard> {
+  #createRuntime(): ShardRuntime<GroupInput, GroupRecord, GroupShard> {
     return new ShardRuntime({
       name: 'shard',
       config: { ...DEFAULT_SHARD_RUNTIME_CONFIG, snapshotBytesMin: 2_000 },
@@ -108,12 +108,12 @@ export class GroupWorld {
     return this;
   }
 
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     this.clock.advance(ms);
     await settle();
   }
 
-  /** The oldest append that waits is committed. */
+  /** Commits the oldest pending append. */
   async commitAppend(): Promise<void> {
     if (this.log.waiting.length > 0) this.log.commit();
     await settle();
@@ -121,28 +121,28 @@ export class GroupWorld {
 
   async failAppend(): Promise<void> {
     if (this.log.waiting.length > 0) this.log.fail(new ApiError('KAFKA_STORAGE_ERROR', 'planned'));
-    this.laws.restarted();
+    this.invariants.restarted();
     await settle();
   }
 
-  /** The broker dies and comes back; `kept` of the records that were not committed are in the log all the same. */
+  /** Restarts the broker. The first `kept` uncommitted records survive in the log. */
   async restart(kept: number): Promise<void> {
     this.runtime.close();
     const uncommitted = this.log.waiting.reduce((sum, { records }) => sum + records.length, 0);
     this.log.records.splice(this.log.records.length - uncommitted + Math.min(kept, uncommitted));
     this.log.waiting.length = 0;
-    this.laws.restarted();
-    this.runtime = this.#make();
+    this.invariants.restarted();
+    this.runtime = this.#createRuntime();
     await this.runtime.load();
     await settle();
   }
 
-  /** The client does what a client in its place does next. */
-  async step(client: Client, liking: number): Promise<void> {
+  /** Sends the client's next request. */
+  async step(client: Client, choice: number): Promise<void> {
     if (client.waiting) return;
     if (client.state === 'out') this.#join(client);
     else if (client.state === 'joined') this.#sync(client);
-    else if (client.state === 'stable' && liking % 2 === 0) this.#commit(client, client.claim, client.assigned);
+    else if (client.state === 'stable' && choice % 2 === 0) this.#commit(client, client.claim, client.assigned);
     else if (client.state === 'stable') this.#heartbeat(client);
     await settle();
   }
@@ -151,11 +151,11 @@ export class GroupWorld {
     if (client.waiting || client.state !== 'stable') return;
     const { claim } = client;
     const { memberId, instanceId } = claim;
-    this.#ask<LeaveAnswer>(
+    this.#send<LeaveAnswer>(
       client,
       (reply) => ({ kind: 'leave', request: { groupId: GROUP, members: [{ memberId, instanceId }] }, reply }),
       ({ members }) => {
-        if (members[0]?.error === 'NONE') this.laws.left(memberId);
+        if (members[0]?.error === 'NONE') this.invariants.left(memberId);
         client.forget();
       },
     );
@@ -164,11 +164,11 @@ export class GroupWorld {
 
   async crash(client: Client): Promise<void> {
     this.oldClaims.push(client.claim);
-    client.reborn();
+    client.restart();
     await settle();
   }
 
-  /** Somebody who was a member once, and does not know that it is none any more, commits. */
+  /** Sends a commit from a former member that does not know it was removed. */
   async zombie(which: number): Promise<void> {
     const claim = this.oldClaims.at(-1 - (which % Math.max(1, this.oldClaims.length)));
     if (claim === undefined || claim.generation < 0) return;
@@ -191,22 +191,22 @@ export class GroupWorld {
       mayBeToldToSkip: true,
       freshId: String(++this.#ids),
     };
-    this.#ask<JoinAnswer>(
+    this.#send<JoinAnswer>(
       client,
       (reply) => ({ kind: 'join', request, reply }),
-      (answer) => this.#joined(client, answer),
+      (response) => this.#joined(client, response),
     );
   }
 
-  #joined(client: Client, answer: JoinAnswer): void {
-    if (answer.error === 'MEMBER_ID_REQUIRED') client.claim = { ...client.claim, memberId: answer.memberId };
-    else if (answer.error !== 'NONE') this.#refused(client, answer.error);
+  #joined(client: Client, response: JoinAnswer): void {
+    if (response.error === 'MEMBER_ID_REQUIRED') client.claim = { ...client.claim, memberId: response.memberId };
+    else if (response.error !== 'NONE') this.#onError(client, response.error);
     else {
       this.oldClaims.push(client.claim);
-      client.claim = { ...client.claim, generation: answer.generation, memberId: answer.memberId };
-      client.members = answer.skipAssignment ? [] : answer.members.map(({ memberId }) => memberId);
+      client.claim = { ...client.claim, generation: response.generation, memberId: response.memberId };
+      client.members = response.skipAssignment ? [] : response.members.map(({ memberId }) => memberId);
       client.state = 'joined';
-      this.laws.joined(client.claim);
+      this.invariants.joined(client.claim);
     }
   }
 
@@ -221,24 +221,24 @@ export class GroupWorld {
       assignment: new TextEncoder().encode(JSON.stringify({ syncId, partitions: shares[at] })),
     }));
     const request = { groupId: GROUP, ...claim, protocolType: 'consumer', protocol: 'range', assignments };
-    this.#ask<SyncAnswer>(
+    this.#send<SyncAnswer>(
       client,
       (reply) => ({ kind: 'sync', request, reply }),
       ({ error, assignment }) => {
-        if (error !== 'NONE') return this.#refused(client, error);
+        if (error !== 'NONE') return this.#onError(client, error);
         const text = new TextDecoder().decode(assignment);
-        client.assigned = this.laws.assigned(claim, text === '' ? undefined : JSON.parse(text));
+        client.assigned = this.invariants.assigned(claim, text === '' ? undefined : JSON.parse(text));
         client.state = 'stable';
       },
     );
   }
 
   #heartbeat(client: Client): void {
-    this.#ask<GroupError>(
+    this.#send<GroupError>(
       client,
       (reply) => ({ kind: 'heartbeat', request: { groupId: GROUP, ...client.claim }, reply }),
       (error) => {
-        if (error !== 'NONE') this.#refused(client, error);
+        if (error !== 'NONE') this.#onError(client, error);
       },
     );
   }
@@ -254,38 +254,38 @@ export class GroupWorld {
       leaderEpoch: -1,
       metadata: '',
     }));
-    const attempt = this.laws.commits(claim, number, partitions);
+    const attempt = this.invariants.commits(claim, number, partitions);
     const request = { groupId: GROUP, ...claim, unknownGroup: 'ILLEGAL_GENERATION' as const, retentionMs: -1, offsets };
-    this.#ask<CommitAnswer>(
+    this.#send<CommitAnswer>(
       client,
       (reply) => ({ kind: 'commit', request, reply }),
       ({ error }) => {
         if (error === 'NONE') attempt.accepted();
-        else if (client !== undefined) this.#refused(client, error);
+        else if (client !== undefined) this.#onError(client, error);
       },
     );
   }
 
-  #refused(client: Client, error: GroupError): void {
+  #onError(client: Client, error: GroupError): void {
     const isUnknown = error === 'UNKNOWN_MEMBER_ID' || error === 'FENCED_INSTANCE_ID';
     if (isUnknown) client.forget();
     else client.rejoin();
   }
 
-  /** A request without a client is sent, and its answer checked all the same. */
-  #ask<Answer>(
+  /** Sends a request. Its response is also checked if there is no client. */
+  #send<Result>(
     client: Client | undefined,
-    make: (reply: (answer: Answer) => void) => GroupInput,
-    answered: (answer: Answer) => void,
+    createInput: (reply: (response: Result) => void) => GroupInput,
+    onResponse: (response: Result) => void,
   ): void {
-    const life = client?.life;
-    const isMine = (): boolean => client === undefined || client.life === life;
+    const incarnation = client?.incarnation;
+    const isMine = (): boolean => client === undefined || client.incarnation === incarnation;
     if (client !== undefined) client.waiting = true;
-    this.runtime.submit<Answer>(make).then(
-      (answer) => {
+    this.runtime.submit<Result>(createInput).then(
+      (response) => {
         if (!isMine()) return;
         if (client !== undefined) client.waiting = false;
-        this.#taken(() => answered(answer));
+        this.#collectViolations(() => onResponse(response));
       },
       (reason: unknown) => {
         if (!(reason instanceof ApiError)) throw reason;
@@ -296,21 +296,21 @@ export class GroupWorld {
     );
   }
 
-  #taken(take: () => void): void {
+  #collectViolations(take: () => void): void {
     try {
       take();
     } catch (reason) {
-      this.faults.push(asError(reason));
+      this.violations.push(asError(reason));
     }
   }
 
-  /** No more faults: everybody does what it should. Resolves when all are in one stable generation, or time is over. */
-  async calm(): Promise<boolean> {
+  /** Stops injecting faults and runs all clients. Resolves to whether they reach one stable generation in time. */
+  async stabilise(): Promise<boolean> {
     this.log.held = false;
     while (this.log.waiting.length > 0) await this.commitAppend();
     for (let second = 0; second < 120; second++) {
-      for (const client of this.clients) for (let turn = 0; turn < 3; turn++) await this.step(client, 1);
-      await this.pass(1_000);
+      for (const client of this.clients) for (let round = 0; round < 3; round++) await this.step(client, 1);
+      await this.advance(1_000);
       if (this.#isSettled()) return true;
     }
     return false;

@@ -1,38 +1,37 @@
 import { invariant } from '@trunkline/kernel';
-import type { Claim } from './group-world.js';
+import type { Claim } from './group-simulation.js';
 
-/** An assignment as a leader of the world wrote it. */
+/** An assignment as a simulated group leader encodes it. */
 interface Assignment {
   readonly syncId: number;
   readonly partitions: readonly number[];
 }
 
 /**
- * What must hold of a group, seen from outside: what was handed out, what was accepted.
- *
- * NoDoubleAssignment, monotone generations, and no commit of a fenced member (05-reliability B.1d).
+ * Checks a group's invariants from the clients' point of view: no partition is assigned twice in one generation,
+ * generations never decrease, and no commit of a fenced member is accepted.
  */
-export class GroupLaws {
+export class GroupInvariants {
   /** The one set of assignments that a generation may have. */
   readonly #syncOf = new Map<number, number>();
-  /** Who owns a partition in a generation: a member id, and the static member that it stands for. */
+  /** The owner of each partition in each generation: the instance id of a static member, or else the member id. */
   readonly #owners = new Map<string, string>();
   readonly #memberOf = new Map<string, string>();
   readonly #left = new Set<string>();
   readonly #acknowledged = new Map<number, number>();
   readonly #sent = new Map<number, Set<number>>();
   #highestAssigned = -1;
-  /** Highest generation that anybody was told of since the coordinator has been up. */
-  #highestTold = -1;
+  /** The highest generation in any JoinGroup response since the coordinator started. */
+  #highestAnnounced = -1;
 
-  /** What was in progress is forgotten; what was handed out holds. */
+  /** A restart discards the generation in progress. Assignments that were already sent stay valid. */
   restarted(): void {
-    this.#highestTold = this.#highestAssigned;
+    this.#highestAnnounced = this.#highestAssigned;
   }
 
   joined({ generation, memberId, instanceId }: Claim): void {
     invariant(generation >= this.#highestAssigned, `generation ${generation} comes after ${this.#highestAssigned}`);
-    this.#highestTold = Math.max(this.#highestTold, generation);
+    this.#highestAnnounced = Math.max(this.#highestAnnounced, generation);
     if (instanceId !== null) this.#memberOf.set(instanceId, memberId);
   }
 
@@ -40,7 +39,7 @@ export class GroupLaws {
     this.#left.add(memberId);
   }
 
-  /** Gives the partitions that the member may take its own now. */
+  /** Checks an assignment and returns the partitions that the member now owns. */
   assigned({ generation, memberId, instanceId }: Claim, assignment: Assignment | undefined): readonly number[] {
     invariant(
       generation >= this.#highestAssigned,
@@ -60,10 +59,10 @@ export class GroupLaws {
     return assignment.partitions;
   }
 
-  /** A commit sets out; the answer will tell whether it may have been accepted. */
+  /** Registers a commit when it is sent. Call `accepted` if its response has no error. */
   commits(claim: Claim, offset: number, partitions: readonly number[]): { accepted(): void } {
     const isFenced =
-      claim.generation < this.#highestTold ||
+      claim.generation < this.#highestAnnounced ||
       this.#left.has(claim.memberId) ||
       (claim.instanceId !== null && this.#memberOf.get(claim.instanceId) !== claim.memberId);
     for (const partition of partitions) {
@@ -72,7 +71,7 @@ export class GroupLaws {
     }
     return {
       accepted: () => {
-        invariant(!isFenced, `a commit of ${claim.memberId} in generation ${claim.generation} is refused`);
+        invariant(!isFenced, `a commit of ${claim.memberId} in generation ${claim.generation} is rejected`);
         for (const partition of partitions) {
           this.#acknowledged.set(partition, Math.max(offset, this.#acknowledged.get(partition) ?? 0));
         }
@@ -80,12 +79,12 @@ export class GroupLaws {
     };
   }
 
-  /** Nothing acknowledged is lost, and nothing is there that nobody sent. */
+  /** Checks that no acknowledged offset is lost, and that each stored offset was sent by a client. */
   committed(offsets: ReadonlyMap<number, number>): void {
     for (const [partition, offset] of this.#acknowledged) {
       const found = offsets.get(partition) ?? -1;
-      invariant(found >= offset, `partition ${partition} stands at ${found}, ${offset} was acknowledged`);
-      invariant(this.#sent.get(partition)?.has(found) === true, `offset ${found} of ${partition} was sent by somebody`);
+      invariant(found >= offset, `partition ${partition} is at ${found}, and ${offset} was acknowledged`);
+      invariant(this.#sent.get(partition)?.has(found) === true, `offset ${found} of ${partition} was sent by a client`);
     }
   }
 }

@@ -4,12 +4,11 @@ import type { GroupRecord } from './group-records.js';
 import type { StoredGroups } from './stored-groups.js';
 
 /**
- * One decision in the making: what it may read, and what it comes to.
+ * The context of one decision: the state it may read, and the records and responses it produces.
  *
- * Replies are kept until the records are committed, so it does not matter whether a function answers before or after
- * it records.
+ * Responses are held until the records are committed, so the order of `record` and `respond` calls does not matter.
  */
-export class Turn implements Step<GroupRecord> {
+export class DecisionContext implements Step<GroupRecord> {
   readonly records: GroupRecord[] = [];
   readonly replies: (() => void)[] = [];
 
@@ -23,7 +22,7 @@ export class Turn implements Step<GroupRecord> {
     this.records.push(record);
   }
 
-  answer<Answer>(reply: Reply<Answer>, answer: Answer): void {
-    this.replies.push(() => reply(answer));
+  respond<Result>(reply: Reply<Result>, response: Result): void {
+    this.replies.push(() => reply(response));
   }
 }
