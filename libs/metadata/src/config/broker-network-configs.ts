@@ -71,6 +71,27 @@ const LIMITS: readonly ConfigDefinition[] = [
       check: atLeast(-1),
     },
   ),
+  define(
+    'trunkline.request.max.heap.bytes',
+    'LONG',
+    '-1',
+    'Estimated heap that one decoded request may take; a larger one closes the connection. -1: derived from max.partitions.',
+    { check: atLeast(-1) },
+  ),
+  define(
+    'trunkline.producer.state.max.entries',
+    'LONG',
+    '-1',
+    'Producer and partition pairs remembered for idempotence, across all partitions. -1: derived from the heap size.',
+    { check: atLeast(-1) },
+  ),
+  define(
+    'trunkline.group.state.max.bytes',
+    'LONG',
+    '-1',
+    'Estimated heap for committed offsets, and the same again for group members. -1: derived from the heap size.',
+    { check: atLeast(-1) },
+  ),
   define('queued.max.requests', 'INT', '500', 'Requests in work before reading pauses.', { check: atLeast(1) }),
   define(
     'max.connections',
