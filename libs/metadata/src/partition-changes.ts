@@ -30,6 +30,8 @@ export interface PartitionWish {
   /** Replicas that may have lost what they had: they leave ISR and ELR (C40). */
   readonly unclean?: ReadonlySet<NodeId>;
   readonly election?: Election;
+  /** Starts a new leader epoch even if the leader stays, which fences every request of the current one. */
+  readonly bumpsLeaderEpoch?: boolean;
 }
 
 /** What the world around a partition allows. */
@@ -76,7 +78,7 @@ export function changePartition(
   const wished = targetOf(partition, wish, rules);
   const { leader, isUnclean } = elected(partition, wished, wish.election ?? 'online', rules);
   const target = withLeader(wished, leader, isUnclean, rules);
-  const leadership = leadershipChange(partition, target, leader);
+  const leadership = wish.bumpsLeaderEpoch === true ? leader : leadershipChange(partition, target, leader);
   const recovery = isUnclean ? LEADER_RECOVERY_STATES.recovering : wish.leaderRecoveryState;
   const change: PartitionChangeRecord = {
     kind: 'partition-change',

@@ -1,5 +1,5 @@
 import { ApiError, type Decision, type NodeId, type Uuid } from '@trunkline/kernel';
-import { hasDirectory } from './directories.js';
+import { hasDirectory, RESERVED_DIRECTORIES } from './directories.js';
 import type { BrokerImage, TopicImage } from './image.js';
 import { PartitionRound, type ReplicationState } from './partition-round.js';
 import type { MetadataRecord } from './records.js';
@@ -55,6 +55,14 @@ function assign(
     return new ApiError('NOT_LEADER_OR_FOLLOWER', `broker ${broker.id} has no replica of ${topic.name}-${index}`);
   }
   const directories = new Map([[broker.id, directory]]);
+  if (directory === RESERVED_DIRECTORIES.lost) {
+    // The broker wants to replace or reopen its log. The replica leaves the ISR and the ELR unless no other one is in
+    // sync, and the new leader epoch keeps a delayed fetch of the old log from bringing it back.
+    const hasOther = partition.isr.some((id) => id !== broker.id);
+    const removal = hasOther ? { directories, unclean: new Set([broker.id]) } : {};
+    round.change(topic, partition, { ...removal, bumpsLeaderEpoch: true });
+    return undefined;
+  }
   const isr = hasDirectory(broker, directory) ? partition.isr : partition.isr.filter((id) => id !== broker.id);
   round.change(topic, partition, { directories, isr, election: round.electionOf(topic) });
   return undefined;
