@@ -13,6 +13,8 @@ export interface Played {
   readonly events: number;
   readonly virtualMs: number;
   readonly acknowledged: number;
+  /** How often each named fault took effect. */
+  readonly injected?: Readonly<Record<string, number>>;
   /** The last events, as text. */
   readonly lines: () => readonly string[];
 }

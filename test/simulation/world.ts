@@ -41,6 +41,11 @@ export class SimWorld {
   readonly #lines: { readonly atMs: number; readonly line: string | (() => string) }[] = [];
   #nowUs = 0;
   #order = 0;
+  #wallOffsetMs = 0;
+  /** How often each named fault took effect. */
+  readonly injected: Record<string, number> = {};
+  /** Every line that the product logged at level warn or error, with its fields. */
+  readonly warnings: string[] = [];
   #hash = 0x811c9dc5;
   /** Events that happened. */
   steps = 0;
@@ -77,7 +82,29 @@ export class SimWorld {
       (level: string) =>
       (message: string, fields?: LogFields): void =>
         this.#keep(() => `${who} ${level} ${message} ${fields === undefined ? '' : JSON.stringify(fields)}`);
-    return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
+    const warningAt =
+      (level: string) =>
+      (message: string, fields?: LogFields): void => {
+        this.warnings.push(`${message} ${JSON.stringify(fields ?? {})}`);
+        at(level)(message, fields);
+      };
+    return { debug: at('debug'), info: at('info'), warn: warningAt('warn'), error: warningAt('error') };
+  }
+
+  /** Whether one of the {@link warnings} from index `since` on contains `text`. */
+  hasWarning(text: string, since: number): boolean {
+    return this.warnings.slice(since).some((line) => line.includes(text));
+  }
+
+  /** Counts a fault that took effect, and adds it to the trace. */
+  recordFault(name: string, detail: string): void {
+    this.injected[name] = (this.injected[name] ?? 0) + 1;
+    this.note(`${name}: ${detail}`);
+  }
+
+  /** Moves every wall clock forward. Monotonic clocks and timers are not affected. */
+  advanceWallClock(ms: number): void {
+    this.#wallOffsetMs += ms;
   }
 
   #keep(line: string | (() => string)): void {
@@ -124,7 +151,7 @@ export class SimWorld {
   /** `rate`: how many of its milliseconds pass in one. */
   clockOf(life: Life, rate = 1): Clock {
     return {
-      nowMs: () => WALL_BEGIN_MS + Math.floor(this.nowMs * rate),
+      nowMs: () => WALL_BEGIN_MS + this.#wallOffsetMs + Math.floor(this.nowMs * rate),
       monotonicMs: () => this.nowMs * rate,
       after: (delayMs, run) => {
         const event = this.schedule((delayMs * 1000) / rate, 'timer', life, run);

@@ -4,6 +4,7 @@ import { History } from '../../e2e/cluster/history.js';
 import { SimHost } from '../system/host.js';
 import { committedOffsets } from '../system/looking.js';
 import { Hangs, Life, SimWorld } from '../world.js';
+import { checkClosedSegmentDamage } from './closed-segment-fault.js';
 import { GroupLedger, Member } from './group.js';
 import { ClusterNode, type ClusterParts, bootstrapOf } from './node.js';
 import { Keeper } from './keeper.js';
@@ -24,6 +25,7 @@ export interface ClusterResult {
   readonly events: number;
   readonly virtualMs: number;
   readonly acknowledged: number;
+  readonly injected: Readonly<Record<string, number>>;
   readonly lines: () => readonly string[];
 }
 
@@ -32,6 +34,8 @@ export const CLUSTER_STEPS_DEFAULT = 150;
 const BEGIN_MS_MAX = 30_000;
 /** Once nothing fails any more, everything that was asked for happens within so long. */
 const CALM_MS_MAX = 45_000;
+/** One seed in this many ends with a flipped bit in a closed segment. */
+const SEEDS_PER_DAMAGE = 5;
 const TOPICS_MAX = 4;
 const WRITERS_MAX = 3;
 const MEMBERS_MAX = 3;
@@ -89,15 +93,16 @@ class Cluster {
       await this.#begin();
       for (let step = 0; step < this.options.steps && this.#well(); step++) await this.#step();
       if (this.#well()) await this.#calm();
+      if (this.#well() && this.options.seed % SEEDS_PER_DAMAGE === 0) await this.#damageClosedSegment();
     } catch (reason) {
       this.#faults.push(reason instanceof Hangs ? `hangs: ${reason.message}` : `failed: ${String(reason)}`);
     }
     this.#well();
     for (const { host } of [...this.#writers, ...this.#readers, ...this.#members]) if (host.alive) host.crash(true);
     for (const node of this.#nodes) node.kill();
-    const { hash, steps: events, nowMs: virtualMs, lines } = this.#world;
+    const { hash, steps: events, nowMs: virtualMs, lines, injected } = this.#world;
     const acknowledged = this.#writers.reduce((sum, writer) => sum + writer.acknowledged, 0);
-    return { faults: this.#faults, hash, events, virtualMs, acknowledged, lines: () => lines };
+    return { faults: this.#faults, hash, events, virtualMs, acknowledged, injected, lines: () => lines };
   }
 
   /** Collects what does not hold. */
@@ -215,6 +220,17 @@ class Cluster {
     await this.#checkCommits();
     const names = new Set(last.map(({ host }) => host.name));
     this.#faults.push(...faultsOf(this.#history, names).map(({ kind, partition, text }) => `${kind} in ${partition}: ${text}`)); // prettier-ignore
+  }
+
+  async #damageClosedSegment(): Promise<void> {
+    const violations = await checkClosedSegmentDamage({
+      world: this.#world,
+      nodes: this.#nodes,
+      topics: this.#topics,
+      healthProblems: () => this.#unwhole(),
+      waitFor: (what, pending) => this.#until(what, pending, CALM_MS_MAX),
+    });
+    this.#faults.push(...violations);
   }
 
   #isWhole(): boolean {

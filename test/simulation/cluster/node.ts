@@ -4,10 +4,9 @@ import { firstDirectoryId, formatDirectory } from '@trunkline/metadata';
 import { compression, crc32c } from '@trunkline/platform';
 import { LinkClient, SimDisk, type SimNetwork, SimRandom } from '@trunkline/testing';
 import { Life, type SimWorld } from '../world.js';
-import { damageLog } from './damage.js';
+import { DATA_DIR, flipBitInActiveSegment } from '../segment-files.js';
 
 export const CLUSTER_ID = 'SimulationSimulationSA';
-const DATA_DIR = '/data';
 const PORT = 9092;
 /** How long the disk takes, in virtual microseconds. */
 const DISK_US = { usual: 300, sometimes: 20_000, sick: 150_000, sometimesPercent: 2 };
@@ -146,8 +145,9 @@ export class ClusterNode {
   damage(): void {
     const { world, voters } = this.parts;
     const spared = voters === 1 && this.id === 1 ? '__cluster_metadata-0' : undefined;
-    const where = damageLog(this.disk, DATA_DIR, world.dice, spared);
-    if (where !== undefined) world.note(`${this.name}: a bit changes, ${where}`);
+    const flipped = flipBitInActiveSegment(this.disk, world.dice, spared);
+    if (flipped === undefined) return;
+    world.recordFault('flipped bit in an active segment', `${this.name}, byte ${flipped.position} of ${flipped.path}`);
   }
 
   /** A connection from beside it, to look at it. */

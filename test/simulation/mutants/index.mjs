@@ -3,7 +3,8 @@
 // in `file`, `find` (which stands there once) is replaced `by` other words.
 import { CLIENTS } from './clients.mjs';
 import { QUORUM } from './quorum.mjs';
+import { RECOVERY } from './recovery.mjs';
 import { REPLICATION } from './replication.mjs';
 import { STORAGE } from './storage.mjs';
 
-export const MUTANTS = [...STORAGE, ...REPLICATION, ...QUORUM, ...CLIENTS];
+export const MUTANTS = [...STORAGE, ...REPLICATION, ...QUORUM, ...CLIENTS, ...RECOVERY];

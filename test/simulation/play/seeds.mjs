@@ -53,6 +53,7 @@ try {
 console.log(totals.table);
 const empty = runs > 1 ? totals.empty.map((area) => `${area}: nothing was acknowledged`) : [];
 for (const line of empty) console.log(line);
-const failed = totals.failures.length + differing.length + empty.length;
+for (const fault of totals.missingFaults) console.log(`${fault}: this fault was never injected`);
+const failed = totals.failures.length + differing.length + empty.length + totals.missingFaults.length;
 console.log(`${totals.seeds - totals.failures.length} passed, ${failed} failed`);
 process.exit(failed === 0 ? 0 : 1);

@@ -1,10 +1,28 @@
+/** Faults that depend on the state of a run, so that a change to the product could silently stop them from occurring. */
+const REQUIRED_FAULTS = {
+  cluster: ['flipped bit in an active segment', 'flipped bit in a closed segment'],
+  system: [
+    'partitions added',
+    'topic re-created',
+    'offsets expired',
+    'blocked event loop',
+    'flipped bit in a closed segment',
+  ],
+};
+const SEEDS_FOR_ALL_FAULTS = 100;
+
 /** What was played, area by area, and what did not hold. */
 export class Totals {
   #areas = new Map();
+  /** By simulation, how often each named fault took effect. */
+  #injected = new Map();
   /** One line each, which plays the seed again. */
   failures = [];
 
-  add({ area, seed, steps }, { faults, events, virtualMs, acknowledged }, tookMs) {
+  add({ area, seed, steps }, { faults, events, virtualMs, acknowledged, injected = {} }, tookMs) {
+    const counts = this.#injected.get(area) ?? {};
+    this.#injected.set(area, counts);
+    for (const [name, count] of Object.entries(injected)) counts[name] = (counts[name] ?? 0) + count;
     const sum = this.#areas.get(area) ?? { seeds: 0, failed: 0, events: 0, virtualMs: 0, acknowledged: 0, tookMs: 0 };
     this.#areas.set(area, sum);
     sum.seeds += 1;
@@ -29,6 +47,15 @@ export class Totals {
     return [...this.#areas].filter(([, { seeds, acknowledged }]) => acknowledged < seeds).map(([area]) => area);
   }
 
+  /** The required faults that never took effect, in simulations that ran enough seeds to expect all of them. */
+  get missingFaults() {
+    return Object.entries(REQUIRED_FAULTS)
+      .filter(([area]) => this.#areas.get(area)?.seeds >= SEEDS_FOR_ALL_FAULTS)
+      .flatMap(([area, names]) =>
+        names.filter((name) => !this.#injected.get(area)[name]).map((name) => `${area}: ${name}`),
+      );
+  }
+
   get seeds() {
     return [...this.#areas.values()].reduce((sum, { seeds }) => sum + seeds, 0);
   }
@@ -45,6 +72,10 @@ export class Totals {
       ];
       return `${area.padEnd(11)}${figures.map((figure) => figure.padStart(16)).join('  ')}`;
     });
+    for (const [area, counts] of this.#injected) {
+      const faults = Object.entries(counts).map(([name, count]) => `${name} (${count})`);
+      if (faults.length > 0) rows.push(`faults in ${area}: ${faults.join(', ')}`);
+    }
     return rows.join('\n');
   }
 }

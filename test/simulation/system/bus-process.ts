@@ -6,6 +6,7 @@ import { BOOTSTRAP, type SimHost } from './host.js';
 export const BUS_PARTITIONS = 2;
 export const DELIVERY_MS = 8_000;
 
+export const SESSION_TIMEOUT_MS = 3_000;
 const DRAIN_MS = 3_000;
 /** Draining waits for handlers, for sends, and for the engine, each with its own limit. */
 const DRAINED_MS_MAX = 60_000;
@@ -35,6 +36,13 @@ export class BusProcess {
 
   get isLeaving(): boolean {
     return this.#isLeaving;
+  }
+
+  /** Empty if the bus is healthy or is shutting down. */
+  healthProblems(): string[] {
+    const health = this.#bus?.health();
+    if (this.#isLeaving || health?.status === 'up') return [];
+    return [`${this.host.name} is not up: ${JSON.stringify(health?.lanes ?? 'not started')}`];
   }
 
   /** Ends in order. */
@@ -87,7 +95,7 @@ export class BusProcess {
         connectTimeoutMs: 800,
         requestTimeoutMs: 2_000,
         deliveryTimeoutMs: DELIVERY_MS,
-        sessionTimeoutMs: 3_000,
+        sessionTimeoutMs: SESSION_TIMEOUT_MS,
         heartbeatMs: 300,
         rebalanceTimeoutMs: 4_000,
         revokeDeadlineMs: 2_000,
@@ -98,6 +106,6 @@ export class BusProcess {
       { network, random, clock: ports.clock },
     );
     const limits = { inboxPartitions: BUS_PARTITIONS, concurrency: 1 + world.dice.below(6) };
-    return new Bus({ service: this.service, engine, clock: ports.clock, random, limits });
+    return new Bus({ service: this.service, engine, clock: ports.clock, random, limits, logger: ports.logger });
   }
 }

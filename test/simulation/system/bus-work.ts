@@ -92,12 +92,7 @@ export class BusWork implements Work {
     history.ends.forEach((end, index) => {
       if (end > 0 && (this.#watch.committed[index] ?? -1) < end) open.push(`${JOBS_GROUP} commits ${end} of ${index}`);
     });
-    for (const { bus, host, isLeaving } of this.#all()) {
-      if (isLeaving) continue;
-      if (bus?.health().status !== 'up')
-        open.push(`${host.name} is up: ${JSON.stringify(bus?.health().lanes ?? 'no bus')}`);
-    }
-    return open;
+    return [...open, ...this.#all().flatMap((process) => process.healthProblems())];
   }
 
   async check(client: SimClient): Promise<void> {

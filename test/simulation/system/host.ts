@@ -48,6 +48,18 @@ export class SimHost {
     return this.world.pause(ms * 1000, 'work', this.life);
   }
 
+  /** Runs no timer or I/O of this process for `ms`, like a synchronous computation. Does nothing if it is already blocked. */
+  async blockEventLoop(ms: number): Promise<void> {
+    const { world, network, life, name } = this;
+    if (network.machine(name).isPaused) return;
+    world.recordFault('blocked event loop', `${name} for ${ms} ms`);
+    world.hold(life);
+    network.pause(name);
+    await world.pause(ms * 1000, 'event loop resumes', new Life());
+    world.resume(life);
+    network.resume(name);
+  }
+
   /** The process ends at once; `isLoud`: its system ends its connections. */
   crash(isLoud: boolean): void {
     this.world.note(`${this.name} ${isLoud ? 'is killed' : 'loses power'}`);

@@ -1,11 +1,14 @@
 import { SimNetwork } from '@trunkline/testing';
 import { SimClient, SimNode } from '../node.js';
 import { Hangs, Life, SimWorld } from '../world.js';
+import { BlockingJobWorkload } from './blocking-job-workload.js';
+import { checkClosedSegmentDamage } from './closed-segment-fault.js';
+import { OFFSET_EXPIRY_CONFIG, TopicChangeWorkload } from './topic-change-workload.js';
 import { BusWork } from './bus-work.js';
 import { BOOTSTRAP, BROKER } from './host.js';
 import { Weather } from './weather.js';
 import { TopicWork } from './topic-work.js';
-import type { Work } from './work.js';
+import type { SystemParts, Work } from './work.js';
 
 export interface SystemOptions {
   readonly seed: number;
@@ -22,6 +25,7 @@ export interface SystemResult {
   readonly virtualMs: number;
   readonly acknowledged: number;
   readonly handled: number;
+  readonly injected: Readonly<Record<string, number>>;
   readonly lines: () => readonly string[];
 }
 
@@ -35,6 +39,7 @@ const CHECK_MS_MAX = 120_000;
 const CONFIG = {
   listeners: `PLAINTEXT://${BOOTSTRAP}`,
   'group.min.session.timeout.ms': '1000',
+  ...OFFSET_EXPIRY_CONFIG,
 };
 
 /** Plays one seed: work and faults, then calm, then a look at everything that is left after a power cut. */
@@ -42,7 +47,20 @@ export async function simulateSystem(options: SystemOptions): Promise<SystemResu
   return new System(options).play();
 }
 
+/** Two kinds of workload run alone, because they move the wall clock or stall a group. The seed number selects them. */
+function createWorkloads(parts: SystemParts): readonly Work[] {
+  const { dice, seed } = parts.world;
+  if (seed % 5 === 0) return [new TopicChangeWorkload(parts)];
+  if (seed % 10 === 9) return [new BlockingJobWorkload(parts)];
+  const topics = dice.below(3);
+  return [
+    ...Array.from({ length: topics }, (_, index) => new TopicWork(parts, `t${index}`)),
+    ...(topics < 2 || dice.chance(50) ? [new BusWork(parts)] : []),
+  ];
+}
+
 class System {
+  readonly #parts: SystemParts;
   readonly #world: SimWorld;
   readonly #network: SimNetwork;
   readonly #node: SimNode;
@@ -62,11 +80,8 @@ class System {
     const surroundings = { network: () => this.#network.of(BROKER), config: CONFIG };
     this.#node = new SimNode(world, surroundings);
     const parts = { world, network: this.#network, node: this.#node };
-    const topics = world.dice.below(3);
-    this.#works = [
-      ...Array.from({ length: topics }, (_, index) => new TopicWork(parts, `t${index}`)),
-      ...(topics < 2 || world.dice.chance(50) ? [new BusWork(parts)] : []),
-    ];
+    this.#parts = parts;
+    this.#works = createWorkloads(parts);
     this.#weather = new Weather(world, this.#network, this.#node, () => this.#works.flatMap(({ hosts }) => hosts));
   }
 
@@ -77,6 +92,7 @@ class System {
       for (let step = 0; step < this.options.steps && this.#well(); step++) await this.#step();
       if (this.#well()) await this.#calm();
       if (this.#well()) await this.#check();
+      if (this.#well()) this.#faults.push(...(await checkClosedSegmentDamage(this.#parts)));
     } catch (reason) {
       this.#faults.push(reason instanceof Hangs ? `hangs: ${reason.message}` : `failed: ${String(reason)}`);
     }
@@ -92,6 +108,7 @@ class System {
       virtualMs,
       acknowledged: sum(({ acknowledgedCount }) => acknowledgedCount),
       handled: sum(({ handledCount }) => handledCount),
+      injected: this.#world.injected,
       lines: () => lines,
     };
   }
@@ -114,6 +131,7 @@ class System {
     if (die < 600) work.act();
     else if (die < 660) await this.#weather.change();
     else if (die < 690) await this.#world.run(dice.below(3_000));
+    else if (die < 710 && work.injectFault) await this.#world.settle('a fault', work.injectFault(), CHECK_MS_MAX);
     else await this.#world.run(dice.below(40));
   }
 

@@ -18,6 +18,8 @@ export interface Work {
   begin(): Promise<void>;
   /** Does something, or lets somebody come, go or crash; waits for nothing. */
   act(): void;
+  /** Injects a fault that is specific to this workload. The broker stays up until the promise settles. */
+  injectFault?(): Promise<void>;
   /** Looks at what the broker tells everybody. */
   look(): void;
   /** Nothing fails any more: whoever is needed is there. */

@@ -1,0 +1,65 @@
+// Bugs that undo the recovery from a changed topic, a blocked event loop or a damaged segment. See ./index.mjs for the format.
+export const RECOVERY = [
+  {
+    name: 'subscriptions ignore added partitions',
+    source: 'nothing may assume a constant partition count',
+    by: 'system',
+    changes: [
+      {
+        file: 'libs/engine-kafka/src/topic-watch.ts',
+        find: 'topic.partitions.length <= known.partitions.length',
+        by: 'true',
+      },
+    ],
+  },
+  {
+    name: 'a group that starts from the latest offset skips to the end of added partitions',
+    source: 'an added partition is read from its start',
+    by: 'system',
+    changes: [
+      { file: 'libs/engine-kafka/src/start-offsets.ts', find: "isNew(partition) ? 'earliest' : from", by: 'from' },
+    ],
+  },
+  {
+    name: 'subscriptions take a re-created topic for the old one',
+    source: 'state kept by topic name must not outlive the topic',
+    by: 'system',
+    changes: [{ file: 'libs/engine-kafka/src/topic-watch.ts', find: 'topicId !== topic.topicId', by: 'false' }],
+  },
+  {
+    name: 'a group restarts from expired offsets without a warning',
+    source: 'repeats after offset expiry are logged',
+    by: 'system',
+    changes: [{ file: 'libs/engine-kafka/src/expired-offsets.ts', find: 'old.length === 0', by: 'true' }],
+  },
+  {
+    name: 'redeliveries after a blocked event loop are not counted',
+    source: 'every redelivery is counted, bounded and logged',
+    by: 'system',
+    changes: [
+      { file: 'libs/engine-kafka/src/stall-detector.ts', find: 'durationMs >= this.sessionTimeoutMs / 2', by: 'false' },
+    ],
+  },
+  {
+    name: 'reads do not verify checksums',
+    source: 'damaged data is never served',
+    by: 'system',
+    changes: [{ file: 'libs/log/src/segment-read.ts', find: '!batch.checksumHolds(this.rules.crc32c)', by: 'false' }],
+  },
+  {
+    name: 'reads trust the base offset of a batch',
+    source: 'the checksum of a batch does not cover its base offset',
+    by: 'system',
+    changes: [
+      { file: 'libs/log/src/segment-read.ts', find: 'let error = this.#headerError(bytes, at);', by: 'let error;' },
+    ],
+  },
+  {
+    name: 'a leader sends damaged batches to its followers',
+    source: 'damaged data is never replicated',
+    by: 'cluster',
+    changes: [
+      { file: 'libs/log/src/segment-read.ts', find: 'error = this.#contentError(bytes, at, looksAhead);', by: '' },
+    ],
+  },
+];

@@ -1,0 +1,159 @@
+import { type Message, queue, text } from '@trunkline/bus';
+import { NoAnswer, SimClient } from '../node.js';
+import { BusProcess, SESSION_TIMEOUT_MS } from './bus-process.js';
+import { SimHost } from './host.js';
+import { committedOffsets, partitionCount, wholeLog } from './looking.js';
+import type { SystemParts, Work } from './work.js';
+
+const reports = queue('reports', text(), { partitions: 1 });
+const GROUP = 'reports.workers';
+const DEAD_LETTERS = `${GROUP}.dead`;
+const BLOCKING_JOB = 'blocking:0';
+/** The engine dead-letters a job after five counted interruptions. */
+const COUNTED_RUNS_MAX = 5;
+
+/**
+ * A queue with one job that blocks its worker's event loop past the session timeout every time it runs.
+ *
+ * Every redelivery of that job must be logged and counted in `message.attempt`, and the job must end as done or as a dead
+ * letter after a bounded number of runs. All other jobs must be done, and none of them may be dead-lettered.
+ */
+export class BlockingJobWorkload implements Work {
+  readonly #violations: string[] = [];
+  readonly #producer: BusProcess;
+  readonly #workers: readonly BusProcess[];
+  readonly #acknowledged = new Set<string>();
+  readonly #done = new Set<string>();
+  /** The runs of the blocking job: the attempt of each, and the number of warnings logged before it. */
+  readonly #runs: { readonly attempt: number; readonly warnings: number }[] = [];
+  #isBlockingJobSent = false;
+  readonly #client: SimClient;
+  #isReadingOffset = false;
+  #committedOffset = -1;
+  #inFlight = 0;
+  #nextJob = 0;
+
+  constructor(private readonly parts: SystemParts) {
+    const { world, network } = parts;
+    this.#client = new SimClient(parts.node);
+    this.#producer = new BusProcess(new SimHost(world, network, 'reporter'), 'reporters', (bus) =>
+      bus.declare([reports]),
+    );
+    this.#workers = Array.from({ length: 1 + world.dice.below(2) }, (_, index) => {
+      const host = new SimHost(world, network, `report-worker${index}`);
+      return new BusProcess(host, 'workers', (bus) => {
+        bus.work(reports, (job, message) => this.#run(host, job, message));
+      });
+    });
+  }
+
+  get hosts(): readonly SimHost[] {
+    return this.#processes.map(({ host }) => host);
+  }
+
+  get acknowledgedCount(): number {
+    return this.#acknowledged.size;
+  }
+
+  get handledCount(): number {
+    return this.#done.size;
+  }
+
+  async begin(): Promise<void> {
+    while (this.#processes.some(({ bus }) => bus === undefined)) await this.#producer.host.pause(20);
+  }
+
+  act(): void {
+    if (this.parts.world.dice.chance(30)) this.#enqueue(`report:${this.#nextJob++}`);
+  }
+
+  async injectFault(): Promise<void> {
+    if (!this.#isBlockingJobSent) this.#enqueue(BLOCKING_JOB);
+    this.#isBlockingJobSent = true;
+  }
+
+  look(): void {
+    if (this.#isReadingOffset || !this.parts.node.up) return;
+    this.#isReadingOffset = true;
+    void committedOffsets(this.#client, GROUP, reports.name, 1)
+      .then(
+        (offsets) => (this.#committedOffset = offsets?.[0] ?? this.#committedOffset),
+        (reason: unknown) =>
+          reason instanceof NoAnswer || this.#violations.push(`cannot read offsets: ${String(reason)}`),
+      )
+      .finally(() => (this.#isReadingOffset = false));
+  }
+
+  calm(): void {
+    this.#enqueue(`report:${this.#nextJob++}`);
+  }
+
+  open(): string[] {
+    const left = [...this.#acknowledged].filter((job) => job !== BLOCKING_JOB && !this.#done.has(job));
+    return [
+      ...(this.#inFlight > 0 ? ['the producer has jobs in flight'] : []),
+      ...(left.length > 0 ? [`${left.length} jobs are not done, including ${left[0]}`] : []),
+      // The queue has one partition, and every acknowledged job takes one offset.
+      ...(this.#committedOffset < this.#acknowledged.size ? ['the workers have not committed every job'] : []),
+      ...this.#processes.flatMap((process) => process.healthProblems()),
+    ];
+  }
+
+  async check(client: SimClient): Promise<void> {
+    const hasDeadLetters = (await partitionCount(client, DEAD_LETTERS)) > 0;
+    const dead = hasDeadLetters ? (await wholeLog(client, DEAD_LETTERS, 0)).map(({ value }) => value) : [];
+    for (const job of dead) if (job !== BLOCKING_JOB) this.#violations.push(`${job} was dead-lettered`);
+    if (this.#acknowledged.has(BLOCKING_JOB) && !this.#done.has(BLOCKING_JOB) && !dead.includes(BLOCKING_JOB)) {
+      this.#violations.push('the blocking job is neither done nor a dead letter');
+    }
+  }
+
+  takeFaults(): string[] {
+    return [...this.#violations.splice(0), ...this.#processes.flatMap(({ faults }) => faults.splice(0))];
+  }
+
+  end(): void {
+    for (const host of this.hosts) if (host.alive) host.crash(true);
+  }
+
+  get #processes(): readonly BusProcess[] {
+    return [this.#producer, ...this.#workers];
+  }
+
+  #enqueue(job: string): void {
+    const { world } = this.parts;
+    this.#inFlight += 1;
+    void this.#producer
+      .bus!.enqueue(reports, job)
+      .then(
+        () => void this.#acknowledged.add(job),
+        (reason: unknown) => world.note(`${job} failed: ${String(reason)}`),
+      )
+      .finally(() => (this.#inFlight -= 1));
+  }
+
+  async #run(host: SimHost, job: string, { attempt }: Message): Promise<void> {
+    const { world } = this.parts;
+    world.note(`${host.name} starts ${job}, attempt ${attempt}`);
+    if (job === BLOCKING_JOB) {
+      this.#checkRedelivery(attempt);
+      await host.blockEventLoop(SESSION_TIMEOUT_MS + 500 + world.dice.below(1_000));
+    } else await host.pause(world.dice.below(8));
+    this.#done.add(job);
+  }
+
+  #checkRedelivery(attempt: number): void {
+    const { world } = this.parts;
+    const previous = this.#runs.at(-1);
+    this.#runs.push({ attempt, warnings: world.warnings.length });
+    if (previous === undefined) return;
+    const prefix = `the blocking job ran with attempts ${this.#runs.map((run) => run.attempt).join(', ')}`;
+    // The first run cannot be counted: the engine starts to record running jobs only after an interruption.
+    const isFirstRedelivery = this.#runs.length === 2;
+    if (attempt <= previous.attempt && !isFirstRedelivery)
+      this.#violations.push(`${prefix}: a redelivery was not counted`);
+    if (attempt > COUNTED_RUNS_MAX) this.#violations.push(`${prefix}: it should have been dead-lettered`);
+    if (!world.hasWarning('redeliver', previous.warnings))
+      this.#violations.push(`${prefix}: a redelivery was not logged`);
+  }
+}
