@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { type Codec, type PayloadIssue, invalidPayload, json } from '@trunkline/bus';
 import type { Type } from '@nestjs/common';
+import { plainToInstance } from 'class-transformer';
 import type { ValidationError } from 'class-validator';
 import { schemaOfClass } from './async-api/class-schema.js';
 import { ExposedNames } from './exposed-names.js';
@@ -19,7 +20,6 @@ const DEPTH_MAX = 16;
 export function dto<T extends object>(type: Type<T>): Codec<T> {
   // 250 files that only those pay for who have such classes; and they have loaded them for their decorators.
   const load = createRequire(import.meta.url);
-  const { plainToInstance } = load('class-transformer') as typeof import('class-transformer');
   const { validate } = load('class-validator') as typeof import('class-validator');
   const plainJson = json<unknown>();
   const names = new ExposedNames();

@@ -1,14 +1,8 @@
-import { createRequire } from 'node:module';
-import type { ExposeMetadata, TypeMetadata } from 'class-transformer';
+import type { TypeMetadata } from 'class-transformer';
+import { transformerMetadata } from './transformer-metadata.js';
 
 /** Objects that are nested deeper keep their property names. This also ends the walk through a circular value. */
 const DEPTH_MAX = 32;
-
-/** The part of class-transformer's metadata storage that is used here. */
-interface MetadataStorage {
-  getExposedMetadatas(target: object): ExposeMetadata[];
-  findTypeMetadata(target: object, propertyName: string): TypeMetadata | undefined;
-}
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -19,14 +13,8 @@ type Fields = Readonly<Record<string, unknown>>;
  * the receiver then runs a second time.
  */
 export class ExposedNames {
-  readonly #storage: MetadataStorage;
+  readonly #storage = transformerMetadata();
   readonly #names = new Map<object, ReadonlyMap<string, string>>();
-
-  constructor() {
-    const load = createRequire(import.meta.url);
-    const module = load('class-transformer/cjs/storage.js') as { defaultMetadataStorage: MetadataStorage };
-    this.#storage = module.defaultMetadataStorage;
-  }
 
   /** For a payload that is about to be sent. The payload itself is not changed. */
   forEncoding(type: object, payload: unknown): unknown {

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import type { Type } from '@nestjs/common';
 import type { JsonSchema } from '@trunkline/bus';
+import { transformerMetadata } from '../transformer-metadata.js';
 
 /** Classes within classes deeper than this may be anything; so may a class within itself. */
 const DEPTH_MAX = 16;
@@ -13,13 +14,11 @@ export function schemaOfClass(type: Type<object>): JsonSchema {
   const { validationMetadatasToSchemas } = load(
     'class-validator-jsonschema',
   ) as typeof import('class-validator-jsonschema');
-  const { defaultMetadataStorage } = load('class-transformer/cjs/storage.js') as {
-    defaultMetadataStorage: NonNullable<
-      NonNullable<Parameters<typeof validationMetadatasToSchemas>[0]>['classTransformerMetadataStorage']
-    >;
-  };
+  type Storage = NonNullable<
+    NonNullable<Parameters<typeof validationMetadatasToSchemas>[0]>['classTransformerMetadataStorage']
+  >;
   const all: Readonly<Record<string, unknown>> = validationMetadatasToSchemas({
-    classTransformerMetadataStorage: defaultMetadataStorage,
+    classTransformerMetadataStorage: transformerMetadata() as unknown as Storage,
     refPointerPrefix: DEFINITIONS,
   });
   return (inlined(all[type.name], all, []) ?? { type: 'object' }) as JsonSchema;
