@@ -10,6 +10,7 @@ import { until } from '@trunkline/testing';
 import {
   Bus,
   type Engine,
+  type Interceptor,
   Respond,
   Subscribe,
   TrunklineModule,
@@ -25,6 +26,7 @@ const Job = queue('jobs', json<string>(), { retry: { attempts: 2, backoff: fixed
 const Changed = topic('changed', json<string>());
 const Echo = call('echo', { request: json<string>(), reply: json<string>() });
 const tenant = new AsyncLocalStorage<string>();
+const silent = { log() {}, warn() {}, error() {} };
 
 let app: TestingModule;
 let seen: (string | undefined)[];
@@ -76,6 +78,24 @@ describe.each([
     }
     await until('all are handled', () => seen.length === 10);
     expect(new Set(seen)).toEqual(new Set([undefined]));
+  });
+
+  it('does not pass its store on to the batch that it joins', async () => {
+    const enter: Interceptor = (next) => (exchange) => tenant.run(String(exchange.payload), () => next(exchange));
+    const imports = [TrunklineModule.forRoot({ service: 'shop', engine: engine(), interceptors: [enter] })];
+    app = await (await Test.createTestingModule({ imports }).setLogger(silent).compile()).init();
+    const bus = app.get(Bus);
+    const stores: unknown[] = [];
+    let count = 0;
+    const handle = (names: string[]): void => {
+      stores.push(tenant.getStore());
+      tenant.enterWith('batch');
+      count += names.length;
+    };
+    await bus.work(Job, handle, { batch: { size: 2, waitMs: 20 }, order: 'none' }).ready();
+    await Promise.all(['a', 'b', 'c'].map((name) => bus.enqueue(Job, name)));
+    await until('all are handled', () => count === 3);
+    expect(new Set(stores)).toEqual(new Set([undefined]));
   });
 
   it('sees what its own guard entered, and nothing of the previous message', async () => {

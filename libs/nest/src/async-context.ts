@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import type { Deliver } from '@trunkline/bus';
+import type { BusObserver, Deliver } from '@trunkline/bus';
 
 /** The async context in which this file was loaded, before the application has entered any `AsyncLocalStorage`. */
 const ROOT = new AsyncResource('Trunkline');
@@ -13,4 +13,20 @@ export function isolated(deliver: Deliver): Deliver {
   const inOwnScope: Deliver = (delivery) =>
     new AsyncResource('TrunklineDelivery').runInAsyncScope(deliver, undefined, delivery);
   return (delivery) => ROOT.runInAsyncScope(inOwnScope, undefined, delivery);
+}
+
+/**
+ * Returns an observer that runs each batch in a clean async context. The bus starts a batch from the context of the message
+ * that filled it or that set its timer. `inner` observes the batch inside the clean context.
+ */
+export function withIsolatedBatches(inner: BusObserver | undefined): BusObserver {
+  return {
+    batch: (by, messages, run) =>
+      ROOT.runInAsyncScope(() =>
+        new AsyncResource('TrunklineBatch').runInAsyncScope(() => inner?.batch(by, messages, run) ?? run()),
+      ),
+    retried: (...args) => inner?.retried(...args),
+    deadLettered: (...args) => inner?.deadLettered(...args),
+    lateReply: (frame) => inner?.lateReply(frame),
+  };
 }

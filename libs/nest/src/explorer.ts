@@ -3,7 +3,7 @@ import type { HandlerMetadata } from './contract-metadata.js';
 import { type Declaration, declarationsOf, declarationsOutside, isOverridden, methodLabel } from './declarations.js';
 
 // Nest does not export these two classes from its root.
-type InstanceWrapper = ReturnType<DiscoveryService['getProviders']>[number];
+export type InstanceWrapper = ReturnType<DiscoveryService['getProviders']>[number];
 export type HostModule = NonNullable<InstanceWrapper['host']>;
 
 /** A method of a provider or controller that a decorator marked as a handler. */

@@ -2,8 +2,8 @@ import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesC
 import type { Message } from '@trunkline/bus';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { outcomeOf } from './errors.js';
-import { type FoundHandler, type HostModule, isSingleton } from './explorer.js';
-import type { WithGlobals } from './global-enhancers.js';
+import { type FoundHandler, type HostModule, type InstanceWrapper, isSingleton } from './explorer.js';
+import type { ScopedGlobal, SelectedGlobals } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from './wiring.js';
 
@@ -19,10 +19,10 @@ export interface TrunklineRequest {
 export class HandlerRunner {
   readonly #contexts: ExternalContextCreator;
   readonly #modules: ModulesContainer;
-  readonly #withGlobals: WithGlobals;
+  readonly #globals: SelectedGlobals;
 
-  constructor(contexts: ExternalContextCreator, modules: ModulesContainer, withGlobals: WithGlobals) {
-    this.#withGlobals = withGlobals;
+  constructor(contexts: ExternalContextCreator, modules: ModulesContainer, globals: SelectedGlobals) {
+    this.#globals = globals;
     this.#contexts = contexts;
     this.#modules = modules;
   }
@@ -36,8 +36,10 @@ export class HandlerRunner {
     const [moduleKey, host] = this.#hostOf(handler);
     checkDeclaredEnhancers(handler, host);
     const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
-    if (isSingleton(wrapper)) return this.#withGlobals(() => pipeline.singleton(wrapper.instance, failed));
-    const run = requestScoped(handler, host, pipeline, this.#withGlobals);
+    const scopedGlobals = unresolvedGlobals(handler, this.#globals);
+    if (isSingleton(wrapper) && scopedGlobals.length === 0)
+      return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed));
+    const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals);
     return (payload, message) => run(payload, message).catch(failed);
   }
 
@@ -47,22 +49,43 @@ export class HandlerRunner {
   }
 }
 
-/** Resolves a request-scoped or transient handler, with its dependencies, for each message. */
+/** Nest instantiates scoped global enhancers together with a controller, but not with a provider. */
+function unresolvedGlobals({ wrapper }: FoundHandler, globals: SelectedGlobals): readonly ScopedGlobal[] {
+  const scoped = globals.scoped();
+  const resolvedByNest: readonly unknown[] = wrapper.getEnhancersMetadata() ?? [];
+  return scoped.every((enhancer) => resolvedByNest.includes(enhancer.wrapper)) ? [] : scoped;
+}
+
+/** Resolves the handler and `scopedGlobals`, with their dependencies, for each message. A singleton stays a singleton. */
 function requestScoped(
   { wrapper }: FoundHandler,
   host: HostModule,
   pipeline: HandlerPipeline,
-  withGlobals: WithGlobals,
+  globals: SelectedGlobals,
+  scopedGlobals: readonly ScopedGlobal[],
 ): (payload: unknown, message: Message) => Promise<unknown> {
-  // The ModuleRef of the handler's own module: another module may provide the same token.
-  const moduleRef = host.getProviderByKey<ModuleRef>(ModuleRef).instance;
-  const isDurable = wrapper.isDependencyTreeDurable();
+  const moduleRef = moduleRefOf(host);
+  const wrappers = [wrapper, ...scopedGlobals.map((enhancer) => enhancer.wrapper)];
+  const perRequest = wrappers.filter((each) => !each.isDependencyTreeStatic());
+  const isDurable = perRequest.length > 0 && perRequest.every((each) => each.isDependencyTreeDurable());
   return async (payload, message) => {
     const request: TrunklineRequest = { payload, message };
     const contextId = ContextIdFactory.getByRequest(request);
     const parent: unknown = contextId.payload;
     moduleRef.registerRequestByContextId(isDurable ? parent : Object.assign(request, parent), contextId);
-    const instance = await moduleRef.resolve<object>(wrapper.token, contextId, { strict: true });
-    return withGlobals(() => pipeline.scoped(instance, contextId))(payload, message);
+    const resolve = (provider: InstanceWrapper): Promise<object> =>
+      moduleRefOf(provider.host ?? host).resolve<object>(provider.token, contextId, { strict: true });
+    const instance: object = isSingleton(wrapper) ? wrapper.instance : await resolve(wrapper);
+    const create = () => pipeline.scoped(instance, contextId);
+    if (scopedGlobals.length === 0) return globals.apply(create)(payload, message);
+    const resolved = await Promise.all(
+      scopedGlobals.map(async (enhancer) => ({ kind: enhancer.kind, instance: await resolve(enhancer.wrapper) })),
+    );
+    return globals.apply(create, resolved)(payload, message);
   };
+}
+
+/** A provider is resolved through its own module, because another module may provide the same token. */
+function moduleRefOf(host: HostModule): ModuleRef {
+  return host.getProviderByKey<ModuleRef>(ModuleRef).instance;
 }

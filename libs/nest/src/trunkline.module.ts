@@ -4,9 +4,10 @@ import { ExternalContextCreator } from '@nestjs/core/helpers/external-context-cr
 import { Bus, type BusOptions, type Contract, TrunklineError } from '@trunkline/bus';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
 import { ServedDocument } from './async-api/served-document.js';
+import { withIsolatedBatches } from './async-context.js';
 import { HandlerBinder } from './binder.js';
 import { DEFAULT_BUS } from './contract-metadata.js';
-import { selectGlobals } from './global-enhancers.js';
+import { SelectedGlobals } from './global-enhancers.js';
 import { HandlerRunner } from './handler-runner.js';
 import { TrunklineHealthIndicator } from './health.js';
 import { TrunklineConsumersModule } from './lifecycle-modules.js';
@@ -87,7 +88,7 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
       contexts: ExternalContextCreator,
       config: ApplicationConfig,
     ) => {
-      const runner = new HandlerRunner(contexts, modules, selectGlobals(config, options.globalEnhancers));
+      const runner = new HandlerRunner(contexts, modules, new SelectedGlobals(config, options.globalEnhancers));
       return new HandlerBinder(of, { ...options, name }, wiring, runner);
     },
   };
@@ -121,7 +122,8 @@ export function makeBus(options: TrunklineModuleOptions): Bus {
   const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
-  const bus = new Bus(api === undefined ? all : traced(all, new Traces(api, all.engine.name)));
+  const observed = api === undefined ? all : traced(all, new Traces(api, all.engine.name));
+  const bus = new Bus({ ...observed, observer: withIsolatedBatches(observed.observer) });
   const registry = registryFor(metrics);
   if (registry !== undefined) exposeMetrics(registry, bus);
   return bus;
