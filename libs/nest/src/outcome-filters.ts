@@ -39,7 +39,7 @@ export function filterRunner(where: string): RunFilters {
 }
 
 /** Whether a filter threw this on purpose, as a more specific description of the error. */
-function isTranslation(thrown: unknown): boolean {
+export function isTranslation(thrown: unknown): boolean {
   if (thrown instanceof HttpException) return thrown.getStatus() !== Number(HttpStatus.INTERNAL_SERVER_ERROR);
   return thrown !== undefined && thrown !== null && !BUILT_IN_ERROR.test(thrown.constructor?.name);
 }
@@ -64,7 +64,7 @@ export function outcomeFilters(creator: FiltersCreator, runFilters: RunFilters):
 }
 
 /** Filters such as `@Catch(Reject)`. There are none if this version of Nest hides the list. */
-function filtersOfOutcomes({ filters = [] }: FilterChain): unknown[] {
+export function filtersOfOutcomes({ filters = [] }: FilterChain): unknown[] {
   const isOutcomeClass = (type: { readonly prototype?: unknown }): boolean =>
     OUTCOMES.some((outcome) => outcome === type) || isOutcome(type.prototype);
   return filters.filter(({ exceptionMetatypes = [] }) => exceptionMetatypes.some(isOutcomeClass));
@@ -78,7 +78,7 @@ function unhandledResult(chain: FilterChain, reason: unknown, host: ArgumentsHos
   return withFilters(chain, []).invokeCustomFilters(reason, host);
 }
 
-function withFilters(chain: FilterChain, filters: unknown[]): FilterChain {
+export function withFilters(chain: FilterChain, filters: unknown[]): FilterChain {
   const copy = Object.create(chain) as FilterChain;
   copy.setCustomFilters(filters);
   return copy;

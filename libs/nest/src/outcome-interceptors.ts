@@ -1,5 +1,5 @@
 import { Reject, RetryLater } from '@trunkline/bus';
-import { isObservable, lastValueFrom, tap } from 'rxjs';
+import { Observable, isObservable, lastValueFrom } from 'rxjs';
 
 type Next = () => Promise<unknown>;
 
@@ -15,7 +15,7 @@ export async function keepingOutcome(intercept: (next: Next) => Promise<unknown>
   const watched: Next = () => {
     outcome = undefined;
     return next().then(
-      (result) => (isObservable(result) ? result.pipe(tap({ error: record })) : result),
+      (result) => (isObservable(result) ? onError(result, record) : result),
       (reason: unknown) => {
         record(reason);
         throw reason;
@@ -31,6 +31,20 @@ export async function keepingOutcome(intercept: (next: Next) => Promise<unknown>
   }
   if (outcome !== undefined) throw outcome;
   return result;
+}
+
+/** Does what `tap({ error })` does. rxjs 7.1, which Nest accepts, does not export its operators from the package root. */
+function onError(source: Observable<unknown>, listener: (reason: unknown) => void): Observable<unknown> {
+  return new Observable((subscriber) =>
+    source.subscribe({
+      next: (value) => subscriber.next(value),
+      error: (reason: unknown) => {
+        listener(reason);
+        subscriber.error(reason);
+      },
+      complete: () => subscriber.complete(),
+    }),
+  );
 }
 
 function isFinal(reason: unknown): reason is Reject | RetryLater {
