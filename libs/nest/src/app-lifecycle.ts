@@ -11,6 +11,7 @@ const KEEP_ALIVE_MS = 60_000;
 /** A `TrunklineServer`. Importing the class would load `@nestjs/microservices`, which is optional. */
 interface TransportServer {
   readonly bus: Bus;
+  readonly startupGate: { expectInit(): void; initStarted(): void; open(): Promise<void> };
   stopConsuming(): Promise<void>;
 }
 
@@ -33,7 +34,7 @@ export class AppLifecycle {
     // Early Nest 11 has no such registry.
     if (typeof modules.getRpcTargetRegistry !== 'function') return;
     modules.getRpcTargetRegistry<Partial<TransportServer>>().subscribe((server) => {
-      if (server.bus instanceof Bus && server.stopConsuming !== undefined) this.#servers.add(server as TransportServer);
+      if (server.bus instanceof Bus && server.startupGate !== undefined) this.#addServer(server as TransportServer);
     });
   }
 
@@ -41,6 +42,7 @@ export class AppLifecycle {
   connect(): Promise<void> {
     this.#connected ??= this.#startUpStep(async () => {
       this.#findBinders();
+      for (const { startupGate } of this.#servers) startupGate.initStarted();
       for (const { bus } of this.#binders) bus.handlerControl.hold();
       this.#bindNewHandlers();
       for (const { bus } of this.#binders) await bus.start();
@@ -52,7 +54,10 @@ export class AppLifecycle {
     this.#consuming ??= this.#startUpStep(async () => {
       this.#bindNewHandlers(); // A hook may have loaded a module.
       for (const binder of this.#binders) binder.finish();
-      await Promise.all(this.#binders.map(({ bus }) => bus.handlerControl.release()));
+      await Promise.all([
+        ...this.#binders.map(({ bus }) => bus.handlerControl.release()),
+        ...[...this.#servers].map(({ startupGate }) => startupGate.open()),
+      ]);
     });
     return this.#consuming;
   }
@@ -70,6 +75,11 @@ export class AppLifecycle {
   async close(): Promise<void> {
     const results = await Promise.allSettled(this.#binders.map(({ bus, drainMs }) => bus.drain(drainMs)));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  #addServer(server: TransportServer): void {
+    this.#servers.add(server);
+    if (this.#connected === undefined) server.startupGate.expectInit();
   }
 
   #findBinders(): void {

@@ -3,3 +3,4 @@ export { topicOf } from './topic-name.js';
 export { type TrunklineClientOptions, TrunklineClient } from './trunkline-client.js';
 export { TrunklineContext } from './trunkline-context.js';
 export { TrunklineServer } from './trunkline-server.js';
+export { TrunklineTransportModule } from './transport.module.js';

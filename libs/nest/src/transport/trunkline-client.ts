@@ -20,6 +20,7 @@ import { type KafkaPacket, outgoing, recordOf } from './packets.js';
 import { ReplyInbox, anyPartition } from './reply-inbox.js';
 import { type PartitionForm, partitionBytes } from './reply-to.js';
 import type { PacketOptions } from './server-options.js';
+import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 
 /** What a `TrunklineClient` takes. */
@@ -157,6 +158,7 @@ export class TrunklineClient extends ClientProxy {
   async #send({ pattern, data, metadata }: ReadPacket, own: ReadonlyMap<string, Uint8Array>): Promise<void> {
     const route = this.normalizePattern(pattern as string);
     const channel = topicOf(route);
+    StartupGate.beforeSend(channel, own.has(KafkaHeaders.REPLY_TOPIC));
     await this.#engine.ensure([{ channel }]);
     const packet = (await this.serializer.serialize(data as never, { pattern: route })) as KafkaPacket;
     await this.#outbox.send(outgoing(channel, { ...packet, headers: { ...metadata, ...packet.headers } }, own));

@@ -12,7 +12,17 @@ import {
 import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import { type Bus, type BusHealth, HEADER, type Message, Outbox, bytes, limitsOf, topic } from '@trunkline/bus';
+import {
+  type Bus,
+  type BusHealth,
+  HEADER,
+  type HandlerLane,
+  type Message,
+  Outbox,
+  bytes,
+  limitsOf,
+  topic,
+} from '@trunkline/bus';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type Observable, lastValueFrom } from 'rxjs';
@@ -21,8 +31,9 @@ import { makeBus } from '../trunkline.module.js';
 import { type Answer, Answers, asError } from './answers.js';
 import { type KafkaPacket, outgoing, recordOf } from './packets.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
-import { preserveRpcOutcomes } from './rpc-outcomes.js';
+import { markAsEvent, preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
+import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 import { TrunklineContext } from './trunkline-context.js';
 
@@ -44,6 +55,8 @@ export class TrunklineServer
   override readonly propagatesEventHandlerErrors = true;
   /** The bus that the handlers are on: its health, its dead letters. */
   readonly bus: Bus;
+  /** @internal Lets the application's lifecycle delay the handlers until start-up has finished. */
+  readonly startupGate: StartupGate;
   readonly #options: TrunklineServerOptions;
   readonly #parser: KafkaParser;
   readonly #outbox: Outbox;
@@ -56,6 +69,7 @@ export class TrunklineServer
     this.#options = options;
     this.transportId = transportId;
     this.bus = makeBus(options);
+    this.startupGate = new StartupGate(this.bus);
     this.#outbox = new Outbox(engine, limitsOf(limits, engine));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
@@ -65,8 +79,10 @@ export class TrunklineServer
   /** Resolves the start of the microservice once every handler reads; hands `callback` what is wrong otherwise. */
   async listen(callback: (error?: unknown) => void): Promise<void> {
     try {
-      for (const [route, handler] of this.messageHandlers) this.#subscribe(route, handler);
-      await this.bus.start();
+      const handlers = new Map<string, HandlerLane>();
+      for (const [route, handler] of this.messageHandlers)
+        handlers.set(topicOf(route), this.#subscribe(route, handler));
+      await this.startupGate.start(handlers);
     } catch (reason) {
       return callback(reason);
     }
@@ -76,12 +92,14 @@ export class TrunklineServer
 
   /** Stops fetching, lets running handlers finish, acknowledges, closes. */
   async close(): Promise<void> {
+    this.startupGate.cancel();
     await this.bus.drain(this.#options.drainMs ?? DRAIN_MS);
     this._status$.next('disconnected');
   }
 
   /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
   stopConsuming(): Promise<void> {
+    this.startupGate.cancel();
     return this.bus.handlerControl.stop(this.#options.drainMs ?? DRAIN_MS);
   }
 
@@ -105,11 +123,11 @@ export class TrunklineServer
     super.addHandler(pattern, callback, isEvent, extras);
   }
 
-  #subscribe(route: string, handler: MessageHandler): void {
+  #subscribe(route: string, handler: MessageHandler): HandlerLane {
     const { concurrency, order } = this.#options;
     const isEvent = handler.isEventHandler === true;
     const from = this.#options.from ?? (isEvent ? 'earliest' : 'latest');
-    this.bus.subscribe(
+    return this.bus.subscribe(
       topic(topicOf(route), bytes(), { tombstones: true }),
       (_value, message) => this.#handle(route, message),
       { from, ...(concurrency !== undefined && { concurrency }), ...(order !== undefined && { order }) },
@@ -128,6 +146,7 @@ export class TrunklineServer
     const replyTo = handler?.isEventHandler === true ? undefined : replyToOf(message.headers);
     if (replyTo !== undefined) return await this.#answer(handler, packet, context, replyTo);
     if (handler === undefined) throw misuse(`no handler for the pattern ${this.normalizePattern(packet.pattern)}`);
+    markAsEvent(context);
     await this.#hooked(context, async () => {
       const result = this.#run(handler, packet, context);
       await lastValueFrom(result, { defaultValue: undefined }).catch((reason: unknown) => {

@@ -1,0 +1,85 @@
+import type { Bus, HandlerLane } from '@trunkline/bus';
+import { type Timer, asError } from '@trunkline/kernel';
+import { clearTimeout, setTimeout } from 'node:timers';
+
+/** How long a listening server waits for `app.init()` to begin. Nest does not reveal whether it will ever be called. */
+const INIT_GRACE_MS = 1_000;
+
+/** The gates of this process that are holding handlers. */
+const holding = new Set<StartupGate>();
+
+/**
+ * Holds the handlers of a `TrunklineServer` until the application's bootstrap hooks have finished. A hybrid application
+ * usually calls `startAllMicroservices()` before `listen()`, so the server listens before any hook has run.
+ *
+ * The gate holds nothing unless `AppLifecycle` calls {@link expectInit}.
+ */
+export class StartupGate {
+  readonly #bus: Bus;
+  readonly #handlers = new Map<string, HandlerLane>();
+  #phase: 'before-init' | 'initializing' | 'open' = 'open';
+  #grace: Timer | undefined;
+
+  constructor(bus: Bus) {
+    this.#bus = bus;
+  }
+
+  /**
+   * Called before a client in this process sends to `topic`. A start-up hook that waits for a response would deadlock, so a
+   * request starts its handler early. Before `init()`, any send does: the application may never call it.
+   */
+  static beforeSend(topic: string, isRequest: boolean): void {
+    for (const gate of holding) {
+      if (!isRequest && gate.#phase === 'initializing') continue;
+      gate.#handlers
+        .get(topic)
+        ?.ready()
+        .catch(() => {}); // `open` reports the error.
+    }
+  }
+
+  /** The application has not been initialized yet. */
+  expectInit(): void {
+    this.#phase = 'before-init';
+  }
+
+  /** The start-up hooks are about to run, so the gate waits for {@link open} without a time limit. */
+  initStarted(): void {
+    this.#grace?.cancel();
+    if (this.#phase === 'before-init') this.#phase = 'initializing';
+  }
+
+  /** Starts the bus. Resolves when the handlers, given by topic, are consuming or held. */
+  async start(handlers: ReadonlyMap<string, HandlerLane>): Promise<void> {
+    if (this.#phase === 'open') return await this.#bus.start();
+    for (const [topic, handler] of handlers) this.#handlers.set(topic, handler);
+    this.#bus.handlerControl.hold();
+    await this.#bus.start();
+    this.#waitForInit();
+  }
+
+  /** Resolves when the held handlers are consuming, and rejects if one cannot start. */
+  async open(): Promise<void> {
+    this.cancel();
+    await this.#bus.handlerControl.release();
+  }
+
+  /** Stops waiting, without starting the handlers. */
+  cancel(): void {
+    this.#phase = 'open';
+    this.#grace?.cancel();
+    holding.delete(this);
+  }
+
+  #waitForInit(): void {
+    if (this.#phase !== 'open') holding.add(this);
+    if (this.#phase !== 'before-init') return;
+    // This timer must keep the process alive, and those of a Clock do not.
+    const timeout = setTimeout(() => {
+      this.open().catch((reason: unknown) => {
+        this.#bus.logger.error('TrunklineServer could not start consuming', { error: asError(reason).message });
+      });
+    }, INIT_GRACE_MS);
+    this.#grace = { cancel: () => clearTimeout(timeout) };
+  }
+}
