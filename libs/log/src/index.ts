@@ -12,3 +12,4 @@ export { type KnownWatermark } from './watermark-file.js';
 export { readWhole, replaceFile } from './checkpoint-file.js';
 export { TEMPORARY } from './log-files.js';
 export { readOwnIdentity } from './log-identity.js';
+export { ProducerBudget } from './producer-budget.js';

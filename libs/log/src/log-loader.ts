@@ -46,13 +46,14 @@ class Loader {
   readonly #dir: string;
   #names: Set<string> = new Set();
   #epochs = new EpochCache();
-  #producers = new ProducerState();
+  readonly #producers: ProducerState;
   #startOffset: number;
   #recoveryPoint = 0;
   #hasCleanTail = false;
 
   constructor(private readonly options: LogOptions) {
     this.#dir = options.dir;
+    this.#producers = new ProducerState(options.producerBudget);
     this.#startOffset = options.startOffset ?? 0;
   }
 

@@ -1,6 +1,7 @@
 import type { Clock, Compression, Crc32c, Disk, Logger, Offset, Uuid } from '@trunkline/kernel';
 import type { DiskRoom } from './disk-room.js';
 import type { LogConfig } from './log.js';
+import type { ProducerBudget } from './producer-budget.js';
 import type { TailBudget } from './tail-cache.js';
 
 /** Which partition's data a directory holds. Kept in `partition.metadata`; foreign data is refused (C49, C60). */
@@ -17,6 +18,8 @@ export interface LogWorld {
   readonly crc32c: Crc32c;
   readonly compression: Compression;
   readonly logger: Logger;
+  /** Bounds the producer state of all logs together. Default: each log has only its own limit. */
+  readonly producerBudget?: ProducerBudget;
 }
 
 export interface LogOptions extends LogWorld {

@@ -272,6 +272,7 @@ export class PartitionLog implements Log {
       await this.#lane.idle();
       this.#writer.stop();
       this.#tail.clear();
+      this.#producers.clear();
       await this.#chain.close();
     }
   }
@@ -284,6 +285,7 @@ export class PartitionLog implements Log {
     this.#writer.abandon(new Error(`${this.dir} was given up`));
     await this.#lane.idle();
     this.#tail.clear();
+    this.#producers.clear();
     await this.#chain.close();
   }
 

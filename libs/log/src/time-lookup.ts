@@ -44,7 +44,7 @@ export async function findByTime(search: TimeSearch, timestampMs: number): Promi
     for await (const { batch } of verifiedBatches(span, Math.max(near, from), rules)) {
       if (batch.baseOffset >= until) return undefined;
       if (batch.lastOffset < from || batch.maxTimestamp < timestampMs) continue;
-      for (const record of batch.records(codecs)) {
+      for (const record of batch.recordTimes(codecs)) {
         if (record.offset < from || record.timestampMs < timestampMs) continue;
         if (record.offset >= until) return undefined;
         return { offset: record.offset, timestampMs: record.timestampMs, leaderEpoch: batch.leaderEpoch };
@@ -90,7 +90,7 @@ async function scanLargest({ spans, from, until, rules, codecs }: TimeSearch): P
     for await (const { batch } of verifiedBatches(span, from, rules)) {
       if (batch.baseOffset >= until) break;
       if (batch.lastOffset < from || batch.maxTimestamp <= (best?.timestampMs ?? -1)) continue;
-      for (const { offset, timestampMs } of batch.records(codecs)) {
+      for (const { offset, timestampMs } of batch.recordTimes(codecs)) {
         if (offset < from || offset >= until || timestampMs <= (best?.timestampMs ?? -1)) continue;
         best = { offset, timestampMs, leaderEpoch: batch.leaderEpoch };
       }
