@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { CLIENT_DEFAULTS, type ClientOptions, clientConfig } from './config.js';
-import { parseAddress, sameAddress, showAddress } from './connection/address.js';
+import { parseAddress, sameAddress, formatAddress } from './connection/address.js';
 
 describe('the options of a client', () => {
   it('have defaults, and are frozen', () => {
@@ -26,7 +26,7 @@ describe('the options of a client', () => {
     ['requestTimeoutMs', Number.NaN],
     ['requestTimeoutMs', '5' as unknown as number],
     ['retryBackoffMs', 2 ** 31],
-    ['responseBytesMax', 1_023],
+    ['maxResponseBytes', 1_023],
     ['clientId', 'x'.repeat(250)],
     ['metadataRecoveryStrategy', 'never'],
     ['bootstrap', ''],
@@ -46,7 +46,7 @@ describe('the options of a client', () => {
 describe('an address', () => {
   it('is shown as it is read', () => {
     for (const text of ['a:1', '10.0.0.1:65535', '[fe80::1%eth0]:9092', 'unix:/run/k.sock'])
-      expect(showAddress(parseAddress(text)!)).toBe(text);
+      expect(formatAddress(parseAddress(text)!)).toBe(text);
   });
 
   it('is the same as one that is written the same', () => {

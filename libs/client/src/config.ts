@@ -1,11 +1,17 @@
 import type { Address } from '@trunkline/kernel';
+import {
+  CLIENT_ALIASES,
+  type DeprecatedClientOptions,
+  withCurrentNames,
+  withFormerNames,
+} from './deprecated-options.js';
 import { parseAddress } from './connection/address.js';
 import type { SaslOptions } from './connection/sasl/sasl-options.js';
 import { KafkaError } from './error.js';
 import type { ClientObserver } from './observer.js';
 
 /** How a client finds its brokers and talks with them. Kafka's names stand in brackets. */
-export interface ClientOptions {
+export interface ClientOptions extends DeprecatedClientOptions {
   /** [bootstrap.servers] Where to ask first: `host:port`, `[ipv6]:port` or `unix:/path`; commas between several. */
   readonly bootstrap: string | readonly string[];
   /** [client.id] Named in the brokers' logs and quotas. At most 249 characters. Default: `trunkline`. */
@@ -29,7 +35,7 @@ export interface ClientOptions {
    * The longest that a broker can keep a connection from sending by one word of a throttle time (KIP-219; Kafka's clients
    * have no such bound). 0: throttle times are told and not waited for. Default: 60,000 ms.
    */
-  readonly throttleMsMax?: number;
+  readonly maxThrottleMs?: number;
   /** [retry.backoff.ms] Before something is asked again; doubles with each further time. Default: 100 ms. */
   readonly retryBackoffMs?: number;
   /** [retry.backoff.max.ms] Where doubling ends. Default: 1,000 ms. */
@@ -41,15 +47,15 @@ export interface ClientOptions {
   /** [metadata.recovery.rebootstrap.trigger.ms] Without metadata for so long: bootstrap again (KIP-1102). Default: 300,000 ms. */
   readonly metadataRecoveryTriggerMs?: number;
   /** Requests that left on one connection and are not answered. Default: 256. */
-  readonly requestsInFlightMax?: number;
+  readonly maxInFlightRequests?: number;
   /** Bytes of such requests. One request may always leave. Default: 64 MiB. */
-  readonly requestBytesInFlightMax?: number;
+  readonly maxInFlightRequestBytes?: number;
   /** Requests that wait for a connection or for room on it. Default: 10,000. */
-  readonly requestsWaitingMax?: number;
+  readonly maxQueuedRequests?: number;
   /** The longest answer that is taken from a broker. Default: 100 MiB (an answer to a fetch may have 55). */
-  readonly responseBytesMax?: number;
+  readonly maxResponseBytes?: number;
   /** What a decoded answer may occupy in memory, views not counted. Default: 128 MiB. */
-  readonly decodedBytesMax?: number;
+  readonly maxDecodedBytes?: number;
   /** Hears what happens on the wire. */
   readonly observer?: ClientObserver;
 }
@@ -63,25 +69,28 @@ export interface ClientConfig extends Required<Omit<ClientOptions, 'bootstrap' |
 
 const MIB = 1024 * 1024;
 
-export const CLIENT_DEFAULTS = Object.freeze({
-  clientId: 'trunkline',
-  connectTimeoutMs: 10_000,
-  requestTimeoutMs: 30_000,
-  reconnectBackoffMs: 50,
-  reconnectBackoffMaxMs: 1_000,
-  connectionsMaxIdleMs: 540_000,
-  throttleMsMax: 60_000,
-  retryBackoffMs: 100,
-  retryBackoffMaxMs: 1_000,
-  metadataMaxAgeMs: 300_000,
-  metadataRecoveryStrategy: 'rebootstrap',
-  metadataRecoveryTriggerMs: 300_000,
-  requestsInFlightMax: 256,
-  requestBytesInFlightMax: 64 * MIB,
-  requestsWaitingMax: 10_000,
-  responseBytesMax: 100 * MIB,
-  decodedBytesMax: 128 * MIB,
-} satisfies Partial<ClientOptions>);
+export const CLIENT_DEFAULTS = withFormerNames(
+  {
+    clientId: 'trunkline',
+    connectTimeoutMs: 10_000,
+    requestTimeoutMs: 30_000,
+    reconnectBackoffMs: 50,
+    reconnectBackoffMaxMs: 1_000,
+    connectionsMaxIdleMs: 540_000,
+    maxThrottleMs: 60_000,
+    retryBackoffMs: 100,
+    retryBackoffMaxMs: 1_000,
+    metadataMaxAgeMs: 300_000,
+    metadataRecoveryStrategy: 'rebootstrap',
+    metadataRecoveryTriggerMs: 300_000,
+    maxInFlightRequests: 256,
+    maxInFlightRequestBytes: 64 * MIB,
+    maxQueuedRequests: 10_000,
+    maxResponseBytes: 100 * MIB,
+    maxDecodedBytes: 128 * MIB,
+  } satisfies Partial<ClientOptions>,
+  CLIENT_ALIASES,
+);
 
 const CLIENT_ID_CHARACTERS_MAX = 249;
 const INT32_MAX = 2 ** 31 - 1;
@@ -93,21 +102,21 @@ const LEAST = {
   reconnectBackoffMs: 1,
   reconnectBackoffMaxMs: 1,
   connectionsMaxIdleMs: 1,
-  throttleMsMax: 0,
+  maxThrottleMs: 0,
   retryBackoffMs: 1,
   retryBackoffMaxMs: 1,
   metadataMaxAgeMs: 1,
   metadataRecoveryTriggerMs: 1,
-  requestsInFlightMax: 1,
-  requestBytesInFlightMax: 1,
-  requestsWaitingMax: 1,
-  responseBytesMax: 1024,
-  decodedBytesMax: 1024,
+  maxInFlightRequests: 1,
+  maxInFlightRequestBytes: 1,
+  maxQueuedRequests: 1,
+  maxResponseBytes: 1024,
+  maxDecodedBytes: 1024,
 } satisfies Partial<Record<keyof ClientOptions, number>>;
 
 /** Fills in the defaults and freezes. Throws KafkaError MISUSE that names the option, its value and what is allowed. */
 export function clientConfig(options: ClientOptions): ClientConfig {
-  const { bootstrap, sasl, observer, ...given } = options;
+  const { bootstrap, sasl, observer, ...given } = withCurrentNames(options, CLIENT_ALIASES);
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const merged = { ...CLIENT_DEFAULTS, ...set } as Required<Omit<ClientOptions, 'bootstrap' | 'sasl' | 'observer'>>;
   for (const [name, least] of Object.entries(LEAST)) {
@@ -120,7 +129,10 @@ export function clientConfig(options: ClientOptions): ClientConfig {
     throw misuse('clientId', clientId, `a text of at most ${CLIENT_ID_CHARACTERS_MAX} characters`);
   if (metadataRecoveryStrategy !== 'rebootstrap' && metadataRecoveryStrategy !== 'none')
     throw misuse('metadataRecoveryStrategy', metadataRecoveryStrategy, '`rebootstrap` or `none`');
-  return Object.freeze({ ...merged, bootstrap: addressesOf(bootstrap), sasl, observer: observer ?? {} });
+  return withFormerNames(
+    { ...merged, bootstrap: addressesOf(bootstrap), sasl, observer: observer ?? {} },
+    CLIENT_ALIASES,
+  );
 }
 
 function addressesOf(bootstrap: ClientOptions['bootstrap']): readonly Address[] {

@@ -41,7 +41,7 @@ describe('an observer of a client', () => {
     start({
       batchSent: (topic, partition, records, bytes) =>
         told.push(`sent ${topic}/${partition}: ${records} records ${bytes > 60}`),
-      batchAnswered: (topic, partition, records, bytes, tookMs, error) =>
+      batchCompleted: (topic, partition, records, bytes, tookMs, error) =>
         told.push(`answered ${topic}/${partition}: ${records} records ${bytes > 60} ${tookMs} ms ${error?.code}`),
     });
     world.broker().on(InitProducerId, () => ({ throttleTimeMs: 0, errorCode: 0, producerId: 1n, producerEpoch: 0 }));

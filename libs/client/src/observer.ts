@@ -15,6 +15,8 @@ export interface ClientObserver {
   /** A request has been handed to the network. */
   requestSent?(api: string, nodeId: number, bytes: number): void;
   /** Its answer came. `tookMs` from leaving to decoding. */
+  responseReceived?(api: string, nodeId: number, tookMs: number, bytes: number): void;
+  /** @deprecated Use `responseReceived`. */
   answered?(api: string, nodeId: number, tookMs: number, bytes: number): void;
   /** It left, and no answer will come. */
   requestFailed?(api: string, nodeId: number, reason: KafkaError): void;
@@ -28,6 +30,15 @@ export interface ClientObserver {
    * A batch of records was answered, or no answer will come. `tookMs` from leaving; `bytes` as it was sent; `error`: what the
    * broker said of this batch, which may be sent again all the same.
    */
+  batchCompleted?(
+    topic: string,
+    partition: number,
+    records: number,
+    bytes: number,
+    tookMs: number,
+    error: KafkaError | undefined,
+  ): void;
+  /** @deprecated Use `batchCompleted`. */
   batchAnswered?(
     topic: string,
     partition: number,

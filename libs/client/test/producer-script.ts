@@ -5,7 +5,7 @@ import { BatchSlab, RecordBatch, recordBytesMax } from '@trunkline/records';
 import { SimRandom } from '@trunkline/testing';
 import type { ClusterImage, TopicImage } from '../src/cluster/cluster.js';
 import { KafkaError, type KafkaErrorName } from '../src/error.js';
-import type { Answer } from '../src/producer/answers.js';
+import type { BatchResponse } from '../src/producer/answers.js';
 import type { ProducerEffect, Shipment } from '../src/producer/effects.js';
 import type { PartitionWriter } from '../src/producer/partition-writer.js';
 import { ProducerMachine } from '../src/producer/producer-machine.js';
@@ -116,9 +116,9 @@ export class ProducerScript {
   }
 
   /** Answers a request, each of its batches with the same. */
-  answer(id: number, code: ErrorName = 'NONE', more: Partial<Answer> = {}): this {
+  answer(id: number, code: ErrorName = 'NONE', more: Partial<BatchResponse> = {}): this {
     const shipment = this.#take(id, code);
-    const answers = shipment.batches.map(({ batch }): Answer => {
+    const answers = shipment.batches.map(({ batch }): BatchResponse => {
       const baseOffset = code === 'NONE' ? this.#offset : -1;
       if (code === 'NONE') this.#offset += batch.recordCount;
       return { code: errorCode(code), baseOffset, appendTimeMs: -1, logStartOffset: -1, ...more };

@@ -3,7 +3,7 @@ import { crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
 import { type AnyApi, CreateTopics } from '@trunkline/protocol';
 import { InProcessNetwork, startTestBroker } from '@trunkline/testing';
 import { KafkaClient } from '../src/client.js';
-import type { Answer, AskOptions, BodyOf, Cluster, Target } from '../src/cluster/cluster.js';
+import type { BrokerResponse, RequestOptions, BodyOf, Cluster, Target } from '../src/cluster/cluster.js';
 
 /** A client of a broker of its own in this process, and one more if wanted. */
 export interface TestClient {
@@ -32,14 +32,14 @@ export async function startTestClient(): Promise<TestClient> {
 /** The same cluster, but for each ask: `before` is awaited, and gives back the options that it has. */
 export function clusterThat(
   cluster: Cluster,
-  before: (api: AnyApi, options: AskOptions) => AskOptions | Promise<AskOptions>,
+  before: (api: AnyApi, options: RequestOptions) => RequestOptions | Promise<RequestOptions>,
 ): Cluster {
   const ask = async <A extends AnyApi>(
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: AskOptions = {},
-  ): Promise<Answer<A>> => cluster.ask(target, api, body, await before(api, options));
+    options: RequestOptions = {},
+  ): Promise<BrokerResponse<A>> => cluster.ask(target, api, body, await before(api, options));
   return new Proxy(cluster, {
     get(whole, name) {
       if (name === 'ask') return ask;

@@ -19,7 +19,7 @@ describe('the options of an admin', () => {
     expect(() => adminSettings({ timeoutMs: 0 })).toThrow(
       "[MISUSE] the admin's timeoutMs is 0; a whole number from 1 to 2147483647 is allowed",
     );
-    expect(() => adminSettings({ requestItemsMax: 1.5 })).toThrow("[MISUSE] the admin's requestItemsMax is 1.5");
+    expect(() => adminSettings({ maxItemsPerRequest: 1.5 })).toThrow("[MISUSE] the admin's maxItemsPerRequest is 1.5");
   });
 
   it('are refused when there is none of that name', () => {

@@ -1,7 +1,13 @@
+import {
+  ADMIN_ALIASES,
+  type DeprecatedAdminOptions,
+  withCurrentNames,
+  withFormerNames,
+} from '../deprecated-options.js';
 import { KafkaError } from '../error.js';
 
 /** What one admin takes for all of its calls. */
-export interface AdminOptions {
+export interface AdminOptions extends DeprecatedAdminOptions {
   /** How long a call may take in all, tries and waits included; milliseconds [default.api.timeout.ms]; 60,000. */
   readonly timeoutMs?: number;
   /** How long one answer may take, connecting included; milliseconds [request.timeout.ms]; 30,000. */
@@ -16,40 +22,46 @@ export interface AdminOptions {
    */
   readonly unknownTopicWaitMs?: number;
   /** More items go in several requests; items [none]; 2,000, what brokers take [max.request.partition.size.limit]. */
-  readonly requestItemsMax?: number;
+  readonly maxItemsPerRequest?: number;
 }
 
 export type AdminSettings = Readonly<Required<AdminOptions>>;
 
-export const ADMIN_DEFAULTS: AdminSettings = Object.freeze({
-  timeoutMs: 60_000,
-  requestTimeoutMs: 30_000,
-  retryBackoffMs: 100,
-  retryBackoffMaxMs: 1_000,
-  unknownTopicWaitMs: 1_000,
-  requestItemsMax: 2_000,
-});
+export const ADMIN_DEFAULTS: AdminSettings = withFormerNames(
+  {
+    timeoutMs: 60_000,
+    requestTimeoutMs: 30_000,
+    retryBackoffMs: 100,
+    retryBackoffMaxMs: 1_000,
+    unknownTopicWaitMs: 1_000,
+    maxItemsPerRequest: 2_000,
+  },
+  ADMIN_ALIASES,
+);
 
-const RANGES: Readonly<Record<keyof AdminSettings, readonly [least: number, most: number]>> = {
+type OptionName = Exclude<keyof AdminSettings, keyof DeprecatedAdminOptions>;
+
+const RANGES: Readonly<Record<OptionName, readonly [least: number, most: number]>> = {
   timeoutMs: [1, 2 ** 31 - 1],
   requestTimeoutMs: [1, 2 ** 31 - 1],
   retryBackoffMs: [0, 60_000],
   retryBackoffMaxMs: [0, 600_000],
   unknownTopicWaitMs: [0, 600_000],
-  requestItemsMax: [1, 100_000],
+  maxItemsPerRequest: [1, 100_000],
 };
 
 /** The defaults with what is given over them, frozen. Throws MISUSE for a value that cannot be meant. */
 export function adminSettings(options: AdminOptions = {}): AdminSettings {
   const settings = { ...ADMIN_DEFAULTS };
-  for (const name of Object.keys(options) as (keyof AdminOptions)[]) {
-    const value = options[name];
+  const given = withCurrentNames(options, ADMIN_ALIASES);
+  for (const name of Object.keys(given) as OptionName[]) {
+    const value = given[name];
     if (value === undefined) continue;
-    const range = RANGES[name] as (typeof RANGES)[keyof AdminSettings] | undefined;
+    const range = RANGES[name] as (typeof RANGES)[OptionName] | undefined;
     if (range === undefined) throw new KafkaError('MISUSE', `an admin has no option ${name}`);
     settings[name] = wholeNumber(value, `the admin's ${name}`, ...range);
   }
-  return Object.freeze(settings);
+  return withFormerNames(settings, ADMIN_ALIASES);
 }
 
 /** What one call takes. */

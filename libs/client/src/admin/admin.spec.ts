@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type Clock, type Random, type Timer, type Uuid, concatBytes, silentLogger } from '@trunkline/kernel';
 import { type AnyApi, type Decoded, type Encodable, decodeBody, encodeBody } from '@trunkline/protocol';
 import * as apis from '@trunkline/protocol';
-import type { Answer, AskOptions, BodyOf, Cluster, ClusterImage, Target } from '../cluster/cluster.js';
+import type { BrokerResponse, RequestOptions, BodyOf, Cluster, ClusterImage, Target } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
 import { Admin } from './admin.js';
@@ -56,7 +56,12 @@ class ScriptedCluster implements Pick<Cluster, 'ask' | 'refresh' | 'after' | 'cl
     return this;
   }
 
-  async ask<A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options: AskOptions = {}): Promise<Answer<A>> {
+  async ask<A extends AnyApi>(
+    target: Target,
+    api: A,
+    body: BodyOf<A>,
+    options: RequestOptions = {},
+  ): Promise<BrokerResponse<A>> {
     const nodeId = target.kind === 'node' ? target.nodeId : target.kind === 'controller' ? this.image.controllerId : 1;
     const version = Math.min(api.versions[1], options.versionMax ?? 99, this.#versionsMax.get(api.name) ?? 99);
     if (version < Math.max(api.versions[0], options.versionMin ?? 0)) {
@@ -204,7 +209,7 @@ describe('an admin', () => {
       return { throttleTimeMs: 0, topics: topics.map(({ name }) => created(name, 0)) };
     });
     const topics = Array.from({ length: 5 }, (_, index) => ({ name: `t${index}` }));
-    (await cluster.admin({ requestItemsMax: 2 }).topics.create(topics)).check();
+    (await cluster.admin({ maxItemsPerRequest: 2 }).topics.create(topics)).check();
     expect(sizes).toEqual([2, 2, 1]);
   });
 

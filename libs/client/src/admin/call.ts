@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
 import type { AnyApi } from '@trunkline/protocol';
-import type { Answer, AskOptions, BodyOf, Cluster, Lane, Target } from '../cluster/cluster.js';
+import type { BrokerResponse, RequestOptions, BodyOf, Cluster, ConnectionName, Target } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { type AdminSettings, type CallOptions, wholeNumber } from './admin-options.js';
 
@@ -9,7 +9,7 @@ export interface AdminScope {
   readonly cluster: Cluster;
   readonly settings: AdminSettings;
   /** A connection of the admin's own: brokers may hold its requests back, and answer one connection in order. */
-  readonly lane: Lane;
+  readonly lane: ConnectionName;
   /** Aborted when the admin closes. */
   readonly closing: AbortSignal;
 }
@@ -44,8 +44,8 @@ export class Call {
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: Pick<AskOptions, 'versionMin' | 'versionMax'> = {},
-  ): Promise<Answer<A>> {
+    options: Pick<RequestOptions, 'versionMin' | 'versionMax'> = {},
+  ): Promise<BrokerResponse<A>> {
     this.#refuseEnded();
     // A call that goes on from answer to answer ends here, however quick the broker is.
     if (this.nowMs() >= this.deadlineMs)

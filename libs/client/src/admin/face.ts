@@ -83,7 +83,7 @@ export type {
 export type { AdminShareGroups, ShareGroupOffset, ShareGroupOffsets, ShareStartOffset } from './share-groups.js';
 export type * from './streams-group.js';
 export type { DescribeTopicsOptions, PartitionDescription, TopicDescription } from './topic-descriptions.js';
-export type { AdminTopics, CreatedTopic, ListTopicsOptions, MorePartitions, NewTopic, TopicListing } from './topics.js';
+export type { AdminTopics, CreatedTopic, ListTopicsOptions, NewPartitions, NewTopic, TopicListing } from './topics.js';
 export type {
   ActiveProducer,
   AdminTransactions,

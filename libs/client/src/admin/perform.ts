@@ -112,8 +112,8 @@ async function oneRound<Key, T>(call: Call, plan: Plan<Key, T>, rounds: Rounds<K
 async function visit<Key, T>(call: Call, plan: Plan<Key, T>, stop: Stop<Key>, rounds: Rounds<Key, T>): Promise<void> {
   const { cluster, settings } = call.scope;
   const { target } = stop;
-  for (let from = 0; from < stop.keys.length; from += settings.requestItemsMax) {
-    const keys = stop.keys.slice(from, from + settings.requestItemsMax);
+  for (let from = 0; from < stop.keys.length; from += settings.maxItemsPerRequest) {
+    const keys = stop.keys.slice(from, from + settings.maxItemsPerRequest);
     try {
       // A broker that joined since: its address is not known yet.
       if (target.kind === 'node' && !cluster.image.brokers.has(target.nodeId)) await cluster.refresh();

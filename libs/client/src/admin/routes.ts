@@ -38,7 +38,7 @@ export function toLeaders<Key extends TopicPartition>(call: Call): Route<Key> {
   return async (keys, rounds) => {
     const leaderOf = new Map<Key, number>();
     const topics = byTopic(keys);
-    const chunk = call.scope.settings.requestItemsMax;
+    const chunk = call.scope.settings.maxItemsPerRequest;
     for (let from = 0; from < topics.length; from += chunk) {
       await findLeaders(call, topics.slice(from, from + chunk), rounds, leaderOf);
     }
@@ -89,7 +89,7 @@ export function toCoordinators<Key>(call: Call, type: CoordinatorType, keyOf: (k
     const nodeOf = new Map<Key, number>();
     const byName = grouped(keys, keyOf);
     const names = [...byName.keys()];
-    const chunk = call.scope.settings.requestItemsMax;
+    const chunk = call.scope.settings.maxItemsPerRequest;
     for (let from = 0; from < names.length; from += chunk) {
       for (const found of await findCoordinators(call, type, names.slice(from, from + chunk))) {
         const error = KafkaError.ofCode(found.errorCode, `${SPOKEN[type]} ${found.key}`, found.errorMessage);

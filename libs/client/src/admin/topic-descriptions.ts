@@ -41,6 +41,8 @@ export interface DescribeTopicsOptions extends CallOptions {
   /** Also what the caller may do with each topic; false. */
   readonly includeAuthorizedOperations?: boolean;
   /** How many partitions the broker tells in one answer; partitions [response partition limit]; 2,000. */
+  readonly maxPartitionsPerPage?: number;
+  /** @deprecated Use `maxPartitionsPerPage`. */
   readonly pagePartitionsMax?: number;
 }
 
@@ -111,7 +113,8 @@ async function askPages(
       DescribeTopicPartitions,
       {
         topics: rest.map((name) => ({ name })),
-        responsePartitionLimit: options.pagePartitionsMax ?? call.scope.settings.requestItemsMax,
+        responsePartitionLimit:
+          options.pagePartitionsMax ?? options.maxPartitionsPerPage ?? call.scope.settings.maxItemsPerRequest,
         cursor,
       },
     );

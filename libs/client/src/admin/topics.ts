@@ -50,7 +50,7 @@ export interface CreatedTopic {
 }
 
 /** A topic that is to have more partitions. */
-export interface MorePartitions {
+export interface NewPartitions {
   readonly topic: string;
   /** How many it shall have in all. */
   readonly total: number;
@@ -187,7 +187,7 @@ export class AdminTopics {
 
   /** Adds partitions. Records of a key that is already there go elsewhere from then on. */
   async createPartitions(
-    topics: readonly MorePartitions[],
+    topics: readonly NewPartitions[],
     options: ChangeOptions = {},
   ): Promise<Outcomes<string, void>> {
     const call = new Call(this.#scope, options);

@@ -204,19 +204,19 @@ describe('asking', () => {
     expect(world.broker(1).connections).toBe(2);
   });
 
-  it('refuses more than requestsWaitingMax requests that wait', async () => {
-    const cluster = world.start(1, { requestsWaitingMax: 2 });
+  it('refuses more than maxQueuedRequests requests that wait', async () => {
+    const cluster = world.start(1, { maxQueuedRequests: 2 });
     const codes = Array.from({ length: 3 }, () => codeOf(cluster.ask(ANYONE, Heartbeat, BEAT)));
     expect(await Promise.all(codes)).toEqual(['no error', 'no error', 'OVERLOADED']);
   });
 
-  it('sends no more than requestsInFlightMax, and the rest when answers come', async () => {
+  it('sends no more than maxInFlightRequests, and the rest when answers come', async () => {
     let most = 0;
     let open = 0;
     const requestSent = (): void => void (most = Math.max(most, ++open));
     const cluster = world.start(1, {
-      requestsInFlightMax: 2,
-      observer: { requestSent, answered: () => void (open -= 1) },
+      maxInFlightRequests: 2,
+      observer: { requestSent, responseReceived: () => void (open -= 1) },
     });
     await Promise.all(Array.from({ length: 6 }, () => cluster.ask(ANYONE, Heartbeat, BEAT)));
     expect(most).toBe(2);

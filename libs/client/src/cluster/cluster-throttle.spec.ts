@@ -64,8 +64,8 @@ describe('a broker that asks the client to wait (KIP-219)', () => {
     expect(world.broker(1).count(Heartbeat)).toBe(1);
   });
 
-  it('cannot deafen the client: after throttleMsMax it asks again', async () => {
-    const cluster = world.start(1, { throttleMsMax: 2_000 });
+  it('cannot deafen the client: after maxThrottleMs it asks again', async () => {
+    const cluster = world.start(1, { maxThrottleMs: 2_000 });
     await cluster.refresh();
     world.broker(1).on(Heartbeat, () => ({ errorCode: 0, throttleTimeMs: 2 ** 31 - 1 }));
     for (let at = 0; at < 3; at++) await world.within(2_100, cluster.ask(node(1), Heartbeat, BEAT));

@@ -52,17 +52,17 @@ export type Target =
  * A broker answers the requests of one connection in their order, so whatever may be parked there (fetches, joins) needs
  * a connection of its own. A lane names one: the same node and lane share a connection. `control` is the common one.
  */
-export type Lane = string;
+export type ConnectionName = string;
 
 /** The body of a request; a function when it depends on the version that was agreed upon. */
 export type BodyOf<A extends AnyApi> = Encodable<A['request']> | ((version: number) => Encodable<A['request']>);
 
-export interface AskOptions {
+export interface RequestOptions {
   /** Of `anyone`: this broker only when there is no other. */
   readonly avoid?: number;
   /** How long the answer may take, from now, connecting included. Default: `requestTimeoutMs`. */
   readonly timeoutMs?: number;
-  readonly lane?: Lane;
+  readonly lane?: ConnectionName;
   /** Do not use a later version, though both sides know one. */
   readonly versionMax?: number;
   /** Do not use an earlier version; a broker that knows none as late is UNSUPPORTED_BROKER. */
@@ -70,20 +70,23 @@ export interface AskOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface SendOptions extends AskOptions {
+export interface SendOptions extends RequestOptions {
   /** True for a Produce with acks=0: nothing comes back; `answered(undefined, undefined)` once it is with the network. */
   readonly noAnswer?: boolean;
 }
 
 /** An answer and the version in which it was given. */
-export interface Answer<A extends AnyApi> {
+export interface BrokerResponse<A extends AnyApi> {
   readonly version: number;
   readonly nodeId: number;
   readonly body: Decoded<A['response']>;
 }
 
 /** How a request on the hot path ends: exactly one call, never inside of `send`. */
-export type Answered<A extends AnyApi> = (error: Error | undefined, answer: Answer<A> | undefined) => void;
+export type ResponseCallback<A extends AnyApi> = (
+  error: Error | undefined,
+  answer: BrokerResponse<A> | undefined,
+) => void;
 
 /**
  * The brokers as one thing to ask: connections, versions, metadata, coordinators. What every part of the client stands on.
@@ -106,10 +109,16 @@ export interface Cluster {
    *
    * Rejects with KafkaError UNREACHABLE, DISCONNECTED, TIMED_OUT, PROTOCOL_VIOLATION, UNSUPPORTED_BROKER, ABORTED, CLOSED.
    */
-  ask<A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options?: AskOptions): Promise<Answer<A>>;
+  ask<A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options?: RequestOptions): Promise<BrokerResponse<A>>;
 
   /** `ask` without a promise, for produce and fetch: to one node, on one lane. Requests of one lane leave in their order. */
-  send<A extends AnyApi>(nodeId: number, api: A, body: BodyOf<A>, options: SendOptions, answered: Answered<A>): void;
+  send<A extends AnyApi>(
+    nodeId: number,
+    api: A,
+    body: BodyOf<A>,
+    options: SendOptions,
+    answered: ResponseCallback<A>,
+  ): void;
 
   /**
    * Asks until an answer comes for which `isFinal` says true, waiting `retryBackoffMs` and longer between tries and looking
@@ -120,17 +129,17 @@ export interface Cluster {
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: AskOptions & { readonly codeOf?: (answer: Decoded<A['response']>) => number },
-  ): Promise<Answer<A>>;
+    options: RequestOptions & { readonly codeOf?: (answer: Decoded<A['response']>) => number },
+  ): Promise<BrokerResponse<A>>;
 
   /** The version that `ask` would use with this node, connecting if it must. nodeId undefined: any broker. */
-  versionOf(nodeId: number | undefined, api: AnyApi, options?: AskOptions): Promise<number>;
+  versionOf(nodeId: number | undefined, api: AnyApi, options?: RequestOptions): Promise<number>;
 
   /**
    * The levels of the finalized features (`transaction.version`, `group.version`, `share.version`; KIP-584) as a broker
    * told them when it was connected to last; connects if it must. nodeId missing: any broker.
    */
-  features(nodeId?: number, options?: AskOptions): Promise<ReadonlyMap<string, number>>;
+  features(nodeId?: number, options?: RequestOptions): Promise<ReadonlyMap<string, number>>;
 
   /** A topic, looked up when it is not known. undefined: the brokers do not know it. */
   topic(name: string, options?: { readonly allowAutoCreation?: boolean }): Promise<TopicImage | undefined>;
@@ -151,12 +160,12 @@ export interface Cluster {
   doubt(topic: string, partition: number): void;
 
   /** The coordinator's node id, looked up when it is not known. Rejects as `ask`, and with what FindCoordinator said. */
-  coordinator(type: CoordinatorType, key: string, options?: AskOptions): Promise<number>;
+  coordinator(type: CoordinatorType, key: string, options?: RequestOptions): Promise<number>;
   /** The next `coordinator` asks anew. */
   forgetCoordinator(type: CoordinatorType, key: string): void;
 
   /** Closes the connections of a lane: parked requests fail with DISCONNECTED. */
-  closeLane(lane: Lane): void;
+  closeLane(lane: ConnectionName): void;
 
   /** A timer from the clock port; kept so that parts need no port of their own. */
   after(delayMs: number, run: () => void): Timer;

@@ -4,7 +4,7 @@ import type { ClientConfig } from '../config.js';
 import { backoffMs } from '../backoff.js';
 import type { Nodes } from '../connection/nodes.js';
 import { KafkaError } from '../error.js';
-import type { AskOptions, Cluster, CoordinatorType } from './cluster.js';
+import type { RequestOptions, Cluster, CoordinatorType } from './cluster.js';
 
 const KEY_TYPES = { group: 0, transaction: 1, share: 2 } as const;
 /** Least versions for many keys at once, and for each type. */
@@ -46,7 +46,7 @@ export class Coordinators {
   ) {}
 
   /** A lookup that several wait for takes `requestTimeoutMs` at most; each caller waits only as long as it wants. */
-  find(type: CoordinatorType, key: string, options: AskOptions): Promise<number> {
+  find(type: CoordinatorType, key: string, options: RequestOptions): Promise<number> {
     const id = `${type}/${key}`;
     const known = this.#known.get(id);
     if (known !== undefined) return Promise.resolve(known);
@@ -76,7 +76,7 @@ export class Coordinators {
     this.#paused.clear();
   }
 
-  #within(asking: Promise<number>, options: AskOptions, about: string): Promise<number> {
+  #within(asking: Promise<number>, options: RequestOptions, about: string): Promise<number> {
     const { timeoutMs, signal } = options;
     if ((timeoutMs === undefined || timeoutMs >= this.config.requestTimeoutMs) && signal === undefined) return asking;
     return new Promise((resolve, reject) => {

@@ -1,5 +1,6 @@
 import { type Timer, invariant } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions, type Decoded, isRetriable } from '@trunkline/protocol';
+import { CLIENT_ALIASES, withCurrentNames, withFormerNames } from '../deprecated-options.js';
 import type { ClientConfig } from '../config.js';
 import { backoffMs } from '../backoff.js';
 import type { BrokerConnection } from '../connection/broker-connection.js';
@@ -10,15 +11,15 @@ import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
 import type { ClientPorts } from '../ports.js';
 import type {
-  Answer,
-  Answered,
-  AskOptions,
+  BrokerResponse,
+  ResponseCallback,
+  RequestOptions,
   BodyOf,
   BrokerNode,
   Cluster,
   ClusterImage,
   CoordinatorType,
-  Lane,
+  ConnectionName,
   SendOptions,
   Target,
   TopicImage,
@@ -32,6 +33,7 @@ const GREETING = { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0' }
 
 /** The cluster over real connections: lanes to its brokers, its metadata, its coordinators. */
 export class KafkaCluster implements Cluster {
+  readonly config: ClientConfig;
   readonly #nodes: Nodes;
   readonly #metadata: MetadataKeeper;
   readonly #coordinators: Coordinators;
@@ -39,9 +41,11 @@ export class KafkaCluster implements Cluster {
   #closed: KafkaError | undefined;
 
   constructor(
-    readonly config: ClientConfig,
+    given: ClientConfig,
     readonly ports: ClientPorts,
   ) {
+    const config = withCurrentNames(given, CLIENT_ALIASES);
+    this.config = config === given ? given : withFormerNames(config, CLIENT_ALIASES);
     this.#nodes = new Nodes(config.bootstrap, {
       config,
       ports,
@@ -64,12 +68,23 @@ export class KafkaCluster implements Cluster {
     return this.#metadata.onImage(changed);
   }
 
-  send<A extends AnyApi>(nodeId: number, api: A, body: BodyOf<A>, options: SendOptions, answered: Answered<A>): void {
+  send<A extends AnyApi>(
+    nodeId: number,
+    api: A,
+    body: BodyOf<A>,
+    options: SendOptions,
+    answered: ResponseCallback<A>,
+  ): void {
     const request = this.#request(api, body, options, this.#deadlineMs(options), false, answered);
     this.#enqueue(this.#nodes.get(nodeId), nodeId, request, options.lane);
   }
 
-  ask<A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options: AskOptions = {}): Promise<Answer<A>> {
+  ask<A extends AnyApi>(
+    target: Target,
+    api: A,
+    body: BodyOf<A>,
+    options: RequestOptions = {},
+  ): Promise<BrokerResponse<A>> {
     return this.#ask(target, api, body, options, options.avoid);
   }
 
@@ -77,9 +92,9 @@ export class KafkaCluster implements Cluster {
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: AskOptions,
+    options: RequestOptions,
     avoid: number | undefined,
-  ): Promise<Answer<A>> {
+  ): Promise<BrokerResponse<A>> {
     const deadlineMs = this.#deadlineMs(options);
     let avoided = avoid;
     for (let tried = 1; ; tried++) {
@@ -105,8 +120,8 @@ export class KafkaCluster implements Cluster {
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: AskOptions & { readonly codeOf?: (answer: Decoded<A['response']>) => number },
-  ): Promise<Answer<A>> {
+    options: RequestOptions & { readonly codeOf?: (answer: Decoded<A['response']>) => number },
+  ): Promise<BrokerResponse<A>> {
     const deadlineMs = this.#deadlineMs(options);
     const { codeOf } = options;
     /** Who could not answer now; another broker may, which is not cut off from its own. */
@@ -131,7 +146,7 @@ export class KafkaCluster implements Cluster {
     }
   }
 
-  async versionOf(nodeId: number | undefined, api: AnyApi, options: AskOptions = {}): Promise<number> {
+  async versionOf(nodeId: number | undefined, api: AnyApi, options: RequestOptions = {}): Promise<number> {
     const { versions } = await this.#connected(nodeId, options);
     const version = versions.pick(api, options.versionMin ?? 0, options.versionMax ?? VERSION_MAX);
     if (version !== undefined) return version;
@@ -140,7 +155,7 @@ export class KafkaCluster implements Cluster {
     });
   }
 
-  async features(nodeId?: number, options: AskOptions = {}): Promise<ReadonlyMap<string, number>> {
+  async features(nodeId?: number, options: RequestOptions = {}): Promise<ReadonlyMap<string, number>> {
     return (await this.#connected(nodeId, options)).versions.features;
   }
 
@@ -164,7 +179,7 @@ export class KafkaCluster implements Cluster {
     this.#metadata.doubt(topic);
   }
 
-  coordinator(type: CoordinatorType, key: string, options: AskOptions = {}): Promise<number> {
+  coordinator(type: CoordinatorType, key: string, options: RequestOptions = {}): Promise<number> {
     return this.#coordinators.find(type, key, options);
   }
 
@@ -172,7 +187,7 @@ export class KafkaCluster implements Cluster {
     this.#coordinators.forget(type, key);
   }
 
-  closeLane(lane: Lane): void {
+  closeLane(lane: ConnectionName): void {
     invariant(lane !== CONTROL_LANE, 'the control lane belongs to all');
     this.#nodes.closeLane(lane);
   }
@@ -195,7 +210,7 @@ export class KafkaCluster implements Cluster {
     return this.ports.clock.monotonicMs();
   }
 
-  #deadlineMs(options: AskOptions): number {
+  #deadlineMs(options: RequestOptions): number {
     return this.#nowMs() + (options.timeoutMs ?? this.config.requestTimeoutMs);
   }
 
@@ -205,7 +220,7 @@ export class KafkaCluster implements Cluster {
     options: SendOptions,
     deadlineMs: number,
     failsWithAttempt: boolean,
-    answered: Answered<A>,
+    answered: ResponseCallback<A>,
   ): Request<A> {
     const { versionMin = 0, versionMax = VERSION_MAX, noAnswer = false } = options;
     return new Request(api, body, versionMin, versionMax, deadlineMs, !noAnswer, failsWithAttempt, answered);
@@ -226,11 +241,11 @@ export class KafkaCluster implements Cluster {
     nodeId: number,
     api: A,
     body: BodyOf<A>,
-    options: AskOptions,
+    options: RequestOptions,
     deadlineMs: number,
     failsWithAttempt: boolean,
     made: { sent?: Request<A> },
-  ): Promise<Answer<A>> {
+  ): Promise<BrokerResponse<A>> {
     return new Promise((resolve, reject) => {
       const { signal } = options;
       const aborted = (): void => request.fail(abortedBy(signal));
@@ -246,7 +261,7 @@ export class KafkaCluster implements Cluster {
     });
   }
 
-  async #resolve(target: Target, options: AskOptions, deadlineMs: number, avoided?: number): Promise<number> {
+  async #resolve(target: Target, options: RequestOptions, deadlineMs: number, avoided?: number): Promise<number> {
     switch (target.kind) {
       case 'node':
         return target.nodeId;
@@ -267,7 +282,7 @@ export class KafkaCluster implements Cluster {
     }
   }
 
-  async #connected(nodeId: number | undefined, options: AskOptions): Promise<BrokerConnection> {
+  async #connected(nodeId: number | undefined, options: RequestOptions): Promise<BrokerConnection> {
     if (nodeId === undefined) return await this.#anyConnected(options);
     const open = this.#laneOf(nodeId, options.lane)?.connection;
     if (open !== undefined) return open;
@@ -278,7 +293,7 @@ export class KafkaCluster implements Cluster {
   }
 
   /** Whoever ends, or leaves the cluster, while it is asked is not waited for: the next one is asked. */
-  async #anyConnected(options: AskOptions): Promise<BrokerConnection> {
+  async #anyConnected(options: RequestOptions): Promise<BrokerConnection> {
     const deadlineMs = this.#deadlineMs(options);
     let nodeId = await this.#resolve({ kind: 'anyone' }, options, deadlineMs);
     for (;;) {
@@ -289,7 +304,7 @@ export class KafkaCluster implements Cluster {
     }
   }
 
-  #laneOf(nodeId: number, lane: Lane = CONTROL_LANE) {
+  #laneOf(nodeId: number, lane: ConnectionName = CONTROL_LANE) {
     return this.#nodes.get(nodeId)?.lanes.get(lane);
   }
 

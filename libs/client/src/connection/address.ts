@@ -17,12 +17,12 @@ export function parseAddress(text: string): Address | undefined {
 }
 
 /** An address as people write it. */
-export function showAddress(address: Address): string {
+export function formatAddress(address: Address): string {
   if ('path' in address) return `unix:${address.path}`;
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
 /** Whether both are the same place, as text: names are not resolved. */
 export function sameAddress(left: Address, right: Address): boolean {
-  return showAddress(left) === showAddress(right);
+  return formatAddress(left) === formatAddress(right);
 }

@@ -1,10 +1,10 @@
 import { type Address, type Link, type Timer, asError } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions } from '@trunkline/protocol';
-import type { Answer, BodyOf } from '../cluster/cluster.js';
+import type { BrokerResponse, BodyOf } from '../cluster/cluster.js';
 import type { ClientConfig } from '../config.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
-import { showAddress } from './address.js';
+import { formatAddress } from './address.js';
 import { Connection } from './connection.js';
 import { Request } from './request.js';
 import { authenticate } from './sasl/authenticate.js';
@@ -50,7 +50,7 @@ export class BrokerConnection {
     private readonly config: ClientConfig,
     private readonly ports: ClientPorts,
   ) {
-    const about = nodeId < 0 ? `broker at ${showAddress(address)}` : `broker ${nodeId} at ${showAddress(address)}`;
+    const about = nodeId < 0 ? `broker at ${formatAddress(address)}` : `broker ${nodeId} at ${formatAddress(address)}`;
     const effects = {
       write: (chunks: readonly Uint8Array[]) => link.write(chunks),
       end: (reason: KafkaError) => this.#end(reason),
@@ -85,7 +85,7 @@ export class BrokerConnection {
     try {
       link = await ports.network.connect(address, config.connectTimeoutMs);
     } catch (reason) {
-      const about = nodeId < 0 ? showAddress(address) : `broker ${nodeId} at ${showAddress(address)}`;
+      const about = nodeId < 0 ? formatAddress(address) : `broker ${nodeId} at ${formatAddress(address)}`;
       throw new KafkaError('UNREACHABLE', asError(reason).message, { about, cause: reason });
     }
     const opened = new BrokerConnection(link, nodeId, address, config, ports);
@@ -199,7 +199,7 @@ export class BrokerConnection {
   }
 
   /** One of the connection's own requests: before all others, and without the limits. */
-  #askOwn<A extends AnyApi>(api: A, version: number, body: BodyOf<A>, deadlineMs: number): Promise<Answer<A>> {
+  #askOwn<A extends AnyApi>(api: A, version: number, body: BodyOf<A>, deadlineMs: number): Promise<BrokerResponse<A>> {
     return new Promise((resolve, reject) => {
       const request = new Request(api, body, 0, version, deadlineMs, true, true, (error, answer) => {
         if (answer === undefined) reject(error ?? new KafkaError('DISCONNECTED', 'no answer came'));

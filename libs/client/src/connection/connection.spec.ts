@@ -1,18 +1,18 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { concatBytes } from '@trunkline/kernel';
 import { type AnyApi, FindCoordinator, Heartbeat, ListGroups, Produce, encodeResponse } from '@trunkline/protocol';
-import type { Answer } from '../cluster/cluster.js';
+import type { BrokerResponse } from '../cluster/cluster.js';
 import type { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
 import { Connection, type ConnectionLimits } from './connection.js';
 import { Request } from './request.js';
 
 const LIMITS: ConnectionLimits = {
-  requestsInFlightMax: 3,
-  requestBytesInFlightMax: 1_000,
-  responseBytesMax: 10_000,
-  decodedBytesMax: 100_000,
-  throttleMsMax: 60_000,
+  maxInFlightRequests: 3,
+  maxInFlightRequestBytes: 1_000,
+  maxResponseBytes: 10_000,
+  maxDecodedBytes: 100_000,
+  maxThrottleMs: 60_000,
 };
 
 let log: string[];
@@ -39,7 +39,9 @@ beforeEach(() => {
 function ask(name: string, deadlineMs = 1_000, over: { group?: string; nowMs?: number } = {}): Request {
   const body = { groupId: over.group ?? 'g', generationId: 1, memberId: name };
   const request = new Request(Heartbeat, body, 0, 99, deadlineMs, true, false, (error, answer) => {
-    log.push(`${name}: ${error === undefined ? (answer as Answer<typeof Heartbeat>).body.errorCode : error.message}`);
+    log.push(
+      `${name}: ${error === undefined ? (answer as BrokerResponse<typeof Heartbeat>).body.errorCode : error.message}`,
+    );
   }) as unknown as Request;
   const failed = connection.transmit(over.nowMs ?? 0, request, 4);
   if (failed !== undefined) log.push(`${name} did not leave: ${failed.code}`);
@@ -158,7 +160,7 @@ describe('a connection', () => {
       {},
       {
         requestSent: (api, nodeId, bytes) => void log.push(`sent ${api} ${nodeId} ${bytes > 0}`),
-        answered: (api, nodeId, tookMs) => void log.push(`answered ${api} ${nodeId} ${tookMs}`),
+        responseReceived: (api, nodeId, tookMs) => void log.push(`answered ${api} ${nodeId} ${tookMs}`),
         throttled: (api, _, throttleTimeMs) => void log.push(`throttled ${api} ${throttleTimeMs}`),
       },
     );
@@ -190,7 +192,7 @@ describe('a connection whose broker asks it to wait', () => {
     expect(connection.mutedUntilMs).toBe(500);
   });
 
-  it('is not held up for longer than throttleMsMax, whatever the broker says', () => {
+  it('is not held up for longer than maxThrottleMs, whatever the broker says', () => {
     ask('a');
     connection.received(0, throttled(0, 2 ** 31 - 1));
     connection.wake(59_999);
@@ -200,7 +202,7 @@ describe('a connection whose broker asks it to wait', () => {
   });
 
   it('does not wait when it may not be made to, or when the time is below zero', () => {
-    connection = make({ throttleMsMax: 0 });
+    connection = make({ maxThrottleMs: 0 });
     ask('a');
     connection.received(0, throttled(0, 500));
     expect(connection.hasRoom).toBe(true);

@@ -18,11 +18,11 @@ export interface ConnectionEffects {
 }
 
 export interface ConnectionLimits {
-  readonly requestsInFlightMax: number;
-  readonly requestBytesInFlightMax: number;
-  readonly responseBytesMax: number;
-  readonly decodedBytesMax: number;
-  readonly throttleMsMax: number;
+  readonly maxInFlightRequests: number;
+  readonly maxInFlightRequestBytes: number;
+  readonly maxResponseBytes: number;
+  readonly maxDecodedBytes: number;
+  readonly maxThrottleMs: number;
 }
 
 export interface ConnectionIdentity {
@@ -57,8 +57,8 @@ export class Connection {
     private readonly effects: ConnectionEffects,
     private readonly observer: ClientObserver,
   ) {
-    this.#splitter = new FrameSplitter(limits.responseBytesMax);
-    this.#readLimits = Object.freeze({ ...READ_LIMITS, decodedBytesMax: limits.decodedBytesMax });
+    this.#splitter = new FrameSplitter(limits.maxResponseBytes);
+    this.#readLimits = Object.freeze({ ...READ_LIMITS, decodedBytesMax: limits.maxDecodedBytes });
   }
 
   get ended(): KafkaError | undefined {
@@ -74,7 +74,7 @@ export class Connection {
     return this.#wakeAtMs;
   }
 
-  /** Until when the broker wants to be left alone (KIP-219), at most `throttleMsMax` from its word; -Infinity: not. */
+  /** Until when the broker wants to be left alone (KIP-219), at most `maxThrottleMs` from its word; -Infinity: not. */
   get mutedUntilMs(): number {
     return this.#mutedUntilMs;
   }
@@ -82,10 +82,10 @@ export class Connection {
   /** Whether another request may leave now. */
   get hasRoom(): boolean {
     if (this.#ended !== undefined || this.#mutedUntilMs !== -Infinity) return false;
-    const { requestsInFlightMax, requestBytesInFlightMax } = this.limits;
+    const { maxInFlightRequests, maxInFlightRequestBytes } = this.limits;
     return (
       this.#inFlight.length === 0 ||
-      (this.#inFlight.length < requestsInFlightMax && this.#bytesInFlight < requestBytesInFlightMax)
+      (this.#inFlight.length < maxInFlightRequests && this.#bytesInFlight < maxInFlightRequestBytes)
     );
   }
 
@@ -181,7 +181,7 @@ export class Connection {
 
   /** The longest word counts, as in Java. What the connection itself asks (authentication) is not held up. */
   #mute(throttleTimeMs: number): void {
-    const untilMs = this.#nowMs + Math.min(throttleTimeMs, this.limits.throttleMsMax);
+    const untilMs = this.#nowMs + Math.min(throttleTimeMs, this.limits.maxThrottleMs);
     if (untilMs <= this.#nowMs || untilMs <= this.#mutedUntilMs) return;
     this.#mutedUntilMs = untilMs;
     if (untilMs < this.#wakeAtMs) this.#wakeAtMs = untilMs;
@@ -189,7 +189,8 @@ export class Connection {
 
   #observe(request: Request, bytes: number, throttleTimeMs: number): void {
     const { observer } = this;
-    observer.answered?.(request.api.name, this.identity.nodeId, this.#nowMs - request.sentMs, bytes);
+    const hook = observer.responseReceived === undefined ? 'answered' : 'responseReceived';
+    observer[hook]?.(request.api.name, this.identity.nodeId, this.#nowMs - request.sentMs, bytes);
     if (throttleTimeMs > 0) observer.throttled?.(request.api.name, this.identity.nodeId, throttleTimeMs);
   }
 

@@ -87,7 +87,7 @@ export class FrameSplitter {
     const why = size < FRAME_BYTES_MIN ? `at least ${FRAME_BYTES_MIN} are there` : `${this.frameBytesMax} are allowed`;
     const isTls = size >>> 16 === TLS_ALERT ? ' (it begins as a TLS alert does: this port may want TLS)' : '';
     throw new KafkaError('PROTOCOL_VIOLATION', `an answer of ${size} bytes was announced; ${why}${isTls}`, {
-      ...(size > this.frameBytesMax && { advice: 'raise responseBytesMax if brokers may answer so much' }),
+      ...(size > this.frameBytesMax && { advice: 'raise maxResponseBytes if brokers may answer so much' }),
     });
   }
 }

@@ -63,10 +63,10 @@ export class BrokerLane {
     if (connection !== undefined && this.#waiting.length === 0 && connection.hasRoom) {
       return this.#transmit(connection, request, this.#nowMs());
     }
-    const { requestsWaitingMax } = this.owner.config;
-    if (this.#waiting.length >= requestsWaitingMax) {
-      const detail = `${requestsWaitingMax} requests wait for ${this.#about} already`;
-      return new KafkaError('OVERLOADED', detail, { advice: 'send less at once, or raise requestsWaitingMax' });
+    const { maxQueuedRequests } = this.owner.config;
+    if (this.#waiting.length >= maxQueuedRequests) {
+      const detail = `${maxQueuedRequests} requests wait for ${this.#about} already`;
+      return new KafkaError('OVERLOADED', detail, { advice: 'send less at once, or raise maxQueuedRequests' });
     }
     this.#waiting.push(request);
     this.#armOverdue(request.deadlineMs);

@@ -1,5 +1,5 @@
 import type { Address, Link, Listener, Network } from '@trunkline/kernel';
-import { showAddress } from './address.js';
+import { formatAddress } from './address.js';
 
 /** Gives a new link to what answers at an address; undefined: nobody there, or none of ours. */
 export type LinkTo = (address: Address) => Link | undefined;
@@ -33,5 +33,5 @@ export class LinkNetwork implements Network {
 }
 
 function systemError(code: string, address: Address, cause?: unknown): Error {
-  return Object.assign(new Error(`${code} ${showAddress(address)}`, { cause }), { code });
+  return Object.assign(new Error(`${code} ${formatAddress(address)}`, { cause }), { code });
 }

@@ -1,5 +1,5 @@
 import type { AnyApi, Decoded } from '@trunkline/protocol';
-import type { Answer, Answered, BodyOf } from '../cluster/cluster.js';
+import type { BrokerResponse, ResponseCallback, BodyOf } from '../cluster/cluster.js';
 import type { KafkaError } from '../error.js';
 
 /** One request on its way: waiting, in flight, or settled. */
@@ -9,7 +9,7 @@ export class Request<A extends AnyApi = AnyApi> {
   sentMs = 0;
   sentBytes = 0;
   settled = false;
-  #answered: Answered<A>;
+  #answered: ResponseCallback<A>;
 
   constructor(
     readonly api: A,
@@ -22,7 +22,7 @@ export class Request<A extends AnyApi = AnyApi> {
     readonly expectsAnswer: boolean,
     /** Whether the first attempt to connect that fails, fails this too. */
     readonly failsWithAttempt: boolean,
-    answered: Answered<A>,
+    answered: ResponseCallback<A>,
   ) {
     this.#answered = answered;
   }
@@ -37,7 +37,7 @@ export class Request<A extends AnyApi = AnyApi> {
   succeed(nodeId: number, body: Decoded<A['response']>): void {
     if (this.settled) return;
     this.settled = true;
-    const answer: Answer<A> = { version: this.version, nodeId, body };
+    const answer: BrokerResponse<A> = { version: this.version, nodeId, body };
     this.#answered(undefined, answer);
   }
 

@@ -54,8 +54,13 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   /** Why something is not read now, though it should be; undefined when everything is. */
+  get lastError(): string | undefined {
+    return this.#membership?.member.lastError ?? this.#partitions.fetcher.lastError?.message;
+  }
+
+  /** @deprecated Use {@link lastError}. */
   get trouble(): string | undefined {
-    return this.#membership?.member.trouble ?? this.#partitions.fetcher.trouble?.message;
+    return this.lastError;
   }
 
   /**

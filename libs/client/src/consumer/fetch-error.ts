@@ -1,7 +1,7 @@
 import { KafkaError, type KafkaErrorName, type KafkaErrorOptions } from '../error.js';
 
 /** A partition and the place in it that an error is about. What is not known is undefined. */
-export interface FetchPlace {
+export interface FetchErrorLocation {
   readonly topic: string;
   readonly partition: number;
   /** The offset that could not be read. */
@@ -25,7 +25,12 @@ export class FetchError extends KafkaError {
   readonly logEndOffset: number | undefined;
   readonly divergentOffset: number | undefined;
 
-  constructor(code: KafkaErrorName, place: FetchPlace, detail: string, options: Omit<KafkaErrorOptions, 'about'> = {}) {
+  constructor(
+    code: KafkaErrorName,
+    place: FetchErrorLocation,
+    detail: string,
+    options: Omit<KafkaErrorOptions, 'about'> = {},
+  ) {
     super(code, detail, { ...options, about: `topic ${place.topic}/${place.partition}` });
     this.name = 'FetchError';
     this.topic = place.topic;

@@ -131,7 +131,7 @@ describe('FetchMachine', () => {
 
   it('leaves a full partition out and takes it back when half of it is drained', () => {
     const bytes = batchAt(0, 10);
-    const script = new FetchScript({ partitionPrefetchBytesMax: bytes.byteLength }).image(TWO);
+    const script = new FetchScript({ maxPartitionPrefetchBytes: bytes.byteLength }).image(TWO);
     script.add('t', 0, 0).add('t', 1, 0).work();
     script.answer('1.0', { t: { 0: { records: bytes } } });
     const drain = (part: number): void => {
@@ -157,7 +157,7 @@ describe('FetchMachine', () => {
 
   it('gives each partition its share when much waits in all, and never starves the empty ones', () => {
     const bytes = batchAt(0, 10);
-    const script = new FetchScript({ prefetchBytesMax: bytes.byteLength * 2 }).image(TWO);
+    const script = new FetchScript({ maxPrefetchBytes: bytes.byteLength * 2 }).image(TWO);
     script.add('t', 0, 0).add('t', 1, 0).work();
     script.answer('1.0', { t: { 0: { records: bytes } } });
     script.answer('1.0', { t: { 1: { records: bytes } } });

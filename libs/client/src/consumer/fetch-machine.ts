@@ -1,6 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { type Decoded, type Fetch, errorCode } from '@trunkline/protocol';
-import type { BrokerNode, ClusterImage, Lane } from '../cluster/cluster.js';
+import type { BrokerNode, ClusterImage, ConnectionName } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { FetchError } from './fetch-error.js';
 import type { FetchEvent } from './fetch-event.js';
@@ -41,7 +41,7 @@ export class FetchMachine {
   readonly #namesById = new Map<Uuid, string>();
   readonly #nodes = new Map<number, LeaderFetches>();
   readonly #desk: PositionDesk;
-  readonly #cuts: Lane[] = [];
+  readonly #cuts: ConnectionName[] = [];
   #events: FetchEvent[] = [];
   #count = 0;
   #bufferedBytes = 0;
@@ -225,7 +225,7 @@ export class FetchMachine {
     node.notBeforeMs = nowMs + this.tools.pauseMs(node.failures);
     for (const reading of request.readings) {
       if (reading.fetch !== request) continue;
-      if (error.retriable) reading.trouble = error;
+      if (error.retriable) reading.lastError = error;
       else this.#desk.stop(reading, error);
     }
     node.settled(request);
@@ -287,7 +287,7 @@ export class FetchMachine {
   #healthy(reading: Reading): void {
     reading.failures = 0;
     reading.moves = 0;
-    reading.trouble = undefined;
+    reading.lastError = undefined;
   }
 
   /** Who leads, when the answer says so (KIP-951). */

@@ -14,9 +14,13 @@ export function fetchTools(
   ports: Pick<ClientPorts, 'crc32c' | 'compression' | 'random'>,
   settings: FetcherSettings,
 ): FetchTools {
-  const { checkCrcs, decompressedBytesMax, retryBackoffMs, retryBackoffMaxMs } = settings;
+  const { checkCrcs, maxDecompressedBytes, retryBackoffMs, retryBackoffMaxMs } = settings;
   return {
-    taking: { crc32c: checkCrcs ? ports.crc32c : undefined, codecs: ports.compression, decompressedBytesMax },
+    taking: {
+      crc32c: checkCrcs ? ports.crc32c : undefined,
+      codecs: ports.compression,
+      decompressedBytesMax: maxDecompressedBytes,
+    },
     pauseMs: (failures) => backoffMs(failures, retryBackoffMs, retryBackoffMaxMs, ports.random),
   };
 }

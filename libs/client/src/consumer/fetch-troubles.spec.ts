@@ -336,9 +336,9 @@ describe('FetchMachine, when things go wrong,', () => {
   it('takes a partition for well again that a session does not mention', () => {
     const script = new FetchScript().image(ONE).add('t', 0, 0).work().answer('1.0', {});
     script.fail('1.0', 'DISCONNECTED').wait(100);
-    expect(script.machine.reading('t', 0)!.trouble?.code).toBe('DISCONNECTED');
+    expect(script.machine.reading('t', 0)!.lastError?.code).toBe('DISCONNECTED');
     script.answer('1.0', {});
-    expect(script.machine.reading('t', 0)!.trouble).toBeUndefined();
+    expect(script.machine.reading('t', 0)!.lastError).toBeUndefined();
   });
 
   it('understands brokers that know topics by name only', () => {

@@ -5,7 +5,7 @@ import { FetchError } from './fetch-error.js';
 import { FetchedRecord } from './fetched-record.js';
 
 /** With what, and how far, batches are unpacked. */
-export interface Unpacking {
+export interface DecompressionOptions {
   readonly codecs: Compression | undefined;
   /** What one batch may grow to, bytes. */
   readonly decompressedBytesMax: number;
@@ -16,7 +16,7 @@ export interface Unpacking {
  * a compressed batch is decompressed once, at the first.
  */
 export class FetchedBatch {
-  readonly #unpacking: Unpacking;
+  readonly #unpacking: DecompressionOptions;
   readonly #from: number;
   #bytes: Uint8Array | undefined;
 
@@ -26,7 +26,7 @@ export class FetchedBatch {
     readonly batch: RecordBatch,
     /** Records below belong to somebody who has read them. */
     from: number,
-    unpacking: Unpacking,
+    unpacking: DecompressionOptions,
   ) {
     this.#from = from;
     this.#unpacking = unpacking;

@@ -1,3 +1,9 @@
+import {
+  FETCHER_ALIASES,
+  type DeprecatedFetcherOptions,
+  withCurrentNames,
+  withFormerNames,
+} from '../deprecated-options.js';
 import { KafkaError } from '../error.js';
 
 export type IsolationLevel = 'read_uncommitted' | 'read_committed';
@@ -6,7 +12,7 @@ export type IsolationLevel = 'read_uncommitted' | 'read_committed';
 export type ResetPolicy = 'earliest' | 'latest' | 'none';
 
 /** How partitions are read. Kafka's names in brackets. */
-export interface FetcherOptions {
+export interface FetcherOptions extends DeprecatedFetcherOptions {
   /** [fetch.max.wait.ms] How long a broker may park a fetch, milliseconds. Default 500. */
   readonly maxWaitMs?: number;
   /** [fetch.min.bytes] A fetch is answered once there are so many bytes. Default 1. */
@@ -16,12 +22,12 @@ export interface FetcherOptions {
   /** [max.partition.fetch.bytes] Bytes of one partition in an answer. Default 1,048,576. */
   readonly partitionMaxBytes?: number;
   /** Bytes that wait for their reader, a partition: from there on it is not fetched, until half is drained. Default 2,097,152. */
-  readonly partitionPrefetchBytesMax?: number;
+  readonly maxPartitionPrefetchBytes?: number;
   /**
    * Bytes that wait for their readers, in all. From half of it on each partition has an equal share of the other half, so
    * that one never starves another; with the answers under way it may be passed by `maxBytes`. Default 67,108,864.
    */
-  readonly prefetchBytesMax?: number;
+  readonly maxPrefetchBytes?: number;
   /** [isolation.level] Default `read_uncommitted`. */
   readonly isolationLevel?: IsolationLevel;
   /** [auto.offset.reset] `none`: the partition fails, with an error that tells where one may go on. Default `latest`. */
@@ -31,7 +37,7 @@ export interface FetcherOptions {
   /** [check.crcs] Whether each batch's checksum is checked when it comes. Default true. */
   readonly checkCrcs?: boolean;
   /** What one compressed batch may grow to, bytes. Default 67,108,864. */
-  readonly decompressedBytesMax?: number;
+  readonly maxDecompressedBytes?: number;
   /** [request.timeout.ms] How much later than `maxWaitMs` an answer may come, milliseconds. Default 30,000. */
   readonly requestTimeoutMs?: number;
   /** [retry.backoff.ms] The first pause after an error, milliseconds; each further one doubles. Default 50. */
@@ -44,23 +50,26 @@ export interface FetcherOptions {
 
 export type FetcherSettings = Required<FetcherOptions>;
 
-export const FETCHER_DEFAULTS: FetcherSettings = Object.freeze({
-  maxWaitMs: 500,
-  minBytes: 1,
-  maxBytes: 50 * 1024 * 1024,
-  partitionMaxBytes: 1024 * 1024,
-  partitionPrefetchBytesMax: 2 * 1024 * 1024,
-  prefetchBytesMax: 64 * 1024 * 1024,
-  isolationLevel: 'read_uncommitted',
-  reset: 'latest',
-  clientRack: '',
-  checkCrcs: true,
-  decompressedBytesMax: 64 * 1024 * 1024,
-  requestTimeoutMs: 30_000,
-  retryBackoffMs: 50,
-  retryBackoffMaxMs: 1_000,
-  preferredReplicaMaxAgeMs: 300_000,
-});
+export const FETCHER_DEFAULTS: FetcherSettings = withFormerNames(
+  {
+    maxWaitMs: 500,
+    minBytes: 1,
+    maxBytes: 50 * 1024 * 1024,
+    partitionMaxBytes: 1024 * 1024,
+    maxPartitionPrefetchBytes: 2 * 1024 * 1024,
+    maxPrefetchBytes: 64 * 1024 * 1024,
+    isolationLevel: 'read_uncommitted',
+    reset: 'latest',
+    clientRack: '',
+    checkCrcs: true,
+    maxDecompressedBytes: 64 * 1024 * 1024,
+    requestTimeoutMs: 30_000,
+    retryBackoffMs: 50,
+    retryBackoffMaxMs: 1_000,
+    preferredReplicaMaxAgeMs: 300_000,
+  } as const,
+  FETCHER_ALIASES,
+);
 
 /** Lowest and highest of each number. */
 const BOUNDS: Readonly<Record<NumberOption, readonly [lowest: number, highest: number]>> = {
@@ -68,17 +77,20 @@ const BOUNDS: Readonly<Record<NumberOption, readonly [lowest: number, highest: n
   minBytes: [0, 2 ** 31 - 1],
   maxBytes: [1, 2 ** 31 - 1],
   partitionMaxBytes: [1, 2 ** 31 - 1],
-  partitionPrefetchBytesMax: [1, 2 ** 31 - 1],
-  prefetchBytesMax: [1, 2 ** 40],
-  decompressedBytesMax: [1, 2 ** 31 - 1],
+  maxPartitionPrefetchBytes: [1, 2 ** 31 - 1],
+  maxPrefetchBytes: [1, 2 ** 40],
+  maxDecompressedBytes: [1, 2 ** 31 - 1],
   requestTimeoutMs: [100, 600_000],
   retryBackoffMs: [1, 60_000],
   retryBackoffMaxMs: [1, 600_000],
   preferredReplicaMaxAgeMs: [1_000, 86_400_000],
 };
-type NumberOption = {
-  [Name in keyof FetcherSettings]: FetcherSettings[Name] extends number ? Name : never;
-}[keyof FetcherSettings];
+type NumberOption = Exclude<
+  {
+    [Name in keyof FetcherSettings]: FetcherSettings[Name] extends number ? Name : never;
+  }[keyof FetcherSettings],
+  keyof DeprecatedFetcherOptions
+>;
 
 const CHOICES = {
   isolationLevel: ['read_uncommitted', 'read_committed'],
@@ -87,7 +99,10 @@ const CHOICES = {
 
 /** The options over the defaults. Throws KafkaError MISUSE that names the option, its value and what is allowed. */
 export function fetcherSettings(options: FetcherOptions = {}): FetcherSettings {
-  const settings: FetcherSettings = { ...FETCHER_DEFAULTS, ...withoutUndefined(options) };
+  const settings: FetcherSettings = {
+    ...FETCHER_DEFAULTS,
+    ...withoutUndefined(withCurrentNames(options, FETCHER_ALIASES)),
+  };
   for (const [name, [lowest, highest]] of Object.entries(BOUNDS)) {
     const value = settings[name as NumberOption];
     if (Number.isInteger(value) && value >= lowest && value <= highest) continue;
@@ -97,7 +112,7 @@ export function fetcherSettings(options: FetcherOptions = {}): FetcherSettings {
     const value: string = settings[name as keyof typeof CHOICES];
     if (!(allowed as readonly string[]).includes(value)) throw misuse(name, value, allowed.join(' or '));
   }
-  return Object.freeze(settings);
+  return withFormerNames(settings, FETCHER_ALIASES);
 }
 
 function withoutUndefined(options: FetcherOptions): FetcherOptions {

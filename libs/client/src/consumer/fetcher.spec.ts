@@ -177,11 +177,11 @@ describe('Fetcher', () => {
     await reading.cluster.refresh(['t']);
     reading.fetcher.add('t', 0, 0);
     await reading.run(1_600);
-    expect(reading.fetcher.trouble?.code).toBe('TIMED_OUT');
+    expect(reading.fetcher.lastError?.code).toBe('TIMED_OUT');
     reading.says(1, [answer([{ records: at(0, 1) }])]);
     await reading.run(3_000);
     expect(reading.told).toEqual(['0: 0']);
-    expect(reading.fetcher.trouble).toBeUndefined();
+    expect(reading.fetcher.lastError).toBeUndefined();
   });
 
   it('stops a partition whose sink throws, and the others go on', async () => {

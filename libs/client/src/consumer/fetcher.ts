@@ -1,6 +1,6 @@
 import { type Timer, asError } from '@trunkline/kernel';
 import { Fetch, OffsetForLeaderEpoch } from '@trunkline/protocol';
-import type { Answer, AskOptions, Cluster, ClusterImage } from '../cluster/cluster.js';
+import type { BrokerResponse, RequestOptions, Cluster, ClusterImage } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { FetchEvent, MoveReason } from './fetch-event.js';
 import { FetchMachine } from './fetch-machine.js';
@@ -17,7 +17,7 @@ import type { Reading } from './reading.js';
 export interface FetchSink {
   /** What came. Until {@link Fetcher.drained} is told so, its bytes count as waiting. */
   records(fetched: FetchedPartition): void;
-  /** The partition stands still until somebody seeks or removes it. What heals by itself is not told: see `troubleOf`. */
+  /** The partition stands still until somebody seeks or removes it. What heals by itself is not told: see `lastErrorOf`. */
   failed(topic: string, partition: number, error: KafkaError): void;
   /** The reset policy moved a position that was not in the log any more. */
   moved?(topic: string, partition: number, from: number, to: number, reason: MoveReason): void;
@@ -145,14 +145,24 @@ export class Fetcher {
   }
 
   /** Why the partition is not read now; undefined when it is. What is retriable heals by itself. */
-  troubleOf(topic: string, partition: number): KafkaError | undefined {
-    return this.#machine.reading(topic, partition)?.trouble;
+  lastErrorOf(topic: string, partition: number): KafkaError | undefined {
+    return this.#machine.reading(topic, partition)?.lastError;
   }
 
   /** Why any partition is not read now; undefined when all are. */
-  get trouble(): KafkaError | undefined {
-    for (const { trouble } of this.#machine.readings()) if (trouble !== undefined) return trouble;
+  get lastError(): KafkaError | undefined {
+    for (const { lastError } of this.#machine.readings()) if (lastError !== undefined) return lastError;
     return undefined;
+  }
+
+  /** @deprecated Use {@link lastError}. */
+  get trouble(): KafkaError | undefined {
+    return this.lastError;
+  }
+
+  /** @deprecated Use {@link lastErrorOf}. */
+  troubleOf(topic: string, partition: number): KafkaError | undefined {
+    return this.lastErrorOf(topic, partition);
   }
 
   /** Reads no more, and closes its lanes. Nothing comes after this. */
@@ -222,7 +232,7 @@ export class Fetcher {
   }
 
   #send(request: LeaderFetch): void {
-    const options: AskOptions = {
+    const options: RequestOptions = {
       lane: request.lane,
       timeoutMs: request.waitMs + this.settings.requestTimeoutMs,
       ...(!request.hasTopicIds && { versionMax: BY_ID_VERSION - 1 }),
@@ -232,7 +242,7 @@ export class Fetcher {
     });
   }
 
-  #answered(request: LeaderFetch, error: Error | undefined, answer: Answer<typeof Fetch> | undefined): void {
+  #answered(request: LeaderFetch, error: Error | undefined, answer: BrokerResponse<typeof Fetch> | undefined): void {
     const nowMs = this.#now();
     const before = this.#machine.bufferedBytes;
     if (answer !== undefined) this.#machine.answered(request, answer.version, answer.body, nowMs);

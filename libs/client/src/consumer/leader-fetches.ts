@@ -1,6 +1,6 @@
 import { ZERO_UUID } from '@trunkline/kernel';
 import type { Encodable, Fetch } from '@trunkline/protocol';
-import type { Lane } from '../cluster/cluster.js';
+import type { ConnectionName } from '../cluster/cluster.js';
 import { type Asked, FetchSession, SESSIONLESS_EPOCH, type SessionStep } from './fetch-session.js';
 import type { FetchTools } from './fetch-tools.js';
 import type { FetcherSettings } from './fetcher-options.js';
@@ -10,7 +10,7 @@ import type { Room } from './room.js';
 /** A fetch that is under way, or is to be sent. */
 export interface LeaderFetch {
   readonly nodeId: number;
-  readonly lane: Lane;
+  readonly lane: ConnectionName;
   /** 0: the main lane, which has the session. */
   readonly laneIndex: number;
   /** What it is parked for; more may be in its session. */
@@ -28,7 +28,7 @@ export interface LeaderFetch {
 export interface FetchOrders {
   readonly fetches: LeaderFetch[];
   /** Lanes to be closed, before the fetches go out. */
-  readonly cuts: Lane[];
+  readonly cuts: ConnectionName[];
   /** Look again then, at the latest. */
   wakeAt(ms: number): void;
 }
@@ -57,7 +57,7 @@ export class LeaderFetches {
   readonly session = new FetchSession();
   readonly #lanes: (LeaderFetch | undefined)[] = [];
   /** A name that is made anew is hashed anew by everybody who looks it up. */
-  readonly #laneNames: Lane[] = [];
+  readonly #laneNames: ConnectionName[] = [];
 
   constructor(
     readonly nodeId: number,
@@ -111,8 +111,8 @@ export class LeaderFetches {
   }
 
   /** Gives up what is under way; returns the lanes to be closed. */
-  cutAll(): Lane[] {
-    const lanes: Lane[] = [];
+  cutAll(): ConnectionName[] {
+    const lanes: ConnectionName[] = [];
     for (const request of this.#lanes) {
       if (request === undefined) continue;
       lanes.push(request.lane);

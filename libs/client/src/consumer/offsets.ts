@@ -33,7 +33,7 @@ interface Sought {
   readonly partition: number;
   found: FoundOffset | undefined;
   /** Why it is not found yet. */
-  trouble: KafkaError | undefined;
+  lastError: KafkaError | undefined;
 }
 
 const SPECIAL = { latest: -1, earliest: -2, 'max-timestamp': -3 } as const;
@@ -65,7 +65,7 @@ export async function offsetsFor(
   }
   const sought = new Map<string, Sought>();
   for (const { topic, partition } of partitions) {
-    sought.set(`${topic}/${partition}`, { topic, partition, found: undefined, trouble: undefined });
+    sought.set(`${topic}/${partition}`, { topic, partition, found: undefined, lastError: undefined });
   }
   await new OffsetSearch(cluster, timestamp, options).run([...sought.values()]);
   return partitions.map(({ topic, partition }) => sought.get(`${topic}/${partition}`)!.found!);
@@ -95,7 +95,7 @@ class OffsetSearch {
       if (this.#isAborted()) break;
       await this.cluster.refresh([...new Set(left.map(({ topic }) => topic))]).catch(() => {});
     }
-    for (const one of left) this.#settle(one, one.trouble ?? new KafkaError('TIMED_OUT', 'no offset in time'));
+    for (const one of left) this.#settle(one, one.lastError ?? new KafkaError('TIMED_OUT', 'no offset in time'));
   }
 
   #isAborted(): boolean {
@@ -109,7 +109,7 @@ class OffsetSearch {
       const image = this.cluster.image.topics.get(sought.topic)?.partitions[sought.partition];
       if (image === undefined || image.leader < 0) {
         const code = image === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'LEADER_NOT_AVAILABLE';
-        sought.trouble = new KafkaError(code, 'no leader is known', { about: nameOf(sought) });
+        sought.lastError = new KafkaError(code, 'no leader is known', { about: nameOf(sought) });
         continue;
       }
       const group = byLeader.get(image.leader);
@@ -158,7 +158,7 @@ class OffsetSearch {
         },
       );
       for (const { sought } of group) {
-        sought.trouble = new KafkaError('PROTOCOL_VIOLATION', 'the broker said nothing of it', {
+        sought.lastError = new KafkaError('PROTOCOL_VIOLATION', 'the broker said nothing of it', {
           about: nameOf(sought),
         });
       }
@@ -199,7 +199,7 @@ class OffsetSearch {
   #failed(sought: Sought, error: KafkaError): void {
     if (!error.retriable) this.#settle(sought, error);
     else {
-      sought.trouble = error;
+      sought.lastError = error;
       this.cluster.doubt(sought.topic, sought.partition);
     }
   }

@@ -168,7 +168,7 @@ export class PositionDesk {
     reading.fetch = undefined;
     reading.failures = 0;
     reading.notBeforeMs = 0;
-    reading.trouble = undefined;
+    reading.lastError = undefined;
     reading.target = undefined;
     reading.isAsking = false;
     const isSure = offsetEpoch < 0 || reading.leaderEpoch < 0 || offsetEpoch === reading.leaderEpoch;
@@ -178,13 +178,13 @@ export class PositionDesk {
   /** Left alone for a while, then tried again. */
   rest(reading: Reading, error: KafkaError, nowMs: number): void {
     reading.failures += 1;
-    reading.trouble = error;
+    reading.lastError = error;
     reading.notBeforeMs = nowMs + this.tools.pauseMs(reading.failures);
   }
 
   stop(reading: Reading, error: KafkaError): void {
     reading.state = 'stopped';
-    reading.trouble = error;
+    reading.lastError = error;
     reading.fetch = undefined;
     this.tell({ kind: 'failed', reading, turn: reading.turn, error });
   }

@@ -27,7 +27,7 @@ export class Reading {
   failures = 0;
   /** Changes of its leader since its last good answer. */
   moves = 0;
-  trouble: KafkaError | undefined;
+  lastError: KafkaError | undefined;
   /** Where it is fetched from; undefined while nobody leads it. */
   home: LeaderFetches | undefined;
   /** The fetch that asks for this position now. */

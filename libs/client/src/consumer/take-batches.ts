@@ -8,7 +8,7 @@ import {
 } from '@trunkline/records';
 import type { KafkaErrorName } from '../error.js';
 import { FetchError } from './fetch-error.js';
-import { FetchedBatch, type Unpacking } from './fetched-batch.js';
+import { FetchedBatch, type DecompressionOptions } from './fetched-batch.js';
 
 /** A transaction that was aborted: its producer, and where it begins in the partition. */
 export interface AbortedTransaction {
@@ -16,7 +16,7 @@ export interface AbortedTransaction {
   readonly firstOffset: bigint;
 }
 
-export interface TakeRules extends Unpacking {
+export interface TakeRules extends DecompressionOptions {
   /** undefined: checksums are not looked at. */
   readonly crc32c: Crc32c | undefined;
   /** For read_committed: what the broker said of aborted transactions. undefined: everything is shown. */

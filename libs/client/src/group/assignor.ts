@@ -16,7 +16,7 @@ export interface GroupPeer {
 }
 
 /** What a member knows of itself when it joins. */
-export interface OwnStanding {
+export interface LocalMember {
   readonly topics: readonly string[];
   /** What it reads now (cooperative), or read until it let go of it for this join (eager). */
   readonly held: readonly TopicPartition[];
@@ -40,7 +40,7 @@ export interface Assignor {
    */
   readonly protocol: 'eager' | 'cooperative';
   /** What goes beside the subscription. Left out: nothing. */
-  userData?(own: OwnStanding): Uint8Array | null;
+  userData?(own: LocalMember): Uint8Array | null;
   /**
    * `partitionsOf`: how many partitions a topic has; 0 for a topic that is not there. `racksOf`: where the replicas of a
    * partition are (KIP-881); left out, or empty: not known.

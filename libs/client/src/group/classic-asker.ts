@@ -1,5 +1,5 @@
 import { type AnyApi, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from '@trunkline/protocol';
-import type { Answer, BodyOf, Cluster, Lane } from '../cluster/cluster.js';
+import type { BrokerResponse, BodyOf, Cluster, ConnectionName } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { ClassicAsk, ClassicReply } from './classic-asks.js';
 import type { GroupSettings } from './group-options.js';
@@ -9,7 +9,7 @@ import type { GroupTopics } from './group-topics.js';
 const PROTOCOL_TYPE = 'consumer';
 /** Static members exist since these versions. */
 const STATIC_SINCE = { join: 5, sync: 3, heartbeat: 3 } as const;
-/** How long a coordinator is looked for before the member is told that there is trouble, ms. It looks again then. */
+/** How long a coordinator is looked for before the member is told that there is lastError, ms. It looks again then. */
 export const LOOK_TIMEOUT_MS = 3_000;
 /** How long a LeaveGroup is waited for, ms: who leaves has better things to do. */
 const LEAVE_TIMEOUT_MS = 5_000;
@@ -21,7 +21,7 @@ export class ClassicAsker {
     private readonly settings: GroupSettings,
     private readonly topics: GroupTopics,
     /** Joins and syncs are parked at the coordinator: nothing else may stand behind them. */
-    private readonly lane: Lane,
+    private readonly lane: ConnectionName,
   ) {}
 
   ask(ask: ClassicAsk): Promise<ClassicReply> {
@@ -115,7 +115,12 @@ export class ClassicAsker {
    * At the coordinator as it is known now: who does not answer at once is told to the machine, which has to count the time
    * without a word; a join, once there, may be parked for minutes.
    */
-  async #call<A extends AnyApi>(api: A, body: BodyOf<A>, timeoutMs: number, staticSince: number): Promise<Answer<A>> {
+  async #call<A extends AnyApi>(
+    api: A,
+    body: BodyOf<A>,
+    timeoutMs: number,
+    staticSince: number,
+  ): Promise<BrokerResponse<A>> {
     const { groupId, instanceId } = this.settings;
     const lookMs = Math.min(timeoutMs, LOOK_TIMEOUT_MS);
     const nodeId = await this.cluster.coordinator('group', groupId, { timeoutMs: lookMs });

@@ -265,7 +265,7 @@ describe('a member of a classic group', () => {
     }
     expect(play.nowMs).toBe(10_000);
     expect(play.machine.held).toEqual([]);
-    expect(play.machine.trouble?.message).toContain('no word from the coordinator for 10000 ms');
+    expect(play.machine.lastError?.message).toContain('no word from the coordinator for 10000 ms');
     expect(play.wake()).toEqual(["ask join as 'm1' owning nothing of -1"]);
   });
 
@@ -345,7 +345,7 @@ describe('a member of a classic group', () => {
     const play = new Play();
     play.start();
     play.refused('GROUP_AUTHORIZATION_FAILED');
-    expect(play.machine.trouble?.code).toBe('GROUP_AUTHORIZATION_FAILED');
+    expect(play.machine.lastError?.code).toBe('GROUP_AUTHORIZATION_FAILED');
     play.wake();
     expect(play.nowMs).toBe(5_000);
   });

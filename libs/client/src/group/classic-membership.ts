@@ -174,7 +174,7 @@ export class ClassicMembership extends MembershipMachine<ClassicAsk, ClassicRepl
       case 'heartbeat':
         this.beatAtMs = nowMs + this.options.heartbeatMs;
         this.backoff.reset();
-        if (this.#phase === 'stable') this.lastTrouble = undefined;
+        if (this.#phase === 'stable') this.currentError = undefined;
         return;
       case 'leave':
         return this.#end();
@@ -206,7 +206,7 @@ export class ClassicMembership extends MembershipMachine<ClassicAsk, ClassicRepl
 
   #synced(assigned: readonly TopicPartition[], nowMs: number): void {
     this.#phase = 'stable';
-    this.lastTrouble = undefined;
+    this.currentError = undefined;
     this.#hadAssignment = true;
     this.backoff.reset();
     this.#failedRounds = 0;
@@ -252,7 +252,7 @@ export class ClassicMembership extends MembershipMachine<ClassicAsk, ClassicRepl
   #failed(error: KafkaError, nowMs: number): void {
     if (this.#phase === 'leaving') return this.#end();
     const verdict = verdictOf(error);
-    if (verdict !== 'rebalance') this.lastTrouble = error;
+    if (verdict !== 'rebalance') this.currentError = error;
     switch (verdict) {
       case 'final':
         return this.#fail(error);
@@ -290,7 +290,7 @@ export class ClassicMembership extends MembershipMachine<ClassicAsk, ClassicRepl
 
   /** The group goes on without this member as it was: what it held is somebody else's. */
   #fenced(error: KafkaError, nowMs: number): void {
-    this.lastTrouble = error;
+    this.currentError = error;
     this.lose();
     if (error.code !== 'ILLEGAL_GENERATION') this.#memberId = '';
     if (this.#phase === 'closing') return this.#end();

@@ -157,7 +157,7 @@ describe('a member of the consumer protocol (KIP-848)', () => {
     const play = new Play({ instanceId: 'i' });
     play.start();
     play.refused('UNRELEASED_INSTANCE_ID');
-    expect(play.machine.trouble?.code).toBe('UNRELEASED_INSTANCE_ID');
+    expect(play.machine.lastError?.code).toBe('UNRELEASED_INSTANCE_ID');
     expect(play.wake()).toEqual(['beat 0 in full owning nothing']);
     expect(play.nowMs).toBe(5_000);
   });

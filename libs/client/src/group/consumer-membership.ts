@@ -142,7 +142,7 @@ export class ConsumerMembership extends MembershipMachine<ConsumerAsk, ConsumerR
     if (this.#phase === 'leaving') return this.#end();
     this.lastContactMs = nowMs;
     this.backoff.reset();
-    this.lastTrouble = undefined;
+    this.currentError = undefined;
     this.#mustTellAll = false;
     this.#memberId = reply.memberId ?? this.#memberId;
     this.#epoch = reply.epoch;
@@ -189,7 +189,7 @@ export class ConsumerMembership extends MembershipMachine<ConsumerAsk, ConsumerR
 
   #failed(error: KafkaError, nowMs: number): void {
     if (this.#phase === 'leaving') return this.#end();
-    this.lastTrouble = error;
+    this.currentError = error;
     // Whether it arrived is not known: the next one tells everything.
     this.#mustTellAll = true;
     switch (verdictOf(error)) {
@@ -213,7 +213,7 @@ export class ConsumerMembership extends MembershipMachine<ConsumerAsk, ConsumerR
 
   /** It keeps its id and begins anew. Who is fenced already while joining waits: that does not help at once. */
   #fenced(error: KafkaError, nowMs: number): void {
-    this.lastTrouble = error;
+    this.currentError = error;
     const wasJoining = this.#phase === 'joining';
     this.lose();
     if (this.#phase === 'closing') return this.#end();

@@ -7,7 +7,7 @@ import { type GroupOptions, type GroupSettings, groupSettings } from './group-op
 import { GroupTopics } from './group-topics.js';
 import type { MemberIdentity, MemberState } from './membership.js';
 import { type Machine, type Shell, classicParts, consumerParts } from './member-parts.js';
-import type { LetGo, MembershipOwner } from './membership-shell.js';
+import type { ReleasePartitions, MembershipOwner } from './membership-shell.js';
 import type { CommitStanding, CommittedOffset, GroupOffset } from './offsets.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 
@@ -20,7 +20,7 @@ export interface GroupListener {
    * The member stays one meanwhile, and `commit` works. `letGo` gives away some that are finished and committed before the
    * others; each call has the group share anew. With `consumer` the broker waits for all of them nevertheless.
    */
-  onRevoked(partitions: readonly TopicPartition[], letGo: LetGo): void | Promise<void>;
+  onRevoked(partitions: readonly TopicPartition[], letGo: ReleasePartitions): void | Promise<void>;
   /** These are, or soon will be, read by others: stop; no commit of them is taken any more. */
   onLost(partitions: readonly TopicPartition[]): void;
   /** The group has shared, and this member knows what it holds; that may be nothing new. After onAssigned was called. */
@@ -119,14 +119,19 @@ export class GroupMember {
   }
 
   /** Why it is not a member in good standing, in words; undefined when it is. */
-  get trouble(): string | undefined {
-    const { trouble } = this.#machine;
-    if (trouble !== undefined) return trouble.message;
+  get lastError(): string | undefined {
+    const { lastError } = this.#machine;
+    if (lastError !== undefined) return lastError.message;
     const unstableMs = this.#unstableSinceMs === undefined ? 0 : this.#nowMs() - this.#unstableSinceMs;
     if (unstableMs > this.#settings.sessionTimeoutMs && this.#machine.held.length === 0) {
       return `group ${this.groupId} has been rebalancing for ${Math.round(unstableMs / 1_000)} s`;
     }
     return this.#callbackTrouble;
+  }
+
+  /** @deprecated Use {@link lastError}. */
+  get trouble(): string | undefined {
+    return this.lastError;
   }
 
   /**
@@ -204,11 +209,11 @@ export class GroupMember {
   }
 
   /** What was committed inside of onRevoked, but not awaited there, goes first. */
-  async #revoke(partitions: readonly TopicPartition[], letGo: LetGo): Promise<void> {
+  async #revoke(partitions: readonly TopicPartition[], letGo: ReleasePartitions): Promise<void> {
     const { revokeTimeoutMs, groupId } = this.#settings;
     const left = new Map(partitions.map((partition) => [nameOfPartition(partition), partition]));
     this.#leaving.add(left);
-    const some: LetGo = (all) => {
+    const some: ReleasePartitions = (all) => {
       const done = all.filter((partition) => left.delete(nameOfPartition(partition)));
       this.#commits.lost(done);
       if (done.length > 0) letGo(done);
@@ -231,7 +236,7 @@ export class GroupMember {
     this.#leaving.delete(left);
   }
 
-  /** A listener that throws does not end the membership: its trouble is told. */
+  /** A listener that throws does not end the membership: its lastError is told. */
   async #call(name: string, run: () => void | Promise<void>): Promise<void> {
     try {
       await run();

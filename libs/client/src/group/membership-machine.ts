@@ -18,7 +18,7 @@ export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, R
   protected readonly ownership = new Ownership();
   protected readonly backoff: Backoff;
   protected effects: MembershipEffect<Ask>[] = [];
-  protected lastTrouble: KafkaError | undefined;
+  protected currentError: KafkaError | undefined;
   protected isAsking = false;
   protected lastContactMs = 0;
   protected beatAtMs = Infinity;
@@ -36,8 +36,8 @@ export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, R
     return this.ownership.held;
   }
 
-  get trouble(): KafkaError | undefined {
-    return this.lastTrouble;
+  get lastError(): KafkaError | undefined {
+    return this.currentError;
   }
 
   step(input: MembershipInput<Reply>): readonly MembershipEffect<Ask>[] {
@@ -76,9 +76,9 @@ export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, R
   /** The session is over, for want of a word from the coordinator; another is looked for. */
   protected loseForSilence(nowMs: number): void {
     const silentMs = nowMs - this.lastContactMs;
-    this.lastTrouble = new KafkaError('TIMED_OUT', `no word from the coordinator for ${silentMs} ms`, {
+    this.currentError = new KafkaError('TIMED_OUT', `no word from the coordinator for ${silentMs} ms`, {
       about: `group ${this.membershipOptions.groupId}`,
-      ...(this.lastTrouble !== undefined && { cause: this.lastTrouble }),
+      ...(this.currentError !== undefined && { cause: this.currentError }),
     });
     this.lose();
     this.effects.push({ kind: 'forgetCoordinator' });

@@ -1,17 +1,17 @@
 import { type Timer, asError } from '@trunkline/kernel';
-import type { Cluster, Lane } from '../cluster/cluster.js';
+import type { Cluster, ConnectionName } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { Membership, MembershipEffect, MembershipInput } from './membership.js';
 import type { TopicPartition } from '../topic-partition.js';
 
 /** Some partitions are done with before all of their revocation are: others may have them. */
-export type LetGo = (partitions: readonly TopicPartition[]) => void;
+export type ReleasePartitions = (partitions: readonly TopicPartition[]) => void;
 
 /** Who holds a membership, and is told of what it has and has not. Called one at a time, never from inside of `close`. */
 export interface MembershipOwner {
   assigned(partitions: readonly TopicPartition[], isRound: boolean): void;
   /** Lets go; resolves when it is done or takes too long. `letGo` tells of some that are done before. Never rejects. */
-  revoke(partitions: readonly TopicPartition[], letGo: LetGo): Promise<void>;
+  revoke(partitions: readonly TopicPartition[], letGo: ReleasePartitions): Promise<void>;
   lost(partitions: readonly TopicPartition[]): void;
   /** It is over; with an error when nobody asked for that. */
   ended(error: KafkaError | undefined): void;
@@ -32,7 +32,7 @@ export class MembershipShell<Ask, Reply> {
     private readonly machine: Membership<Ask, Reply>,
     private readonly asker: { ask(ask: Ask): Promise<Reply> },
     private readonly owner: MembershipOwner,
-    private readonly lane: Lane,
+    private readonly lane: ConnectionName,
   ) {}
 
   get nowMs(): number {

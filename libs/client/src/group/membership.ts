@@ -64,7 +64,7 @@ export interface Membership<Ask, Reply> {
   /** When it wants a `wake`; Infinity: only by other inputs. */
   readonly wakeAtMs: number;
   /** Why it is not in good standing, as the last error told it. */
-  readonly trouble: KafkaError | undefined;
+  readonly lastError: KafkaError | undefined;
   step(input: MembershipInput<Reply>): readonly MembershipEffect<Ask>[];
 }
 
@@ -78,7 +78,7 @@ export type Verdict =
   | 'fenced'
   /** The group shares anew. */
   | 'rebalance'
-  /** Passes only when somebody changes something (rights, sizes): trouble, tried again slowly. */
+  /** Passes only when somebody changes something (rights, sizes): lastError, tried again slowly. */
   | 'refused'
   /** Never passes. */
   | 'final';

@@ -122,7 +122,7 @@ describe('a hostile broker: ApiVersions', () => {
 
 describe('a hostile broker: metadata', () => {
   it('of a million topics is refused by its size before it is read', async () => {
-    world = new HostileWorld(1, { responseBytesMax: 100_000 });
+    world = new HostileWorld(1, { maxResponseBytes: 100_000 });
     const topics = Array.from({ length: 10_000 }, (_, at) => ({
       errorCode: 0,
       name: `topic-${at}`,
@@ -135,7 +135,7 @@ describe('a hostile broker: metadata', () => {
   });
 
   it('that would be large in memory is refused by what it would occupy', async () => {
-    world = new HostileWorld(1, { decodedBytesMax: 100_000 });
+    world = new HostileWorld(1, { maxDecodedBytes: 100_000 });
     const brokers = Array.from({ length: 20_000 }, (_, nodeId) => ({ nodeId, host: '', port: 1 }));
     world.broker().on(Metadata, () => ({ brokers, clusterId: null, controllerId: 1, topics: [] }));
     expect(await world.outcome(world.client.connect(), 60_000)).toBe('PROTOCOL_VIOLATION');
@@ -187,8 +187,8 @@ describe('a hostile broker: coordinators', () => {
     expect(world.brokers.dialled.length).toBeLessThan(60);
   });
 
-  it('with a throttle time of years holds up a request for throttleMsMax at most', async () => {
-    world = new HostileWorld(1, { throttleMsMax: 2_000 });
+  it('with a throttle time of years holds up a request for maxThrottleMs at most', async () => {
+    world = new HostileWorld(1, { maxThrottleMs: 2_000 });
     world.broker().on(Heartbeat, () => ({ ...OK, throttleTimeMs: 2_147_483_647 }));
     const { cluster } = world.client;
     for (let time = 0; time < 3; time++) {

@@ -198,7 +198,7 @@ describe('a hostile broker: fetches', () => {
 
   it('answered with a batch that grows a thousandfold stop at the limit', async () => {
     const bomb = batchAt(5, ['x'.repeat(4_000_000)], true);
-    const reader = await read(() => answer({ records: bomb }), { decompressedBytesMax: 100_000 });
+    const reader = await read(() => answer({ records: bomb }), { maxDecompressedBytes: 100_000 });
     expect((await tenSeconds(reader))[0]).toBe('MESSAGE_TOO_LARGE');
   });
 

@@ -9,7 +9,7 @@ import type { ProducerSettings } from './producer-options.js';
 import { type Verdict, doubtsLeader, leavesOpen, verdictOf } from './verdict.js';
 
 /** What a Produce answer says of one batch. Numbers are -1 where it says nothing. */
-export interface Answer {
+export interface BatchResponse {
   readonly code: number;
   readonly baseOffset: number;
   readonly appendTimeMs: number;
@@ -34,7 +34,7 @@ const WRITTEN: Judgement = { verdict: 'written', error: undefined, isUncertain: 
 
 /** What follows from an answer for the batch of a partition. `sizeBytes`: as it was sent. */
 export function judge(
-  answer: Answer,
+  answer: BatchResponse,
   writer: PartitionWriter,
   batch: ProducerBatch,
   sizeBytes: number,
@@ -55,7 +55,7 @@ export function judge(
   return { verdict, error, isUncertain: leavesOpen(code), doubts: doubtsLeader(code) };
 }
 
-function errorOf({ code, message }: Answer, { about }: PartitionWriter, sizeBytes: number): KafkaError {
+function errorOf({ code, message }: BatchResponse, { about }: PartitionWriter, sizeBytes: number): KafkaError {
   const name = errorName(code);
   const detail = name.endsWith('TOO_LARGE') ? sizeText(sizeBytes, message) : message;
   return KafkaError.ofCode(code, about, detail, ADVICE[name])!;
@@ -96,7 +96,7 @@ export function answersOf(
   body: Body,
   version: number,
   ids: readonly (Uuid | undefined)[],
-): (Answer | undefined)[] {
+): (BatchResponse | undefined)[] {
   const byId = version >= 13;
   return batches.map(({ writer: { topic, partition } }, at) => {
     const found = find(body, partition, byId ? undefined : topic, byId ? ids[at] : undefined);
@@ -112,7 +112,7 @@ function find(body: Body, index: number, name: string | undefined, id: Uuid | un
   return undefined;
 }
 
-function answerOf(partition: PartitionAnswer, nodes: Body['nodeEndpoints']): Answer {
+function answerOf(partition: PartitionAnswer, nodes: Body['nodeEndpoints']): BatchResponse {
   const { errorCode, baseOffset, logAppendTimeMs, logStartOffset } = partition;
   const answer = {
     code: errorCode,

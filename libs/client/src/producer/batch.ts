@@ -8,12 +8,12 @@ import {
 } from '@trunkline/records';
 import type { KafkaError } from '../error.js';
 import type { PendingBatch } from './pending.js';
-import type { ProducerHeader, Settled } from './producer-record.js';
+import type { ProducerHeader, SendCallback } from './producer-record.js';
 
 export const NO_STAMP: ProducerStamp = { producerId: -1n, producerEpoch: -1, baseSequence: -1 };
 
 /** Of a batch without records; never pushed to. */
-const NOBODY: Settled[] = [];
+const NOBODY: SendCallback[] = [];
 const NEVER: number[] = [];
 
 /** What a flush waits for: counts down as batches end. */
@@ -47,7 +47,7 @@ export class ProducerBatch {
   isInFlight = false;
   /** An attempt ended without an answer, or with one that leaves open whether it was written. */
   isUncertain = false;
-  /** Settled already, though it is still under way: its time was over. */
+  /** SendCallback already, though it is still under way: its time was over. */
   isAbandoned = false;
   /** It does not linger. */
   isUrgent = false;
@@ -84,7 +84,7 @@ export class ProducerBatch {
     value: Uint8Array | null,
     headers: readonly ProducerHeader[],
     timestampMs: number,
-    settled: Settled,
+    settled: SendCallback,
   ): void {
     this.#builder!.append(key, value, headers, timestampMs);
     this.recordCount += 1;

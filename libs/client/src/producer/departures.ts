@@ -104,10 +104,10 @@ export class Departures {
   #put(writer: PartitionWriter, batch: ProducerBatch, nodeId: number, shipments: Shipment[]): boolean {
     const destination = this.#destination(nodeId);
     const { shipment } = destination;
-    const { inFlightMax, requestBytesMax } = this.settings;
+    const { maxInFlightRequests, maxRequestBytes } = this.settings;
     if (shipment === undefined) {
-      if (destination.inFlight >= inFlightMax) return false;
-    } else if (writer.aboard === shipment || shipment.bytes + batch.sizeBytes > requestBytesMax) return false;
+      if (destination.inFlight >= maxInFlightRequests) return false;
+    } else if (writer.aboard === shipment || shipment.bytes + batch.sizeBytes > maxRequestBytes) return false;
     writer.leaves(batch);
     const { producerId, producerEpoch } = writer.identity;
     const bytes = batch.bytes(producerId, producerEpoch, batch.baseSequence);

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { BATCH_HEADER_BYTES, recordBytesMax } from '@trunkline/records';
 import { KafkaError } from '../error.js';
-import type { ProducerHeader, ProducerRecord, Settled } from './producer-record.js';
+import type { ProducerHeader, ProducerRecord, SendCallback } from './producer-record.js';
 import type { ProducerSettings } from './producer-options.js';
 import type { EncodedRecord } from './topic-writers.js';
 
@@ -13,7 +13,7 @@ export function encodeRecord(
   record: ProducerRecord,
   nowMs: number,
   settings: ProducerSettings,
-  settled: Settled,
+  settled: SendCallback,
 ): EncodedRecord {
   const { topic, partition, timestampMs = nowMs, headers = NO_HEADERS } = record;
   if (typeof topic !== 'string' || topic === '') throw misuse('a record needs the name of its topic', String(topic));
@@ -25,9 +25,9 @@ export function encodeRecord(
   const value = bytesOf(record.value, topic);
   const bytesMax = recordBytesMax(key, value, headers);
   const sizeBytes = bytesMax + BATCH_HEADER_BYTES;
-  const limitBytes = Math.min(settings.requestBytesMax, settings.bufferBytesMax);
+  const limitBytes = Math.min(settings.maxRequestBytes, settings.maxBufferBytes);
   if (sizeBytes > limitBytes) {
-    const name = limitBytes === settings.requestBytesMax ? 'requestBytesMax' : 'bufferBytesMax';
+    const name = limitBytes === settings.maxRequestBytes ? 'maxRequestBytes' : 'maxBufferBytes';
     const detail = `a record of ${sizeBytes} bytes with what it needs around it; ${name} is ${limitBytes}`;
     throw new KafkaError('MESSAGE_TOO_LARGE', detail, {
       about: `topic ${topic}`,

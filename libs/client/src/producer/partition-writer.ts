@@ -48,7 +48,7 @@ export class PartitionWriter {
   /** The offset behind the last that was acknowledged, to tell a log that lost its head (UNKNOWN_PRODUCER_ID). */
   lastAckedOffset = -1;
   /** Brokers refused a larger batch. */
-  batchBytesMax = Infinity;
+  maxBatchBytes = Infinity;
   /** The request that its last batch left with: a request holds one batch of a partition. */
   aboard: Shipment | undefined;
   /** Its gaps end with the transaction. */

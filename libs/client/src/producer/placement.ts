@@ -132,7 +132,7 @@ export class Placement {
     if (partition < 0) return this.#park(nowMs, topic, record, deadlineMs, holders);
     const writer = topic.writers[partition] ?? this.#newWriter(topic, partition);
     const { bytesMax } = record;
-    const limit = Math.min(this.settings.batchBytesMax, writer.batchBytesMax);
+    const limit = Math.min(this.settings.maxBatchBytes, writer.maxBatchBytes);
     let batch = writer.waiting.at(-1);
     if (batch === undefined || !batch.isOpen || batch.sizeBytes + bytesMax > limit) {
       batch = new ProducerBatch(this.making, nowMs, deadlineMs);

@@ -81,8 +81,8 @@ describe('batches', () => {
     `);
   });
 
-  it('closes a batch at batchBytesMax', () => {
-    const script = warm({ batchBytesMax: 300 });
+  it('closes a batch at maxBatchBytes', () => {
+    const script = warm({ maxBatchBytes: 300 });
     script.send(['x', 'y', 'z'].map((letter) => letter.repeat(100)).join(' '));
     expect(script.text).toMatchInlineSnapshot(`
      "
@@ -93,8 +93,8 @@ describe('batches', () => {
     `);
   });
 
-  it('sends a record over batchBytesMax alone', () => {
-    const script = warm({ batchBytesMax: 0 }).send('a b');
+  it('sends a record over maxBatchBytes alone', () => {
+    const script = warm({ maxBatchBytes: 0 }).send('a b');
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a] e0 s1
@@ -103,8 +103,8 @@ describe('batches', () => {
     `);
   });
 
-  it('begins another request at requestBytesMax', () => {
-    const script = known({ requestBytesMax: 1_000 }, 2);
+  it('begins another request at maxRequestBytes', () => {
+    const script = known({ maxRequestBytes: 1_000 }, 2);
     script.add('x'.repeat(600), { partition: 0 }).add('y'.repeat(600), { partition: 1 }).pump();
     expect(script.text).toMatchInlineSnapshot(`
      "
@@ -115,7 +115,7 @@ describe('batches', () => {
   });
 
   it('lingers, but not longer than a full batch takes', () => {
-    const script = warm({ lingerMs: 50, batchBytesMax: 300 }).send('a');
+    const script = warm({ lingerMs: 50, maxBatchBytes: 300 }).send('a');
     script.wait(49).send('b').wait(1);
     script.send(['x', 'y', 'z'].map((letter) => letter.repeat(100)).join(' '));
     expect(script.text).toMatchInlineSnapshot(`

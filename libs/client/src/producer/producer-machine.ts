@@ -2,7 +2,7 @@ import type { Random } from '@trunkline/kernel';
 import type { BatchOptions } from '@trunkline/records';
 import type { ClusterImage, TopicImage } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
-import { type Answer, judge } from './answers.js';
+import { type BatchResponse, judge } from './answers.js';
 import { backoffMs } from '../backoff.js';
 import type { Holder, ProducerBatch } from './batch.js';
 import { Departures } from './departures.js';
@@ -170,7 +170,7 @@ export class ProducerMachine {
   }
 
   /** The answer to a shipment: one for each batch, in its order, undefined where the broker left it out. */
-  answered(nowMs: number, shipment: Shipment, answers: readonly (Answer | undefined)[]): void {
+  answered(nowMs: number, shipment: Shipment, answers: readonly (BatchResponse | undefined)[]): void {
     this.#departures.arrived(shipment);
     for (let at = 0; at < shipment.batches.length; at++) {
       const { writer, batch, bytes } = shipment.batches[at]!;
@@ -212,7 +212,13 @@ export class ProducerMachine {
     }
   }
 
-  #answered(nowMs: number, writer: PartitionWriter, batch: ProducerBatch, answer: Answer, sizeBytes: number): void {
+  #answered(
+    nowMs: number,
+    writer: PartitionWriter,
+    batch: ProducerBatch,
+    answer: BatchResponse,
+    sizeBytes: number,
+  ): void {
     const { verdict, error, isUncertain, doubts } = judge(answer, writer, batch, sizeBytes, this.settings);
     if (verdict === 'written') {
       writer.written(batch, answer.baseOffset < 0 ? -1 : answer.baseOffset + batch.recordCount);
@@ -236,7 +242,7 @@ export class ProducerMachine {
   #split(writer: PartitionWriter, batch: ProducerBatch): void {
     const parts = batch.split();
     writer.replace(batch, parts);
-    writer.batchBytesMax = Math.max(parts[0].sizeBytes, parts[1].sizeBytes);
+    writer.maxBatchBytes = Math.max(parts[0].sizeBytes, parts[1].sizeBytes);
     this.#pending.split(writer, batch, parts);
   }
 

@@ -36,4 +36,9 @@ export interface RecordMetadata {
  * It is called in the turn in which the answer came, or inside of `enqueue` when the record is refused at once; it must
  * not throw.
  */
-export type Settled = (error: KafkaError | undefined, partition: number, offset: number, timestampMs: number) => void;
+export type SendCallback = (
+  error: KafkaError | undefined,
+  partition: number,
+  offset: number,
+  timestampMs: number,
+) => void;

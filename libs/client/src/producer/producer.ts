@@ -12,11 +12,11 @@ import { type IdOf, idIn, idsOf, produceBody, versionMaxOf } from './produce-req
 import { closedError, recordError } from './producer-errors.js';
 import { ProducerMachine } from './producer-machine.js';
 import { type ProducerOptions, type ProducerSettings, producerSettings } from './producer-options.js';
-import type { ProducerRecord, RecordMetadata, Settled } from './producer-record.js';
+import type { ProducerRecord, RecordMetadata, SendCallback } from './producer-record.js';
 import { Room } from './room.js';
 import { tellAnswered, tellSent } from './shipment-observer.js';
 import type { EncodedRecord } from './topic-writers.js';
-import type { GroupOfOffsets, OffsetToCommit } from './transaction-offsets.js';
+import type { TransactionGroup, OffsetToCommit } from './transaction-offsets.js';
 import { type TransactionHost, Transactions } from './transactions.js';
 import { Turn } from './turn.js';
 
@@ -115,7 +115,7 @@ export class Producer {
   }
 
   /** `send` without a promise: `settled` is called exactly once, inside of this call when the record is refused at once. */
-  enqueue(record: ProducerRecord, settled: Settled): void {
+  enqueue(record: ProducerRecord, settled: SendCallback): void {
     let encoded: EncodedRecord;
     this.#turn.open();
     try {
@@ -142,7 +142,7 @@ export class Producer {
   }
 
   /** Adds a group's offsets to the open transaction (KIP-447). Those of the group's member are fenced with it. */
-  async sendOffsetsToTransaction(offsets: readonly OffsetToCommit[], group: GroupOfOffsets): Promise<void> {
+  async sendOffsetsToTransaction(offsets: readonly OffsetToCommit[], group: TransactionGroup): Promise<void> {
     await this.#transactional().sendOffsets(offsets, group);
   }
 
@@ -295,12 +295,12 @@ export class Producer {
     const versionMax = Math.min(versionMaxOf(ids), this.#transactions?.produceVersionMax ?? Infinity);
     const options = {
       timeoutMs: settings.requestTimeoutMs,
-      lane: settings.lane,
+      lane: settings.connectionName,
       versionMax,
       noAnswer: settings.acks === 0,
     };
     const body = produceBody(shipment, settings, ids);
-    const sentMs = observer.batchAnswered === undefined ? 0 : this.#nowMs();
+    const sentMs = (observer.batchCompleted ?? observer.batchAnswered) === undefined ? 0 : this.#nowMs();
     tellSent(observer, shipment);
     cluster.send(shipment.nodeId, Produce, body, options, (error, answer) => {
       this.#turn.open();

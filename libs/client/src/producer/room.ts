@@ -29,20 +29,20 @@ export class Room {
   }
 
   take(nowMs: number, record: EncodedRecord): void {
-    const { blockedRecordsMax, bufferBytesMax, maxBlockMs } = this.settings;
+    const { maxBlockedRecords, maxBufferBytes, maxBlockMs } = this.settings;
     const waiting = this.#line.length - this.#head;
-    if (waiting === 0 && this.bufferedBytes() + record.bytesMax <= bufferBytesMax) return this.enter(record);
+    if (waiting === 0 && this.bufferedBytes() + record.bytesMax <= maxBufferBytes) return this.enter(record);
     if (maxBlockMs === 0) return this.#refuse(record, 'and maxBlockMs is 0');
-    if (waiting >= blockedRecordsMax) return this.#refuse(record, `and ${waiting} records wait for room`);
+    if (waiting >= maxBlockedRecords) return this.#refuse(record, `and ${waiting} records wait for room`);
     this.#line.push({ record: owned(record), deadlineMs: nowMs + maxBlockMs, passed: undefined });
   }
 
   /** Lets in what finds room now, and refuses what waited too long. */
   admit(nowMs: number): void {
-    const { bufferBytesMax, maxBlockMs } = this.settings;
+    const { maxBufferBytes, maxBlockMs } = this.settings;
     for (let first = this.#line[this.#head]; first !== undefined; first = this.#line[this.#head]) {
       const { record, deadlineMs } = first;
-      const fits = this.bufferedBytes() + record.bytesMax <= bufferBytesMax;
+      const fits = this.bufferedBytes() + record.bytesMax <= maxBufferBytes;
       if (!fits && deadlineMs > nowMs) break;
       this.#next();
       if (fits) this.enter(record);
@@ -77,9 +77,9 @@ export class Room {
   }
 
   #refuse(record: EncodedRecord, why: string): void {
-    const { bufferBytesMax } = this.settings;
-    const detail = `the buffer is full: ${this.bufferedBytes()} of ${bufferBytesMax} bytes are not settled, ${why}`;
-    const advice = 'send more slowly, or raise bufferBytesMax';
+    const { maxBufferBytes } = this.settings;
+    const detail = `the buffer is full: ${this.bufferedBytes()} of ${maxBufferBytes} bytes are not settled, ${why}`;
+    const advice = 'send more slowly, or raise maxBufferBytes';
     const error = new KafkaError('OVERLOADED', detail, { about: `topic ${record.topic}`, advice });
     record.settled(error, record.partition ?? -1, -1, record.timestampMs);
   }

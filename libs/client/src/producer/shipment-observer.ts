@@ -1,6 +1,6 @@
 import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
-import type { Answer } from './answers.js';
+import type { BatchResponse } from './answers.js';
 import type { Shipment } from './effects.js';
 
 /** Tells who watches of each batch that leaves. */
@@ -17,17 +17,18 @@ export function tellAnswered(
   { batches }: Shipment,
   tookMs: number,
   failure: KafkaError | undefined,
-  answers: readonly (Answer | undefined)[] | undefined,
+  answers: readonly (BatchResponse | undefined)[] | undefined,
 ): void {
-  if (observer.batchAnswered === undefined) return;
+  const hook = observer.batchCompleted === undefined ? 'batchAnswered' : 'batchCompleted';
+  if (observer[hook] === undefined) return;
   for (const [at, { writer, batch, bytes }] of batches.entries()) {
     const { topic, partition } = writer;
     const error = failure ?? (answers === undefined ? undefined : refusal(answers[at], writer.about));
-    observer.batchAnswered(topic, partition, batch.recordCount, bytes.byteLength, tookMs, error);
+    observer[hook](topic, partition, batch.recordCount, bytes.byteLength, tookMs, error);
   }
 }
 
-function refusal(answer: Answer | undefined, about: string): KafkaError | undefined {
+function refusal(answer: BatchResponse | undefined, about: string): KafkaError | undefined {
   if (answer !== undefined) return KafkaError.ofCode(answer.code, about, answer.message);
   return new KafkaError('PROTOCOL_VIOLATION', 'the answer to its request leaves it out', { about });
 }

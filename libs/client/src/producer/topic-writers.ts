@@ -3,7 +3,7 @@ import type { TopicImage } from '../cluster/cluster.js';
 import type { KafkaError } from '../error.js';
 import type { Holder } from './batch.js';
 import { PartitionWriter } from './partition-writer.js';
-import type { ProducerHeader, Settled } from './producer-record.js';
+import type { ProducerHeader, SendCallback } from './producer-record.js';
 
 /** A record with its text as bytes. */
 export interface EncodedRecord {
@@ -15,7 +15,7 @@ export interface EncodedRecord {
   readonly timestampMs: number;
   /** The most that it takes in a batch. */
   readonly bytesMax: number;
-  readonly settled: Settled;
+  readonly settled: SendCallback;
 }
 
 /** The record with bytes of its own: it outlives the call that brought it. */

@@ -10,7 +10,7 @@ export interface OffsetToCommit {
 }
 
 /** A group by its id, or with its member, so that one who is no member any more is fenced (KIP-447). */
-export type GroupOfOffsets =
+export type TransactionGroup =
   | string
   | {
       readonly groupId: string;

@@ -12,7 +12,7 @@ import type { BodyOf, Cluster, Target } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { ProducerMachine } from './producer-machine.js';
 import type { ProducerSettings } from './producer-options.js';
-import { type GroupOfOffsets, type OffsetToCommit, offsetCodes, offsetTopics } from './transaction-offsets.js';
+import { type TransactionGroup, type OffsetToCommit, offsetCodes, offsetTopics } from './transaction-offsets.js';
 import { TransactionState, coordinatorError } from './transaction-state.js';
 
 /** Between tries while the coordinator still ends the transaction before this one. */
@@ -133,7 +133,7 @@ export class Transactions {
     await this.abort().catch(() => {}); // The broker aborts it after transactionTimeoutMs.
   }
 
-  async sendOffsets(offsets: readonly OffsetToCommit[], group: GroupOfOffsets): Promise<void> {
+  async sendOffsets(offsets: readonly OffsetToCommit[], group: TransactionGroup): Promise<void> {
     this.state.check('sendOffsetsToTransaction');
     if (offsets.length === 0) return;
     const sent = this.#sendOffsets(offsets, group);
@@ -208,7 +208,7 @@ export class Transactions {
     });
   }
 
-  async #sendOffsets(offsets: readonly OffsetToCommit[], group: GroupOfOffsets): Promise<void> {
+  async #sendOffsets(offsets: readonly OffsetToCommit[], group: TransactionGroup): Promise<void> {
     const { transactionalId, host } = this;
     const { producerId, producerEpoch } = host.machine.identity!;
     const member = typeof group === 'string' ? { groupId: group } : group;

@@ -26,7 +26,7 @@ function marker(baseOffset: number): Uint8Array {
 function walk(batches: readonly Uint8Array[], ranges: readonly AcquiredRange[], bytesMax = 1_000_000): string[] {
   const said: string[] = [];
   const bytes = new Uint8Array(Buffer.concat(batches));
-  const options = { crc32c, compression, batchBytesMax: bytesMax };
+  const options = { crc32c, compression, maxBatchBytes: bytesMax };
   const acquired = new AcquiredRecords(bytes, ranges, options, (first, last, type) => {
     said.push(`${ACKNOWLEDGE_NAMES[type as 0]} ${first}-${last}`);
   });
@@ -90,7 +90,7 @@ describe('acquired records', () => {
 
   it('hand back what was not given out when they are released', () => {
     const said: string[] = [];
-    const options = { crc32c, compression, batchBytesMax: 1_000 };
+    const options = { crc32c, compression, maxBatchBytes: 1_000 };
     const ranges = [range(0, 2), range(5, 5)];
     const acquired = new AcquiredRecords(batch(0, ['a', 'b', 'c']), ranges, options, (first, last) => {
       said.push(`${first}-${last}`);

@@ -13,7 +13,7 @@ export interface AcquiredRange {
 export interface AcquiredOptions {
   readonly crc32c: Crc32c | undefined;
   readonly compression: Compression | undefined;
-  readonly batchBytesMax: number;
+  readonly maxBatchBytes: number;
 }
 
 /** Told of offsets that hold no record for the caller: gaps, or what cannot be read and is handed back. */
@@ -141,11 +141,11 @@ export class AcquiredRecords {
     const { isControl, lastOffset } = batch.value;
     if (isControl || lastOffset < this.#next) return true;
     this.#batchEnd = lastOffset;
-    const { crc32c, compression, batchBytesMax } = this.options;
+    const { crc32c, compression, maxBatchBytes } = this.options;
     if (crc32c !== undefined && !batch.value.checksumHolds(crc32c)) {
       throw new ApiError('CORRUPT_MESSAGE', 'the checksum of a batch does not hold');
     }
-    this.#records = batch.value.records(compression, batchBytesMax);
+    this.#records = batch.value.records(compression, maxBatchBytes);
     return true;
   }
 }

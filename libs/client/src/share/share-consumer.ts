@@ -1,6 +1,6 @@
 import { asError, type Timer } from '@trunkline/kernel';
 import { ShareAcknowledge, ShareFetch, ShareGroupHeartbeat } from '@trunkline/protocol';
-import type { Answer, Cluster } from '../cluster/cluster.js';
+import type { BrokerResponse, Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { ResultListeners } from './result-listeners.js';
 import { type HeartbeatRequest, type MembershipChange, ShareMembership } from './share-membership.js';
@@ -99,7 +99,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
   /**
    * Up to `maxPollRecords` records; as soon as there are any, or none after `maxWaitMs`. One call at a time.
    *
-   * Implicit mode: what the last call gave counts as accepted. Explicit mode: while `inFlightRecordsMax` are not
+   * Implicit mode: what the last call gave counts as accepted. Explicit mode: while `maxInFlightRecords` are not
    * acknowledged nothing more comes. Rejects with what the group or a partition refused, CLOSED, ABORTED, MISUSE.
    */
   async poll(maxWaitMs: number, options: { readonly signal?: AbortSignal } = {}): Promise<readonly ShareRecord[]> {
@@ -303,8 +303,8 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
   #answered<A extends typeof ShareFetch | typeof ShareAcknowledge>(
     nodeId: number,
     error: Error | undefined,
-    answer: Answer<A> | undefined,
-    take: (version: number, body: Answer<A>['body'], nowMs: number) => void,
+    answer: BrokerResponse<A> | undefined,
+    take: (version: number, body: BrokerResponse<A>['body'], nowMs: number) => void,
   ): void {
     if (this.#waits.hasEnded) return;
     if (answer !== undefined) take(answer.version, answer.body, this.#nowMs());

@@ -1,3 +1,9 @@
+import {
+  SHARE_ALIASES,
+  type DeprecatedShareOptions,
+  withCurrentNames,
+  withFormerNames,
+} from '../deprecated-options.js';
 import { KafkaError } from '../error.js';
 import type { AcknowledgeResult } from './share-record.js';
 
@@ -7,7 +13,7 @@ export type AcknowledgementMode = 'implicit' | 'explicit';
 export type AcquireMode = 'batch_optimized' | 'record_limit';
 
 /** How a share consumer behaves. Kafka's names in brackets. Isolation and where a new group begins are the group's own. */
-export interface ShareConsumerOptions {
+export interface ShareConsumerOptions extends DeprecatedShareOptions {
   /** [group.id] 1 to 255 characters. No default. */
   readonly groupId: string;
   /** Letters and digits, at most 36, of this member alone. Default: a new UUID. */
@@ -29,9 +35,9 @@ export interface ShareConsumerOptions {
   /** [check.crcs] Whether the checksum of each batch is looked at. Default true. */
   readonly checkCrcs?: boolean | undefined;
   /** Bytes that one compressed batch may grow to. Default 67,108,864. */
-  readonly decompressedBatchBytesMax?: number | undefined;
+  readonly maxDecompressedBytes?: number | undefined;
   /** Records that may be given out and not yet acknowledged; above it no more are fetched. Default 5,000. */
-  readonly inFlightRecordsMax?: number | undefined;
+  readonly maxInFlightRecords?: number | undefined;
   /** [request.timeout.ms] Milliseconds for an answer, beside what the broker may wait. Default 30,000. */
   readonly requestTimeoutMs?: number | undefined;
   /** [retry.backoff.ms] Milliseconds before the second try; doubled for each after it. Default 100. */
@@ -53,25 +59,28 @@ export type ShareConsumerSettings = {
     : Exclude<ShareConsumerOptions[Name], undefined>;
 };
 
-export const SHARE_CONSUMER_DEFAULTS: Omit<ShareConsumerSettings, 'groupId'> = Object.freeze({
-  memberId: undefined,
-  rackId: undefined,
-  acknowledgementMode: 'implicit',
-  acquireMode: 'batch_optimized',
-  maxPollRecords: 500,
-  fetchMinBytes: 1,
-  fetchMaxBytes: 52_428_800,
-  fetchMaxWaitMs: 500,
-  checkCrcs: true,
-  decompressedBatchBytesMax: 67_108_864,
-  inFlightRecordsMax: 5_000,
-  requestTimeoutMs: 30_000,
-  retryBackoffMs: 100,
-  retryBackoffMaxMs: 1_000,
-  commitTimeoutMs: 60_000,
-  closeTimeoutMs: 10_000,
-  onAcknowledged: undefined,
-});
+export const SHARE_CONSUMER_DEFAULTS: Omit<ShareConsumerSettings, 'groupId'> = withFormerNames(
+  {
+    memberId: undefined,
+    rackId: undefined,
+    acknowledgementMode: 'implicit',
+    acquireMode: 'batch_optimized',
+    maxPollRecords: 500,
+    fetchMinBytes: 1,
+    fetchMaxBytes: 52_428_800,
+    fetchMaxWaitMs: 500,
+    checkCrcs: true,
+    maxDecompressedBytes: 67_108_864,
+    maxInFlightRecords: 5_000,
+    requestTimeoutMs: 30_000,
+    retryBackoffMs: 100,
+    retryBackoffMaxMs: 1_000,
+    commitTimeoutMs: 60_000,
+    closeTimeoutMs: 10_000,
+    onAcknowledged: undefined,
+  } as const,
+  SHARE_ALIASES,
+);
 
 const INT32_MAX = 2_147_483_647;
 const BOUNDS = {
@@ -79,8 +88,8 @@ const BOUNDS = {
   fetchMinBytes: [0, INT32_MAX],
   fetchMaxBytes: [1, INT32_MAX],
   fetchMaxWaitMs: [0, 300_000],
-  decompressedBatchBytesMax: [1, INT32_MAX],
-  inFlightRecordsMax: [1, 10_000_000],
+  maxDecompressedBytes: [1, INT32_MAX],
+  maxInFlightRecords: [1, 10_000_000],
   requestTimeoutMs: [1, 3_600_000],
   retryBackoffMs: [1, 60_000],
   retryBackoffMaxMs: [1, 300_000],
@@ -90,7 +99,9 @@ const BOUNDS = {
 
 /** The options with their defaults, frozen. Throws KafkaError MISUSE, which names the option, its value and what is allowed. */
 export function shareConsumerSettings(options: ShareConsumerOptions): ShareConsumerSettings {
-  const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+  const given = Object.fromEntries(
+    Object.entries(withCurrentNames(options, SHARE_ALIASES)).filter(([, value]) => value !== undefined),
+  );
   const settings = { ...SHARE_CONSUMER_DEFAULTS, ...given, groupId: options.groupId } as ShareConsumerSettings;
   checkNames(settings);
   for (const [name, [least, most]] of Object.entries(BOUNDS)) {
@@ -99,7 +110,7 @@ export function shareConsumerSettings(options: ShareConsumerOptions): ShareConsu
       throw misuse(name, value, `a whole number from ${least} to ${most}`);
     }
   }
-  return Object.freeze(settings);
+  return withFormerNames(settings, SHARE_ALIASES);
 }
 
 function checkNames({ groupId, memberId, acknowledgementMode, acquireMode }: ShareConsumerSettings): void {

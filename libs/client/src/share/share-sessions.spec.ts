@@ -317,7 +317,7 @@ describe('share sessions', () => {
   });
 
   it('fetch nothing while too much is held', () => {
-    const { script, records } = holding({ inFlightRecordsMax: 5 });
+    const { script, records } = holding({ maxInFlightRecords: 5 });
     script.want().send();
     expect(script.lines).toEqual([]);
     for (const record of records.slice(0, 2)) script.sessions.acknowledge(record, 'accept');
@@ -326,7 +326,7 @@ describe('share sessions', () => {
   });
 
   it('forget a record long after its lock, so that its reader does not stand still', () => {
-    const { script, records } = holding({ inFlightRecordsMax: 5 });
+    const { script, records } = holding({ maxInFlightRecords: 5 });
     script.nowMs = 35_001;
     script.want().send();
     expect(script.lines).toEqual(['1 < fetch 1 5 in 500 ms']);

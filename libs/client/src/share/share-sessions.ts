@@ -275,7 +275,7 @@ export class ShareSessions {
   }
 
   #room(): number {
-    return this.options.inFlightRecordsMax - this.holdings.heldCount;
+    return this.options.maxInFlightRecords - this.holdings.heldCount;
   }
 
   /** Whether a session has nothing more to do, or begins anew: its last request says so to the broker. */
@@ -362,9 +362,9 @@ export class ShareSessions {
     if (answer.acquiredRecords.length === 0 || this.#closing) return false;
     try {
       const ranges = acquiredRanges(answer.acquiredRecords, `topic ${partition.topic}/${partition.partition}`);
-      const { checkCrcs, crc32c, compression, decompressedBatchBytesMax: batchBytesMax } = this.options;
+      const { checkCrcs, crc32c, compression, maxDecompressedBytes: maxBatchBytes } = this.options;
       const { generation } = session;
-      const options = { crc32c: checkCrcs ? crc32c : undefined, compression, batchBytesMax };
+      const options = { crc32c: checkCrcs ? crc32c : undefined, compression, maxBatchBytes };
       const records = new AcquiredRecords(answer.records, ranges, options, (firstOffset, lastOffset, type) => {
         if (generation === session.generation) session.pendingOf(partition).addRange(firstOffset, lastOffset, type);
       });

@@ -1,6 +1,6 @@
 import { printable } from '@trunkline/kernel';
 import { type AnyApi, SaslAuthenticate, SaslHandshake, errorName } from '@trunkline/protocol';
-import type { Answer, BodyOf } from '../../cluster/cluster.js';
+import type { BrokerResponse, BodyOf } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
 import type { ClientPorts } from '../../ports.js';
 import { type SaslExchange, saslExchange } from './exchange.js';
@@ -10,7 +10,7 @@ import type { SaslOptions } from './sasl-options.js';
 const STEPS_MAX = 4;
 const LIFETIME_MS_MAX = 2 ** 31 - 1;
 
-export type AskOwn = <A extends AnyApi>(api: A, body: BodyOf<A>) => Promise<Answer<A>>;
+export type AskOwn = <A extends AnyApi>(api: A, body: BodyOf<A>) => Promise<BrokerResponse<A>>;
 
 /**
  * Goes through a whole SASL exchange on an open connection (KIP-43, KIP-152). Resolves with how long the session lasts,
