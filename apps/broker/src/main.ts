@@ -10,8 +10,10 @@ import {
   endWithParent,
   nodeClock,
   nodeRandom,
+  processLimits,
   stderrLogger,
 } from '@trunkline/platform';
+import { descriptorShares } from './descriptors.js';
 import { FLAGS, type FlagValues, flagValues, isFileArgument } from './flags.js';
 import { type HttpSettings, type Settings, readSettings } from './settings.js';
 
@@ -74,10 +76,19 @@ async function run(args: readonly string[]): Promise<void> {
   const settings = readSettings(await readFlags(args), process.env);
   const logger = await loggerOf(settings);
   for (const warning of settings.warnings) logger.warn(warning);
+  const { heapBytes, descriptors } = processLimits();
+  const { connectionsMax } = settings.broker.limits;
+  const { sockets, httpSockets, files } = descriptorShares(descriptors, connectionsMax);
+  if (sockets < connectionsMax) {
+    logger.info(
+      `ulimit -n is ${descriptors}, which allows ${sockets} connections; max.connections is ${connectionsMax}`,
+    );
+  }
   let ended: (() => void) | undefined;
   const broker = await Broker.start({
     config: settings.broker,
-    disk: new NodeDisk(),
+    resources: { heapBytes, sockets },
+    disk: new NodeDisk({ descriptorsMax: files }),
     network: new NodeNetwork(),
     clock: nodeClock,
     random: nodeRandom,
@@ -97,19 +108,21 @@ async function run(args: readonly string[]): Promise<void> {
   ended = () => void broker.close().finally(() => process.exit(1));
   const serve = async (wanted: HttpSettings): Promise<{ close(): Promise<void> } | undefined> => {
     const { serveHttp } = await import('./http/http-server.js');
-    return serveHttp(broker, wanted, logger).catch(async (error: unknown) => {
+    return serveHttp(broker, wanted, logger, httpSockets).catch(async (error: unknown) => {
       await broker.close();
       throw error;
     });
   };
-  // Where somebody insists on a port for HTTP, the start fails with it; else Kafka clients do not wait for HTTP.
-  let http = settings.http !== 'off' && settings.http.explicit ? await serve(settings.http) : undefined;
-  process.stdout.write(
-    `ready ${broker.addresses.map(({ name, address }) => `${name}://${shown(address)}`).join(',')}\n`,
-  );
+  let http: { close(): Promise<void> } | undefined;
+  // Before `ready`, because a supervisor may send a signal as soon as it reads that line.
   endWithSignals(logger, async () => {
     await Promise.all([broker.close(), http?.close()]);
   });
+  // Where somebody insists on a port for HTTP, the start fails with it; else Kafka clients do not wait for HTTP.
+  if (settings.http !== 'off' && settings.http.explicit) http = await serve(settings.http);
+  process.stdout.write(
+    `ready ${broker.addresses.map(({ name, address }) => `${name}://${shown(address)}`).join(',')}\n`,
+  );
   if (settings.http !== 'off' && !settings.http.explicit) http = await serve(settings.http);
 }
 

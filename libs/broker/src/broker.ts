@@ -21,6 +21,7 @@ import {
 import type { Voter } from '@trunkline/raft';
 import type { BrokerConfig } from './config.js';
 import type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';
+import { type HostResources, resourceLimits } from './config/resource-limits.js';
 import { type Figures, figuresOf } from './figures/figures.js';
 import { MetadataEvents } from './figures/metadata-events.js';
 import { GroupCoordinator } from './groups/group-coordinator.js';
@@ -47,8 +48,10 @@ import { ForgottenDisk } from './quorum/first-disk.js';
 import { answerHere } from './server/answer-here.js';
 import type { AnyHandler } from './server/handler.js';
 import { type Defer, IN_PROCESS_HOST, inProcessLinks } from './server/in-process-link.js';
+import { MemoryBudget } from './server/memory-budget.js';
 import { BrokerMetrics } from './server/metrics.js';
 import { Router } from './server/router.js';
+import { Scheduler } from './server/scheduler.js';
 import { Server } from './server/server.js';
 import { StartFault, directoryFault, listenerFault } from './start-fault.js';
 
@@ -62,7 +65,9 @@ export interface BrokerOptions {
   readonly logger: Logger;
   readonly crc32c: Crc32c;
   readonly compression: Compression;
-  /** For links in the process: runs something soon. Default: in a microtask; give `setImmediate` where sockets live too. */
+  /** What the process can give to this broker. The limits on client state are derived from it. */
+  readonly resources?: HostResources;
+  /** For links in the process and for time slices: runs something soon. Default: in a microtask; give `setImmediate` where sockets live too. */
   readonly defer?: Defer;
   /** Hears of a broken invariant, once: whoever runs the broker has to end it. Default: it is thrown, and nobody catches it. */
   readonly onDefect?: (defect: Error) => void;
@@ -189,7 +194,16 @@ async function start(options: BrokerOptions, opened: Opened, make: Make): Promis
   });
   const { delayed, groups, metrics } = parts;
   const onDefect = options.onDefect ?? throwLater;
-  const router = new Router({ handlers, parts, metrics, logger, onDefect, hasNodes: !config.cluster.isAlone });
+  const router = new Router({
+    handlers,
+    parts,
+    metrics,
+    logger,
+    onDefect,
+    hasNodes: !config.cluster.isAlone,
+    requestHeapBytesMax: config.limits.requestHeapBytesMax,
+    heap: new MemoryBudget(resourceLimits(config, options.resources).queuedRequestHeapBytesMax),
+  });
   const server = new Server({
     router,
     limits: config.limits,
@@ -198,6 +212,8 @@ async function start(options: BrokerOptions, opened: Opened, make: Make): Promis
     clock,
     logger,
     answers: parts.fetches.memory,
+    scheduler: parts.scheduler,
+    socketsMax: options.resources?.sockets,
   });
   opened.add(() => server.drain());
   opened.add(async () => delayed.stop()); // Parked fetches would hold up the drain.
@@ -282,11 +298,21 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
     options.onEnded?.(new StartFault(why));
     opened.close().catch((error: unknown) => logger.error(`closing failed: ${String(error)}`));
   };
-  const dataPath = await DataPath.open({ ...options, metadata, peers, controllerChannel, found, onAllLost });
+  const limits = resourceLimits(config, options.resources);
+  const limited = { ...options, limits };
+  const dataPath = await DataPath.open({ ...limited, metadata, peers, controllerChannel, found, onAllLost });
   opened.add(() => dataPath.close());
   const { replicas, directories, delayed, fetches, flows, producerIds } = dataPath;
-  const world = { config, clock, random, logger, crc32c, compression };
-  const groups = await GroupCoordinator.open({ ...world, metadata, autoTopics, replicas, runId: options.runId });
+  const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);
+  const world = { config, clock, random, logger, crc32c, compression, scheduler };
+  const groups = await GroupCoordinator.open({
+    ...world,
+    metadata,
+    autoTopics,
+    replicas,
+    runId: options.runId,
+    stateBytesMax: limits.groupStateBytesMax,
+  });
   opened.add(async () => groups.close());
   const node = { peers, controllerChannel, activeController, forwarding, quorum };
   const data = { directoryId, directories, replicas, delayed, fetches, flows, producerIds, groups };

@@ -66,6 +66,7 @@ const LISTENER_SETTINGS = [
 const CLUSTER_SETTINGS = ['node.id', 'process.roles', 'controller.quorum.voters', 'inter.broker.listener.name'];
 
 const UNLIMITED = 2 ** 31 - 1;
+const HEAP_BYTES_PER_NAMED_PARTITION = 1_600;
 
 /**
  * Merges and validates settings. A later source overrides an earlier one.
@@ -205,6 +206,7 @@ function readLimits(
   return Object.freeze({
     ...SERVER_LIMITS,
     requestBytesMax: integer('socket.request.max.bytes'),
+    requestHeapBytesMax: requestHeapBytesMax(integer),
     queuedRequestBytesMax: orInfinity(integer('queued.max.request.bytes')),
     queuedResponseBytesMax: orInfinity(integer('trunkline.queued.max.response.bytes')),
     connectionsMax: integer('max.connections'),
@@ -213,6 +215,13 @@ function readLimits(
     connectionsPerSecondMax: integer('max.connection.creation.rate'),
     idleMsMax: orInfinity(integer('connections.max.idle.ms')),
   });
+}
+
+/** By default, a request can name every partition of the cluster, each in a topic of its own. */
+function requestHeapBytesMax(integer: (name: string) => number): number {
+  const configured = integer('trunkline.request.max.heap.bytes');
+  if (configured >= 0) return configured;
+  return Math.max(SERVER_LIMITS.requestHeapBytesMax, integer('max.partitions') * HEAP_BYTES_PER_NAMED_PARTITION);
 }
 
 function readOverrides(text: string, origin: string): ReadonlyMap<string, number> {

@@ -1,6 +1,7 @@
 export * from './broker.js';
 export * from './config.js';
 export type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';
+export type { HostResources } from './config/resource-limits.js';
 export { nearestName } from './config/nearest.js';
 export { type SettingDescription, describeSettings } from './config/setting-effects.js';
 export type { Figures, QuorumFigures } from './figures/figures.js';

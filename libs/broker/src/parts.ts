@@ -14,6 +14,7 @@ import type { Delayed } from './replica/delayed.js';
 import type { ReplicaManager } from './replica/replica-manager.js';
 import type { ReplicaFlows } from './replica/throttle/replica-flows.js';
 import type { BrokerMetrics } from './server/metrics.js';
+import type { Scheduler } from './server/scheduler.js';
 
 /**
  * What handlers are given: the broker's parts, put together once in `broker.ts`.
@@ -27,6 +28,8 @@ export interface Parts {
   readonly logger: Logger;
   readonly crc32c: Crc32c;
   readonly compression: Compression;
+  /** Runs expensive work in time slices, between other clients' requests. */
+  readonly scheduler: Scheduler;
   /** Counters; handlers that move records add to `bytesIn`, `bytesOut`, `messagesIn`. */
   readonly metrics: BrokerMetrics;
   /** What happened to partitions. */

@@ -7,6 +7,7 @@ import { MemoryBudget } from '../src/server/memory-budget.js';
 import { BrokerMetrics } from '../src/server/metrics.js';
 import type { RequestContext } from '../src/server/request-context.js';
 import { Router } from '../src/server/router.js';
+import { Scheduler } from '../src/server/scheduler.js';
 import { SERVER_LIMITS, type ServerLimits } from '../src/server/server-limits.js';
 import { Server } from '../src/server/server.js';
 
@@ -18,6 +19,8 @@ export class ServerWorld {
   readonly metrics = new BrokerMetrics();
   readonly lines: string[] = [];
   readonly defects: Error[] = [];
+  /** What the scheduler has deferred to the next iteration of the event loop. */
+  readonly deferred: (() => void)[] = [];
   readonly waiting: {
     readonly key: string;
     readonly context: RequestContext;
@@ -29,7 +32,7 @@ export class ServerWorld {
   #correlationId = 0;
 
   /** `serving: false`: requests wait until `server.serve()`. */
-  constructor(limits: Partial<ServerLimits> = {}, serving = true) {
+  constructor(limits: Partial<ServerLimits> & { heapBytesMax?: number; socketsMax?: number } = {}, serving = true) {
     const line = (message: string): void => void this.lines.push(message);
     const logger: Logger = { debug: line, info: line, warn: line, error: line };
     const parts = { clock: this.clock } as unknown as Parts;
@@ -59,7 +62,10 @@ export class ServerWorld {
       }),
     ];
     const { metrics, clock } = this;
+    const all = { ...SERVER_LIMITS, ...limits };
     const router = new Router({
+      requestHeapBytesMax: all.requestHeapBytesMax,
+      heap: new MemoryBudget(limits.heapBytesMax ?? Infinity),
       handlers,
       parts,
       metrics,
@@ -67,9 +73,10 @@ export class ServerWorld {
       onDefect: (defect) => void this.defects.push(defect),
     });
     const network = new InProcessNetwork();
-    const all = { ...SERVER_LIMITS, ...limits };
     const answers = new MemoryBudget(all.queuedResponseBytesMax);
-    this.server = new Server({ router, limits: all, metrics, network, clock, logger, answers });
+    const scheduler = new Scheduler(clock, (run) => void this.deferred.push(run));
+    const { socketsMax } = limits;
+    this.server = new Server({ router, limits: all, metrics, network, clock, logger, answers, scheduler, socketsMax });
     if (serving) this.server.serve();
   }
 

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { asError, concatBytes } from '@trunkline/kernel';
 import { lz4BlockDecompress, lz4BlockLength } from './lz4-block.js';
-import { NotValid, TooLarge } from './too-large.js';
+import { blockCountMax, NotValid, TooLarge } from './too-large.js';
 import { xxhash32 } from './xxhash32.js';
 
 /** The LZ4 frame format (lz4_Frame_format.md 1.6): magic, descriptor, blocks, end mark, checksum of the content. */
@@ -87,7 +87,7 @@ function parseFrame(bytes: Uint8Array, bytesMax: number): { readonly frame: Fram
     const decoded = stored ? length : lz4BlockLength(block, blockBytesMax);
     if (decoded > blockBytesMax) throw new NotValid('lz4', `a block of more than ${blockBytesMax} bytes`);
     contentBytes += decoded;
-    if (contentBytes > bytesMax) throw new TooLarge('lz4', bytesMax);
+    if (contentBytes > bytesMax || blocks.length >= blockCountMax(bytesMax)) throw new TooLarge('lz4', bytesMax);
     blocks.push({ bytes: block, stored });
     at += length + ((flags & 16) === 0 ? 0 : 4);
   }

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { byteLength, type Disk, type DiskFile, Lane, systemCode } from '@trunkline/kernel';
+import { DescriptorPool, type Operation, openDescriptor, type PooledFile } from './descriptor-pool.js';
 import { takeLock } from './lock/take-lock.js';
 
 /**
@@ -18,26 +19,28 @@ class ShortWrite extends Error {
 
 class NodeDiskFile implements DiskFile {
   readonly #path: string;
-  readonly #fd: number;
+  readonly #pool: DescriptorPool;
+  readonly #file: PooledFile;
   #unsyncedBytes = 0;
   #longSync: Promise<void> | undefined;
   #closed = false;
 
-  constructor(name: string, fd: number) {
+  constructor(name: string, pool: DescriptorPool, file: PooledFile) {
     this.#path = name;
-    this.#fd = fd;
+    this.#pool = pool;
+    this.#file = file;
   }
 
-  size(): Promise<number> {
-    return new Promise((resolve, reject) => {
-      fs.fstat(this.#fd, (error, stats) => (error ? reject(error) : resolve(stats.size)));
-    });
+  async size(): Promise<number> {
+    return (await this.#run<fs.Stats>((fd, done) => fs.fstat(fd, done))).size;
   }
 
-  modifiedAtMs(): Promise<number> {
-    return new Promise((resolve, reject) => {
-      fs.fstat(this.#fd, (error, stats) => (error ? reject(error) : resolve(Math.floor(stats.mtimeMs))));
-    });
+  async modifiedAtMs(): Promise<number> {
+    return Math.floor((await this.#run<fs.Stats>((fd, done) => fs.fstat(fd, done))).mtimeMs);
+  }
+
+  #run<T>(operation: Operation<T>): Promise<T> {
+    return this.#pool.run(this.#file, operation);
   }
 
   async read(at: number, length: number): Promise<Uint8Array> {
@@ -52,9 +55,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   #readOnce(into: Buffer, from: number, at: number): Promise<number> {
-    return new Promise((resolve, reject) => {
-      fs.read(this.#fd, into, from, into.length - from, at, (error, count) => (error ? reject(error) : resolve(count)));
-    });
+    return this.#run((fd, done) => fs.read(fd, into, from, into.length - from, at, done));
   }
 
   async write(at: number, chunks: readonly Uint8Array[]): Promise<void> {
@@ -70,14 +71,14 @@ class NodeDiskFile implements DiskFile {
   }
 
   #writeOnce(at: number, chunks: readonly Uint8Array[]): Promise<number> {
-    return new Promise((resolve, reject) => {
-      const told = (error: Error | null, count: number): void => (error ? reject(error) : resolve(count));
-      if (chunks.length === 1) fs.write(this.#fd, chunks[0]!, 0, chunks[0]!.byteLength, at, told);
-      else fs.writev(this.#fd, chunks, at, told);
+    return this.#run((fd, done) => {
+      if (chunks.length === 1) fs.write(fd, chunks[0]!, 0, chunks[0]!.byteLength, at, done);
+      else fs.writev(fd, chunks, at, done);
     });
   }
 
   writeNow(at: number, chunks: readonly Uint8Array[]): void {
+    const fd = this.#pool.descriptorOf(this.#file);
     const total = byteLength(chunks);
     this.#unsyncedBytes += total;
     let done = 0;
@@ -86,8 +87,8 @@ class NodeDiskFile implements DiskFile {
       const single = rest.length === 1 ? rest[0]! : undefined;
       const count =
         single === undefined
-          ? fs.writevSync(this.#fd, rest, at + done)
-          : fs.writeSync(this.#fd, single, 0, single.byteLength, at + done);
+          ? fs.writevSync(fd, rest, at + done)
+          : fs.writeSync(fd, single, 0, single.byteLength, at + done);
       done += count;
       if (done < total) rest = this.#behind(rest, count);
     }
@@ -103,7 +104,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   truncate(size: number): Promise<void> {
-    return settle((told) => fs.ftruncate(this.#fd, size, told));
+    return this.#run<void>((fd, done) => fs.ftruncate(fd, size, done));
   }
 
   sync(): Promise<void> {
@@ -114,22 +115,32 @@ class NodeDiskFile implements DiskFile {
 
   #syncNow(): Promise<void> {
     this.#unsyncedBytes = 0;
-    return settle((told) => fs.fdatasync(this.#fd, told));
+    return this.#run<void>((fd, done) => fs.fdatasync(fd, done));
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     await this.#longSync?.catch(() => {}); // By its turn the descriptor could be another file's. Its caller hears how it went.
-    await settle((told) => fs.close(this.#fd, told));
+    await this.#pool.close(this.#file);
   }
+}
+
+export interface NodeDiskOptions {
+  /** File descriptors to use at most, however many files are open. Default: no limit. */
+  readonly descriptorsMax?: number;
 }
 
 /** Node's file system. Needs nothing but an existing volume; paths with `/` work on every platform. */
 export class NodeDisk implements Disk {
+  readonly #pool: DescriptorPool;
+
+  constructor({ descriptorsMax = Infinity }: NodeDiskOptions = {}) {
+    this.#pool = new DescriptorPool(descriptorsMax);
+  }
+
   async open(name: string): Promise<DiskFile> {
-    const flags = fs.constants.O_RDWR | fs.constants.O_CREAT;
-    return new NodeDiskFile(name, await openFd(name, flags));
+    return new NodeDiskFile(name, this.#pool, await this.#pool.open(name));
   }
 
   async list(dir: string): Promise<readonly string[]> {
@@ -157,15 +168,20 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return fs.promises.rename(from, to);
+    return this.#pool.rename(from, to);
   }
 
-  remove(name: string): Promise<void> {
-    return fs.promises.rm(name, { recursive: true, force: true });
+  async remove(name: string): Promise<void> {
+    this.#pool.keepOpen(name);
+    await fs.promises.rm(name, { recursive: true, force: true });
   }
 
-  async syncDir(dir: string): Promise<void> {
-    const fd = await openFd(dir, fs.constants.O_RDONLY);
+  syncDir(dir: string): Promise<void> {
+    return this.#pool.exclusive(() => this.#syncDir(dir));
+  }
+
+  async #syncDir(dir: string): Promise<void> {
+    const fd = await openDescriptor(dir, fs.constants.O_RDONLY);
     try {
       await settle((told) => fs.fsync(fd, told));
     } catch (error) {
@@ -184,12 +200,6 @@ export class NodeDisk implements Disk {
   async lock(name: string): Promise<{ release(): Promise<void> }> {
     return takeLock(name);
   }
-}
-
-function openFd(name: string, flags: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.open(name, flags, 0o644, (error, fd) => (error ? reject(error) : resolve(fd)));
-  });
 }
 
 function settle(start: (told: (error: Error | null) => void) => void): Promise<void> {

@@ -101,3 +101,4 @@ export class NodeLife {
     }
   }
 }
+export * from './process-limits.js';

@@ -7,6 +7,14 @@ export class TooLarge extends Error {
   }
 }
 
+/**
+ * The number of blocks that a stream of up to `bytesMax` bytes may have. Each block costs time and heap even if it is
+ * empty; real encoders write blocks of 1 KiB or more.
+ */
+export function blockCountMax(bytesMax: number): number {
+  return 4096 + bytesMax / 512;
+}
+
 /** Bytes that are not what their codec says. */
 export class NotValid extends Error {
   constructor(codec: string, why: string) {

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { asError, concatBytes } from '@trunkline/kernel';
 import { checkSnappyLength, snappyBlockDecompress, snappyBlockStore } from './snappy-block.js';
-import { NotValid } from './too-large.js';
+import { blockCountMax, NotValid, TooLarge } from './too-large.js';
 
 /** xerial's stream: this magic, two int32 versions, then blocks with an int32 length each. Java clients write it. */
 const MAGIC = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00);
@@ -64,6 +64,7 @@ export function snappyDecompress(blocks: SnappyBlocks, bytes: Uint8Array, bytesM
     const length = view.getInt32(at);
     at += 4;
     if (length < 0 || at + length > bytes.length) throw new NotValid('snappy', `a block of ${length} bytes is cut off`);
+    if (chunks.length >= blockCountMax(bytesMax)) throw new TooLarge('snappy', bytesMax);
     const block = bytes.subarray(at, at + length);
     checkSnappyLength(block, left, bytesMax);
     const chunk = decompressed(blocks, block);

@@ -61,10 +61,11 @@ export function message<T extends AnyType>(options: MessageOptions<T>): Message<
     read: (reader, version) => {
       reader.what = name;
       if (readHot !== undefined && knowsHot(version)) {
-        const { at, left } = reader;
+        const { at, left, enclosingTextBytes } = reader;
         const value = readHot(reader, version);
         if (value !== undefined) return value as Decoded<T>;
         reader.rewind(at, left);
+        reader.enclosingTextBytes = enclosingTextBytes;
       }
       return (readers[version] ?? compiledReader(version))(reader) as Decoded<T>;
     },

@@ -6,6 +6,7 @@ export { Writer } from './codec/writer.js';
 export * from './consumer-protocol.js';
 export * from './error-codes.js';
 export * from './frame.js';
+export * from './frame-assembler.js';
 export * from './malformed.js';
 export * from './partitioning.js';
 export * from './messages/00-produce.js';

@@ -14,9 +14,11 @@ export async function serveHttp(
   broker: Broker,
   { host, port, explicit }: HttpSettings,
   logger: Logger,
+  connectionsMax: number,
 ): Promise<{ close(): Promise<void> } | undefined> {
-  const server = createServer({ requestTimeout: 10_000, headersTimeout: 5_000 }, httpRoutes(broker, logger));
-  server.maxConnections = 256;
+  const timeouts = { requestTimeout: 10_000, headersTimeout: 5_000, connectionsCheckingInterval: 1_000 };
+  const server = createServer(timeouts, httpRoutes(broker, logger));
+  server.maxConnections = connectionsMax;
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);

@@ -2,6 +2,7 @@ import { soon } from '@trunkline/kernel';
 import { type Delayed, Waiting, type WaitingConnection } from '../replica/delayed.js';
 import type { MemoryBudget } from '../server/memory-budget.js';
 import type { FetchPartition } from './fetch-partition.js';
+import type { ParkedFetches } from './parked-fetches.js';
 import { type FindPartition, type Reader, Reading } from './reading.js';
 
 /** What a fetch wants of all its partitions together. */
@@ -20,6 +21,8 @@ export interface FetchServices {
   readonly delayed: Delayed;
   /** Answers on their way: a fetch takes no more than is left of it, and one batch all the same. */
   readonly memory: MemoryBudget;
+  /** Default: parked fetches may watch any number of partitions. */
+  readonly parked?: ParkedFetches;
 }
 
 /**
@@ -48,6 +51,10 @@ export class FetchRun extends Waiting {
   run(): readonly Reading[] | Promise<readonly Reading[]> {
     const waits = this.#readAll(false);
     return waits === undefined ? this.#decide() : waits.then(() => this.#decide());
+  }
+
+  get partitionCount(): number {
+    return this.#readings.length;
   }
 
   expire(): void {
@@ -99,6 +106,7 @@ export class FetchRun extends Waiting {
     if (!this.services.delayed.enter(this, waitMs, this.connection)) return this.#readings;
     const isFollower = this.wishes.reader.replica !== undefined;
     for (const reading of this.#readings) reading.partition?.watch(reading, isFollower);
+    this.services.parked?.add(this);
     return new Promise((resolve) => (this.#answer = resolve));
   }
 
@@ -123,6 +131,7 @@ export class FetchRun extends Waiting {
   }
 
   #unwatch(): void {
+    this.services.parked?.remove(this);
     for (const reading of this.#readings) reading.partition?.unwatch(reading);
   }
 

@@ -30,6 +30,7 @@ export class FetchSession {
   /** The epoch that the next fetch must name. */
   epoch = 1;
   usedMs: number;
+  #weight = 0;
   readonly #partitions = new Map<string, FetchPartition>();
 
   constructor(
@@ -39,7 +40,12 @@ export class FetchSession {
     partitions: Iterable<FetchPartition>,
   ) {
     this.usedMs = createdMs;
-    for (const partition of partitions) this.#partitions.set(partition.key, partition);
+    for (const partition of partitions) this.#add(partition);
+  }
+
+  /** The session's size in partitions, where a partition with a long topic name counts as several. */
+  get weight(): number {
+    return this.#weight;
   }
 
   get size(): number {
@@ -56,7 +62,7 @@ export class FetchSession {
       for (const wish of partitions) this.#ask(topic, topicId, wish.partition, wish);
     }
     for (const { topic, topicId, partitions } of forgottenTopicsData) {
-      for (const index of partitions) this.#partitions.delete(keyOf(topic, topicId, index));
+      for (const index of partitions) this.#forget(keyOf(topic, topicId, index));
     }
   }
 
@@ -73,8 +79,18 @@ export class FetchSession {
   #ask(topic: string, topicId: Uuid, index: number, wish: PartitionWish): void {
     const at = keyOf(topic, topicId, index);
     const known = this.#partitions.get(at);
-    if (known === undefined) this.#partitions.set(at, new FetchPartition(nameOf(topic), topicId, index, wish));
+    if (known === undefined) this.#add(new FetchPartition(nameOf(topic), topicId, index, wish));
     else known.ask(wish);
+  }
+
+  #add(partition: FetchPartition): void {
+    const { key } = partition;
+    this.#partitions.set(key, partition);
+    this.#weight += weightOf(key);
+  }
+
+  #forget(key: string): void {
+    if (this.#partitions.delete(key)) this.#weight -= weightOf(key);
   }
 
   #toEnd(partition: FetchPartition): void {
@@ -96,6 +112,11 @@ export function partitionsOf(topics: SessionChanges['topics']): FetchPartition[]
     }
   }
   return [...asked.values()];
+}
+
+/** A partition holds its topic's name twice: as the name and in its key. */
+function weightOf(key: string): number {
+  return 1 + Math.floor(key.length / 100);
 }
 
 function nameOf(topic: string): string | undefined {

@@ -102,9 +102,9 @@ export class FetchSessions {
   }
 
   #incremental(session: FetchSession, request: SessionRequest): FetchContext {
-    const before = session.size;
+    const before = session.weight;
     session.change(request);
-    this.#partitions += session.size - before;
+    this.#partitions += session.weight - before;
     if (session.size === 0 || this.#partitions > this.limits.partitionsMax) {
       this.#remove(session);
       if (session.size > 0) return failed('FETCH_SESSION_ID_NOT_FOUND', NO_SESSION);
@@ -125,14 +125,22 @@ export class FetchSessions {
   }
 
   #create(partitions: readonly FetchPartition[], usesTopicIds: boolean): FetchSession | undefined {
-    if (this.#partitions + partitions.length > this.limits.partitionsMax) return undefined;
+    if (partitions.length > this.limits.partitionsMax) return undefined;
     const now = this.clock.monotonicMs();
+    // Sessions that clients have abandoned must not use up the partitions indefinitely.
+    for (const stalest of this.#sessions.values()) {
+      if (this.#partitions + partitions.length <= this.limits.partitionsMax) break;
+      if (now - stalest.usedMs <= this.limits.evictionMs) return undefined;
+      this.#remove(stalest);
+      this.#evictions += 1;
+    }
     if (this.#sessions.size >= this.limits.slotsMax && !this.#evict(partitions.length, now)) return undefined;
     let id = 1 + this.random.below(SESSION_ID_LIMIT - 1);
     while (this.#sessions.has(id)) id = 1 + this.random.below(SESSION_ID_LIMIT - 1);
     const session = new FetchSession(id, usesTopicIds, now, partitions);
+    if (this.#partitions + session.weight > this.limits.partitionsMax) return undefined;
     this.#sessions.set(id, session);
-    this.#partitions += session.size;
+    this.#partitions += session.weight;
     return session;
   }
 
@@ -156,7 +164,7 @@ export class FetchSessions {
 
   #remove(session: FetchSession): void {
     this.#sessions.delete(session.id);
-    this.#partitions -= session.size;
+    this.#partitions -= session.weight;
   }
 }
 

@@ -5,6 +5,7 @@ import type { ReplicaManager } from '../replica/replica-manager.js';
 import type { MemoryBudget } from '../server/memory-budget.js';
 import { FetchRun } from './fetch-run.js';
 import { type FetchContext, FETCH_SESSION_LIMITS, FetchSessions, type SessionRequest } from './fetch-sessions.js';
+import { ParkedFetches } from './parked-fetches.js';
 import type { FetchingReplica, FindPartition, Reading } from './reading.js';
 
 export interface FetchesOptions {
@@ -18,6 +19,10 @@ export interface FetchesOptions {
   readonly memory: MemoryBudget;
   /** max.incremental.fetch.session.cache.slots */
   readonly sessionSlotsMax: number;
+  /** Partitions in all sessions. Default: 500,000. */
+  readonly sessionPartitionsMax?: number;
+  /** Partitions in all parked fetches. Default: no limit. */
+  readonly parkedPartitionsMax?: number;
   /** Which replica a client in this rack should read (KIP-392); undefined: the leader. */
   readonly nearest: (rack: string, partition: Partition, fetchOffset: Offset) => NodeId | undefined;
 }
@@ -42,6 +47,7 @@ export interface FetchAsked {
 /** What fetch requests share: the sessions, the limit of an answer, and how partitions are found. */
 export class Fetches {
   readonly sessions: FetchSessions;
+  readonly #parked: ParkedFetches;
 
   /** What answers hold that no client has taken yet. */
   get memory(): MemoryBudget {
@@ -50,7 +56,10 @@ export class Fetches {
 
   constructor(private readonly options: FetchesOptions) {
     const { clock, random, sessionSlotsMax } = options;
-    this.sessions = new FetchSessions(clock, random, { ...FETCH_SESSION_LIMITS, slotsMax: sessionSlotsMax });
+    const partitionsMax = options.sessionPartitionsMax ?? FETCH_SESSION_LIMITS.partitionsMax;
+    const limits = { ...FETCH_SESSION_LIMITS, slotsMax: sessionSlotsMax, partitionsMax };
+    this.sessions = new FetchSessions(clock, random, limits);
+    this.#parked = new ParkedFetches(options.parkedPartitionsMax ?? Infinity);
   }
 
   /** The session part of a request. `usesTopicIds`: Fetch 13 and up. */
@@ -77,7 +86,12 @@ export class Fetches {
       },
     };
     const { delayed, memory } = this.options;
-    return new FetchRun(partitions, wishes, { find: this.#find, delayed, memory }, connection).run();
+    return new FetchRun(
+      partitions,
+      wishes,
+      { find: this.#find, delayed, memory, parked: this.#parked },
+      connection,
+    ).run();
   }
 
   /** A session remembers what an id was called: gone is then told apart from made anew under the same name. */

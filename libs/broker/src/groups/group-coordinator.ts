@@ -6,8 +6,15 @@ import {
   type Logger,
   type NodeId,
   asError,
+  printable,
 } from '@trunkline/kernel';
-import { type GroupInput, type GroupRecord, GroupShard, ShardRuntime, groupRecordCodec } from '@trunkline/coordinator';
+import {
+  type GroupInput,
+  type GroupRecord,
+  type GroupShard,
+  ShardRuntime,
+  groupRecordCodec,
+} from '@trunkline/coordinator';
 import {
   type MetadataDelta,
   type MetadataImage,
@@ -20,6 +27,9 @@ import { partitionOfGroup } from '@trunkline/protocol';
 import type { BrokerConfig } from '../config.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
+import { RateLimitedLog } from '../server/rate-limited-log.js';
+import { BoundedGroupShard } from './bounded-group-shard.js';
+import type { GroupMemory } from './group-memory.js';
 import { groupConfigOf, shardRuntimeConfigOf } from './group-settings.js';
 import { InProcessMembers } from './in-process-members.js';
 import { PartitionShardLog } from './partition-shard-log.js';
@@ -34,6 +44,8 @@ export interface GroupCoordinatorOptions {
   readonly logger: Logger;
   readonly crc32c: Crc32c;
   readonly compression: Compression;
+  /** trunkline.group.state.max.bytes */
+  readonly stateBytesMax: number;
   /** See `BrokerOptions.runId`. */
   readonly runId?: string | undefined;
 }
@@ -54,6 +66,8 @@ interface RunningShard {
   readonly leaderEpoch: number;
   readonly partition: Partition;
   readonly runtime: GroupShardRuntime;
+  /** Returns the shard's share of the group memory. */
+  readonly release: () => void;
 }
 
 /**
@@ -63,12 +77,17 @@ interface RunningShard {
  */
 export class GroupCoordinator {
   readonly inProcessMembers: InProcessMembers;
+  /** The estimated size of the state of all shards. */
+  readonly memory: GroupMemory;
+  readonly #rejections: RateLimitedLog;
   readonly #options: GroupCoordinatorOptions;
   readonly #shards = new Map<number, RunningShard>();
   #closed = false;
 
   private constructor(options: GroupCoordinatorOptions) {
     this.#options = options;
+    this.memory = { bytesMax: options.stateBytesMax, storedBytes: 0, memberBytes: 0 };
+    this.#rejections = new RateLimitedLog(options.logger, options.clock, 1);
     this.inProcessMembers = new InProcessMembers(options.runId);
   }
 
@@ -170,6 +189,8 @@ export class GroupCoordinator {
     if (partition === undefined) return; // Its log is offline, and said so.
     const log = new PartitionShardLog(partition, crc32c, compression);
     const groupConfig = groupConfigOf(config);
+    let machine: BoundedGroupShard | undefined;
+    const release = (): void => machine?.release();
     const runtime: GroupShardRuntime = new ShardRuntime({
       name: partition.name,
       config: shardRuntimeConfigOf(config),
@@ -177,14 +198,32 @@ export class GroupCoordinator {
       logger,
       log,
       codec: groupRecordCodec,
-      create: () => new GroupShard(groupConfig, (member) => this.inProcessMembers.isDead(member)),
+      create: () => {
+        release(); // The runtime loads a new machine after a failed append.
+        machine = new BoundedGroupShard(
+          groupConfig,
+          (member) => this.inProcessMembers.isDead(member),
+          this.memory,
+          (groupId) => this.#logRejection(groupId),
+        );
+        return machine;
+      },
     });
-    this.#shards.set(index, { leaderEpoch, partition, runtime });
+    this.#shards.set(index, { leaderEpoch, partition, runtime, release });
     const loading = runtime.load();
     if (partition.log.sizeBytes <= AWAITED_LOG_BYTES_MAX) await loading;
   }
 
+  #logRejection(groupId: string): void {
+    this.#rejections.warn(
+      `a request of group "${printable(groupId, 100)}" was rejected because it would exceed the memory for groups; ` +
+        'delete unused groups, or raise the heap size or trunkline.group.state.max.bytes',
+      { ...this.memory },
+    );
+  }
+
   #stop(index: number): void {
+    this.#shards.get(index)?.release();
     this.#shards.get(index)?.runtime.close();
     this.#shards.delete(index);
   }

@@ -7,7 +7,9 @@ import type { Partition } from '../replica/partition.js';
 import { PendingProduce, ProducedPartition } from '../replica/pending-produce.js';
 import { type Answer, CLOSE_CONNECTION, handler, NO_ANSWER } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
+import { TIME_SLICE_MS } from '../server/scheduler.js';
 import { currentLeader, NodeEndpoints } from './current-leader.js';
+import { DecompressionBudget, NEEDS_TIME_SLICE } from './decompression-budget.js';
 
 type PartitionAnswer = ProduceResponse['responses'][number]['partitionResponses'][number];
 type RecordErrorAnswer = NonNullable<PartitionAnswer['recordErrors']>[number];
@@ -71,8 +73,11 @@ class Row extends ProducedPartition implements PartitionAnswer {
  * Produce (0), versions 3 to 13 (0 to 13 are shown, as Kafka does; 0 to 2 end the connection): appends one batch a
  * partition.
  *
- * Each partition succeeds or fails for itself. All appends happen in the turn of the request, so what a connection
- * sends in a row is appended in that order, and requests in flight share an fdatasync. `acks` 1 and -1 are answered when
+ * Each partition succeeds or fails for itself. Appends happen in the tick of the request, so requests in flight share an
+ * fdatasync. A request that needs longer continues in the scheduler's time slices, and the connection's later requests
+ * queue behind it: batches are always appended in the order in which a connection sent them.
+ *
+ * `acks` 1 and -1 are answered when
  * the flush mode is satisfied and, for -1, the high watermark is past; with one replica that is one moment. When too few
  * replicas are in sync, -1 is NOT_ENOUGH_REPLICAS before the append and NOT_ENOUGH_REPLICAS_AFTER_APPEND behind it. 0 is not answered;
  * after an error the connection ends. An exact repetition of one of a producer's last five batches is answered with the
@@ -89,21 +94,25 @@ export const produce = handler({
   overlaps: true,
   handle(request, parts, context) {
     const pending = new PendingProduce();
-    const producing: Producing = { request, parts, context, pending };
     const asked = request.topicData.filter(({ partitionData }) => partitionData.length > 0);
     const responses = asked.map(({ name, topicId, partitionData }): TopicAnswer => {
       return { name, topicId, partitionResponses: partitionData.map(({ index }) => new Row(index, pending)) };
     });
-    appendAll(asked, responses, producing);
-    const rows = (): readonly Row[] => responses.flatMap(({ partitionResponses }) => partitionResponses);
-    if (request.acks === ACKS_NONE) {
-      return rows().some(({ error }) => error !== undefined) ? CLOSE_CONNECTION : NO_ANSWER;
-    }
-    if (pending.isDone) return answerOf(responses, producing);
-    return new Promise((resolve) => {
-      const done = (): void => resolve(answerOf(responses, producing));
-      pending.wait(parts.delayed, context, { timeoutMs: request.timeoutMs, partitions: rows, done });
-    });
+    const producing: Producing = {
+      request,
+      parts,
+      context,
+      pending,
+      asked,
+      responses,
+      codecs: new DecompressionBudget(parts.compression),
+      refusal: refusalOfAll(request, parts, context),
+      topicAt: 0,
+      partitionAt: 0,
+    };
+    const earlier = unfinished.get(context.closed);
+    if (earlier === undefined && appendSome(producing)) return respond(producing);
+    return appendRest(producing, earlier).then(() => respond(producing));
   },
   failed(request, error): Answer<typeof Produce> {
     if (request.acks === ACKS_NONE) return CLOSE_CONNECTION;
@@ -122,6 +131,29 @@ interface Producing {
   readonly parts: Parts;
   readonly context: RequestContext;
   readonly pending: PendingProduce;
+  readonly asked: ProduceRequest['topicData'];
+  readonly responses: readonly TopicAnswer[];
+  readonly codecs: DecompressionBudget;
+  readonly refusal: ApiError | undefined;
+  /** The position in `asked` of the next batch to append. */
+  topicAt: number;
+  partitionAt: number;
+}
+
+/** The latest request of each connection that still has batches to append, by the connection's `closed` signal. */
+const unfinished = new WeakMap<AbortSignal, Promise<void>>();
+
+function respond(producing: Producing): Answer<typeof Produce> | Promise<Answer<typeof Produce>> {
+  const { request, parts, context, pending, responses } = producing;
+  const rows = (): readonly Row[] => responses.flatMap(({ partitionResponses }) => partitionResponses);
+  if (request.acks === ACKS_NONE) {
+    return rows().some(({ error }) => error !== undefined) ? CLOSE_CONNECTION : NO_ANSWER;
+  }
+  if (pending.isDone) return answerOf(responses, producing);
+  return new Promise((resolve) => {
+    const done = (): void => resolve(answerOf(responses, producing));
+    pending.wait(parts.delayed, context, { timeoutMs: request.timeoutMs, partitions: rows, done });
+  });
 }
 
 /** What is wrong with the request as a whole, as Kafka tells it in each partition. */
@@ -138,20 +170,46 @@ function refusalOfAll({ transactionalId, topicData }: ProduceRequest, { delayed 
   return new ApiError('REQUEST_TIMED_OUT', 'too many requests of this connection, or of all, wait for the disk');
 }
 
-/** In the order of the request, and all of it in this turn. */
-function appendAll(asked: ProduceRequest['topicData'], responses: readonly TopicAnswer[], producing: Producing): void {
-  const whole = refusalOfAll(producing.request, producing.parts, producing.context);
-  for (const [at, { partitionData }] of asked.entries()) {
-    const topic = responses[at]!;
-    for (const [place, { records }] of partitionData.entries()) {
-      const row = topic.partitionResponses[place]!;
-      if (whole === undefined) append(row, topic, records, producing);
-      else row.refuse(whole, undefined);
+/** Appends batches in the order of the request, for one time slice at most. Returns whether all are done. */
+function appendSome(producing: Producing): boolean {
+  const { asked, responses, refusal, parts } = producing;
+  const deadlineMs = parts.clock.monotonicMs() + TIME_SLICE_MS;
+  while (producing.topicAt < asked.length) {
+    const { partitionData } = asked[producing.topicAt]!;
+    const topic = responses[producing.topicAt]!;
+    const row = topic.partitionResponses[producing.partitionAt]!;
+    if (refusal !== undefined) row.refuse(refusal, undefined);
+    else if (!append(row, topic, partitionData[producing.partitionAt]!.records, producing)) return false;
+    producing.partitionAt += 1;
+    if (producing.partitionAt === partitionData.length) {
+      producing.topicAt += 1;
+      producing.partitionAt = 0;
     }
+    if (producing.topicAt < asked.length && parts.clock.monotonicMs() > deadlineMs) return false;
   }
+  return true;
 }
 
-function append(row: Row, topic: TopicAnswer, records: Uint8Array | null, producing: Producing): void {
+/** Appends the remaining batches in the scheduler's time slices, after those of the connection's earlier request. */
+function appendRest(producing: Producing, earlier: Promise<void> | undefined): Promise<void> {
+  const { closed } = producing.context;
+  const run = async (): Promise<void> => {
+    await earlier;
+    producing.codecs.isScheduled = true;
+    let isDone = false;
+    while (!isDone) isDone = await producing.parts.scheduler.run(() => appendSome(producing));
+  };
+  const appending = run();
+  const forget = (): void => {
+    if (unfinished.get(closed) === settled) unfinished.delete(closed);
+  };
+  const settled: Promise<void> = appending.then(forget, forget);
+  unfinished.set(closed, settled);
+  return appending;
+}
+
+/** Returns false, with nothing changed, if the batch has to wait for a time slice. */
+function append(row: Row, topic: TopicAnswer, records: Uint8Array | null, producing: Producing): boolean {
   const { request, parts, context } = producing;
   const { metrics } = parts;
   let partition: Partition | undefined;
@@ -167,7 +225,7 @@ function append(row: Row, topic: TopicAnswer, records: Uint8Array | null, produc
     partition.mustLead();
     if (acks === ACKS_ALL) partition.mustHaveMinIsr();
     const rules = context.apiVersion < ZSTD_SINCE ? { ...partition.rules, takesZstd: false } : partition.rules;
-    const world = { crc32c: parts.crc32c, compression: parts.compression, nowMs: parts.clock.nowMs() };
+    const world = { crc32c: parts.crc32c, compression: producing.codecs, nowMs: parts.clock.nowMs() };
     const batch = validateProduced(records, rules, world);
     if (batch.isTransactional) {
       const why = `transactional id ${request.transactionalId} has no producer id: transactions are not served yet`;
@@ -183,9 +241,11 @@ function append(row: Row, topic: TopicAnswer, records: Uint8Array | null, produc
     metrics.bytesIn += sizeBytes;
     metrics.messagesIn += recordCount;
   } catch (reason) {
+    if (reason === NEEDS_TIME_SLICE) return false;
     row.refuse(asAnswer(reason), partition);
     metrics.failedProduceRequests += 1;
   }
+  return true;
 }
 
 function find({ name, topicId }: TopicAnswer, index: number, { parts, context }: Producing): Partition {

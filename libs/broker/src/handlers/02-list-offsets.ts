@@ -93,7 +93,7 @@ async function listOne(wish: PartitionRequest, asked: Asked): Promise<PartitionR
     const sentinel = sentinelOf(wish.timestamp, apiVersion);
     const partition = asked.parts.replicas.mustFind(asked.name, partitionIndex);
     partition.mustLead(wish.currentLeaderEpoch);
-    const { timestamp, offset, leaderEpoch } = await find(partition, sentinel, Number(wish.timestamp), asked.request);
+    const { timestamp, offset, leaderEpoch } = await find(partition, sentinel, Number(wish.timestamp), asked);
     const known = apiVersion < LEADER_EPOCH_SINCE ? NO_EPOCH : leaderEpoch;
     return { partitionIndex, errorCode: 0, timestamp, offset, leaderEpoch: known };
   } catch (reason) {
@@ -116,7 +116,7 @@ async function find(
   partition: Partition,
   sentinel: Sentinel | undefined,
   timestampMs: number,
-  { replicaId, isolationLevel }: ListOffsetsRequest,
+  { request: { replicaId, isolationLevel }, parts }: Asked,
 ): Promise<Found> {
   const { log } = partition;
   const isConsumer = replicaId === CONSUMER;
@@ -134,10 +134,10 @@ async function find(
       return { timestamp: NONE, offset: until, leaderEpoch: partition.leaderEpoch };
     case 'maxTimestamp':
     case undefined: {
-      const found =
-        sentinel === undefined
-          ? await log.offsetForTime(timestampMs, log.endOffset)
-          : await log.offsetForMaxTimestamp();
+      // A search may decompress a batch of 64 MiB, so searches do not all finish in one iteration of the event loop.
+      const found = await parts.scheduler.runLimited(() =>
+        sentinel === undefined ? log.offsetForTime(timestampMs, log.endOffset) : log.offsetForMaxTimestamp(),
+      );
       if (found !== undefined && found.offset < until) {
         return { timestamp: found.timestampMs, offset: found.offset, leaderEpoch: found.leaderEpoch };
       }

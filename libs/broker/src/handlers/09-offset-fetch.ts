@@ -5,6 +5,7 @@ import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCo
 import type { Parts } from '../parts.js';
 import { handler } from '../server/handler.js';
 import { partitionError } from './partition-error.js';
+import { ResponseBudget, totalBytes } from './response-budget.js';
 
 /** An error for the whole group has a place of its own. */
 const GROUP_ERROR_SINCE = 2;
@@ -41,7 +42,8 @@ interface GroupWish {
 export const offsetFetch = handler({
   api: OffsetFetch,
   handle(request, parts, { apiVersion }) {
-    const groups = wishesOf(request, apiVersion).map((wish) => fetchGroup(wish, parts, apiVersion));
+    const budget = new ResponseBudget();
+    const groups = wishesOf(request, apiVersion).map((wish) => fetchGroup(wish, parts, apiVersion, budget));
     return apiVersion < BATCH_SINCE ? single(groups[0]!, apiVersion) : { groups };
   },
   failed: (request, error, { apiVersion }) => {
@@ -55,14 +57,14 @@ function wishesOf({ groupId, topics, groups }: OffsetFetchRequest, apiVersion: n
   return [{ groupId, topics: topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null }];
 }
 
-function fetchGroup(wish: GroupWish, parts: Parts, apiVersion: number): GroupResponse {
+function fetchGroup(wish: GroupWish, parts: Parts, apiVersion: number, budget: ResponseBudget): GroupResponse {
   try {
     const { machine } = parts.groups.shardOf(wish.groupId);
     const { image } = parts.metadata;
     const topics =
       wish.topics === null
-        ? everything(machine, wish.groupId, image, apiVersion)
-        : wish.topics.map((topic) => fetchTopic(machine, wish.groupId, topic, image, apiVersion));
+        ? budget.take(wish.groupId, () => everything(machine, wish.groupId, image, apiVersion), topicsBytes)
+        : wish.topics.map((topic) => fetchTopic(machine, wish.groupId, topic, image, apiVersion, budget));
     return { groupId: wish.groupId, topics, errorCode: 0 };
   } catch (reason) {
     return refused(wish, partitionError(reason), apiVersion);
@@ -75,6 +77,7 @@ function fetchTopic(
   { name, topicId, partitionIndexes }: TopicWish,
   image: MetadataImage,
   apiVersion: number,
+  budget: ResponseBudget,
 ): TopicResponse {
   const byId = apiVersion >= TOPIC_ID_SINCE;
   const topic = byId ? image.topics.byId(topicId) : image.topics.byName(name);
@@ -82,7 +85,8 @@ function fetchTopic(
   const partitions = partitionIndexes.map((index): PartitionResponse => {
     if (isUnknownId) return nothing(index, errorCode('UNKNOWN_TOPIC_ID'));
     const stored = machine.offset(groupId, topic?.name ?? name, index);
-    return stored !== undefined && belongsTo(stored, topic?.id) ? told(index, stored) : nothing(index);
+    if (stored === undefined || !belongsTo(stored, topic?.id)) return nothing(index);
+    return budget.take(stored, () => told(index, stored), partitionBytes);
   });
   return { name, topicId, partitions };
 }
@@ -98,6 +102,14 @@ function everything(machine: GroupShard, groupId: string, image: MetadataImage, 
     if (partitions.length > 0) topics.push({ name, topicId: topicId ?? ZERO_UUID, partitions });
   }
   return topics;
+}
+
+function topicsBytes(topics: readonly TopicResponse[]): number {
+  return totalBytes(topics, ({ name, partitions }) => (name?.length ?? 0) + totalBytes(partitions, partitionBytes));
+}
+
+function partitionBytes({ metadata }: PartitionResponse): number {
+  return 64 + (metadata?.length ?? 0);
 }
 
 function belongsTo({ topicId }: StoredOffset, current: Uuid | undefined): boolean {

@@ -56,7 +56,7 @@ function toJoin(
     rebalanceTimeoutMs: apiVersion < REBALANCE_TIMEOUT_SINCE ? sessionTimeoutMs : rebalanceTimeoutMs,
     protocolType,
     // Kept for as long as the member is one: not as views on what the connection received.
-    protocols: protocols.map(({ name, metadata }) => ({ name, metadata: metadata.slice() })),
+    protocols: protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) })),
     idRequired: apiVersion >= ID_REQUIRED_SINCE,
     mayBeToldToSkip: apiVersion >= SKIP_ASSIGNMENT_SINCE,
     freshId: groups.inProcessMembers.idFor(clientHost, random.uuid()),

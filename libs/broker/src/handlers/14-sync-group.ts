@@ -50,6 +50,6 @@ function toSync(request: SyncGroupRequest): SyncRequest {
     protocolType,
     protocol: protocolName,
     // Kept until the next generation: not as views on what the connection received.
-    assignments: assignments.map((each) => ({ memberId: each.memberId, assignment: each.assignment.slice() })),
+    assignments: assignments.map((each) => ({ memberId: each.memberId, assignment: new Uint8Array(each.assignment) })),
   };
 }

@@ -4,6 +4,7 @@ import { DescribeGroups, type DescribeGroupsResponse, errorCode } from '@trunkli
 import type { Parts } from '../parts.js';
 import { handler } from '../server/handler.js';
 import { partitionError } from './partition-error.js';
+import { ResponseBudget, totalBytes } from './response-budget.js';
 
 /** An unknown group is an error (KIP-1043); before, it is a dead one. */
 const NOT_FOUND_SINCE = 6;
@@ -21,9 +22,18 @@ type Described = DescribeGroupsResponse['groups'][number];
  */
 export const describeGroups = handler({
   api: DescribeGroups,
-  handle: (request, parts, { apiVersion }) => ({
-    groups: request.groups.map((groupId) => describe(groupId, request.includeAuthorizedOperations, parts, apiVersion)),
-  }),
+  handle(request, parts, { apiVersion }) {
+    const budget = new ResponseBudget();
+    const groups = request.groups.map((groupId) => {
+      try {
+        const build = (): Described => describe(groupId, request.includeAuthorizedOperations, parts, apiVersion);
+        return budget.take(groupId, build, describedBytes);
+      } catch (reason) {
+        return refused(groupId, partitionError(reason));
+      }
+    });
+    return { groups };
+  },
   failed: (request, error) => ({ groups: request.groups.map((groupId) => refused(groupId, error)) }),
 });
 
@@ -39,6 +49,14 @@ function describe(groupId: string, withOperations: boolean, { groups }: Parts, a
   } catch (reason) {
     return refused(groupId, partitionError(reason));
   }
+}
+
+function describedBytes({ protocolType, protocolData, members }: Described): number {
+  const memberBytes = totalBytes(members, (member) => {
+    const textLength = member.memberId.length + member.clientId.length + (member.groupInstanceId?.length ?? 0);
+    return 256 + textLength + member.memberMetadata.byteLength + member.memberAssignment.byteLength;
+  });
+  return protocolType.length + protocolData.length + memberBytes;
 }
 
 function empty(groupId: string): Described {

@@ -6,6 +6,7 @@ import { handler } from '../server/handler.js';
 import { adminError } from './admin-error.js';
 import { inTime } from './in-time.js';
 import { CHANGED_MAX, refuseLarge } from './request-size.js';
+import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 type TopicAnswer = ResponseOf<typeof CreateTopics>['topics'][number];
 type TopicRequest = CreateTopicsRequest['topics'][number];
@@ -24,6 +25,7 @@ const TELLS_CONFIGS_FROM = 5;
  */
 export const createTopics = handler<typeof CreateTopics>({
   api: CreateTopics,
+  elementHeapBytes: SMALL_ELEMENT_HEAP_BYTES,
   handle: async ({ topics, timeoutMs, validateOnly }, parts, { apiVersion }) => {
     refuseLarge(topics.length, CHANGED_MAX);
     const wanted = topics.map(newTopicOf);

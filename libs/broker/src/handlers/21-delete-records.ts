@@ -7,6 +7,7 @@ import { PendingDeletion } from '../replica/deletion.js';
 import { handler } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
 import { partitionError } from './partition-error.js';
+import { LARGE_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 type PartitionResult = DeleteRecordsResponse['topics'][number]['partitions'][number];
 
@@ -21,6 +22,7 @@ const NO_WATERMARK = -1;
  */
 export const deleteRecords = handler({
   api: DeleteRecords,
+  elementHeapBytes: LARGE_ELEMENT_HEAP_BYTES,
   async handle(request, parts, context) {
     const asked = request.topics.filter(({ partitions }) => partitions.length > 0);
     const topics = asked.map(async ({ name, partitions }) => ({

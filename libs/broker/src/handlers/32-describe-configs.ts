@@ -16,6 +16,8 @@ import { handler } from '../server/handler.js';
 import { ownConfig } from './own-config.js';
 import { partitionError } from './partition-error.js';
 import { DESCRIBED_MAX, refuseLarge } from './request-size.js';
+import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
+import { ResponseBudget, totalBytes } from './response-budget.js';
 
 type ResourceRequest = DescribeConfigsRequest['resources'][number];
 type ResourceAnswer = ResponseOf<typeof DescribeConfigs>['results'][number];
@@ -31,31 +33,56 @@ type ResourceAnswer = ResponseOf<typeof DescribeConfigs>['results'][number];
  */
 export const describeConfigs = handler<typeof DescribeConfigs>({
   api: DescribeConfigs,
+  elementHeapBytes: SMALL_ELEMENT_HEAP_BYTES,
   handle: (request, parts) => {
     refuseLarge(request.resources.length, DESCRIBED_MAX);
-    const told = new Map<string, ResourceAnswer>();
-    const results = request.resources.map((resource): ResourceAnswer => {
-      const key = JSON.stringify([resource.resourceType, resource.resourceName, resource.configurationKeys]);
-      const answer = told.get(key) ?? describe(resource, request, parts);
-      told.set(key, answer); // The same asked a thousand times is made up once.
-      return answer;
-    });
+    const describing: Describing = { request, parts, budget: new ResponseBudget(), configs: new Map() };
+    const results = request.resources.map((resource) => describe(resource, describing));
     return { throttleTimeMs: 0, results };
   },
   failed: ({ resources }, error) => ({ throttleTimeMs: 0, results: resources.map((one) => refused(one, error)) }),
 });
 
-function describe(resource: ResourceRequest, request: DescribeConfigsRequest, parts: Parts): ResourceAnswer {
+type Configs = ResourceAnswer['configs'];
+
+interface Describing {
+  readonly request: DescribeConfigsRequest;
+  readonly parts: Parts;
+  readonly budget: ResponseBudget;
+  /** The configs built so far, by {@link configsKey}. */
+  readonly configs: Map<string, Configs>;
+}
+
+function describe(resource: ResourceRequest, describing: Describing): ResourceAnswer {
   const { resourceType, resourceName, configurationKeys } = resource;
+  const { request, parts, budget } = describing;
+  const build = (): Configs => {
+    const key = configsKey(resource, parts);
+    const all = describing.configs.get(key) ?? entriesOf(resource, parts).map((entry) => configAnswer(entry, request));
+    describing.configs.set(key, all);
+    const wanted = new Set(configurationKeys);
+    return wanted.size === 0 ? all : all.filter(({ name }) => wanted.has(name));
+  };
   try {
-    const entries = entriesOf(resource, parts);
-    const keys = new Set(configurationKeys);
-    const asked = keys.size === 0 ? entries : entries.filter(({ name }) => keys.has(name));
-    const configs = asked.map((entry) => configAnswer(entry, request));
+    const configs = budget.take(`${resourceType} ${resourceName}`, build, (built) => totalBytes(built, configBytes));
     return { errorCode: 0, errorMessage: '', resourceType, resourceName, configs };
   } catch (reason) {
     return refused(resource, partitionError(reason));
   }
+}
+
+/** Resources with the same overrides have the same configs, so thousands of topics share a few lists. */
+function configsKey({ resourceType, resourceName }: ResourceRequest, parts: Parts): string {
+  const { topic, group, clientMetrics } = CONFIG_RESOURCE_TYPES;
+  if (resourceType === topic) refuseUnknownTopic(resourceName, parts);
+  else if (resourceType === group || resourceType === clientMetrics) refuseEmptyName(resourceName);
+  else return `${resourceType} ${resourceName}`;
+  return JSON.stringify([resourceType, ...parts.metadata.image.configs.of(resourceType, resourceName)]);
+}
+
+function configBytes({ name, value, synonyms, documentation }: Configs[number]): number {
+  const synonymBytes = totalBytes(synonyms ?? [], (synonym) => synonym.name.length + (synonym.value?.length ?? 0));
+  return 8 + name.length + (value?.length ?? 0) + (documentation?.length ?? 0) + synonymBytes;
 }
 
 function configAnswer(entry: ConfigEntry, request: DescribeConfigsRequest): ResourceAnswer['configs'][number] {
@@ -76,17 +103,14 @@ function entriesOf({ resourceType, resourceName }: ResourceRequest, parts: Parts
   const { configs } = metadata.image;
   switch (resourceType) {
     case CONFIG_RESOURCE_TYPES.topic:
-      refuseUnknownTopic(resourceName, parts);
       return topicEntries(configs.of(resourceType, resourceName), configs, config.statics);
     case CONFIG_RESOURCE_TYPES.broker:
       if (resourceName === '') return brokerDefaultEntries(configs);
       refuseOtherBroker(resourceName, parts);
       return brokerEntries(configs, ownConfig(parts));
     case CONFIG_RESOURCE_TYPES.group:
-      refuseEmptyName(resourceName);
       return groupEntries(resourceName, configs, config.statics);
     case CONFIG_RESOURCE_TYPES.clientMetrics:
-      refuseEmptyName(resourceName);
       return clientMetricsEntries(resourceName, configs, config.statics);
     default:
       throw new ApiError('INVALID_REQUEST', `Resources of type ${resourceType} have no configs here`);

@@ -3,6 +3,7 @@ import type { LogDirectories } from '../directories/log-directories.js';
 import { isOnline } from '../directories/log-directory.js';
 import type { Parts } from '../parts.js';
 import { handler } from '../server/handler.js';
+import { LARGE_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 /**
  * AlterReplicaLogDirs (34), versions 1 and 2: moves replicas of this broker to other directories of it (KIP-113).
@@ -13,6 +14,7 @@ import { handler } from '../server/handler.js';
  */
 export const alterReplicaLogDirs = handler({
   api: AlterReplicaLogDirs,
+  elementHeapBytes: LARGE_ELEMENT_HEAP_BYTES,
   async handle({ dirs }, parts) {
     const byTopic = new Map<string, { partitionIndex: number; errorCode: number }[]>();
     for (const { path, topics } of dirs) {

@@ -3,6 +3,7 @@ import { handler } from '../server/handler.js';
 import { adminError } from './admin-error.js';
 import { inTime } from './in-time.js';
 import { CHANGED_MAX, refuseLarge } from './request-size.js';
+import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 const THROTTLED_FROM = 3;
 
@@ -15,6 +16,7 @@ const THROTTLED_FROM = 3;
  */
 export const createPartitions = handler<typeof CreatePartitions>({
   api: CreatePartitions,
+  elementHeapBytes: SMALL_ELEMENT_HEAP_BYTES,
   handle: async ({ topics, timeoutMs, validateOnly }, { metadata, clock }, { apiVersion }) => {
     refuseLarge(topics.length, CHANGED_MAX);
     const wanted = topics.map(({ name, count, assignments }) => ({

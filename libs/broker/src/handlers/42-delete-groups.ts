@@ -3,6 +3,7 @@ import { DeleteGroups, errorCode } from '@trunkline/protocol';
 import type { Parts } from '../parts.js';
 import { handler } from '../server/handler.js';
 import { partitionError } from './partition-error.js';
+import { LARGE_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 /**
  * DeleteGroups (42), versions 0 to 2: removes empty groups with their offsets, each for itself.
@@ -11,6 +12,7 @@ import { partitionError } from './partition-error.js';
  */
 export const deleteGroups = handler({
   api: DeleteGroups,
+  elementHeapBytes: LARGE_ELEMENT_HEAP_BYTES,
   async handle({ groupsNames }, parts) {
     const results = [...new Set(groupsNames)].map(async (groupId) => ({
       groupId,

@@ -3,6 +3,7 @@ import { handler } from '../server/handler.js';
 import { adminError } from './admin-error.js';
 import { inTime } from './in-time.js';
 import { CHANGED_MAX, refuseLarge } from './request-size.js';
+import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 /**
  * AlterPartitionReassignments (45), v0 and v1: gives partitions other replicas, each for itself; null takes back what is
@@ -10,6 +11,7 @@ import { CHANGED_MAX, refuseLarge } from './request-size.js';
  */
 export const alterPartitionReassignments = handler<typeof AlterPartitionReassignments>({
   api: AlterPartitionReassignments,
+  elementHeapBytes: SMALL_ELEMENT_HEAP_BYTES,
   handle: async ({ timeoutMs, allowReplicationFactorChange, topics }, { metadata, clock }) => {
     refuseLarge(
       topics.reduce((sum, { partitions }) => sum + partitions.length, 0),

@@ -2,6 +2,7 @@ import { nodeId } from '@trunkline/kernel';
 import type { IsrOutcome, LeaderRecoveryState } from '@trunkline/metadata';
 import { AlterPartition, type AlterPartitionRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
 import { handler } from '../server/handler.js';
+import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 type PartitionRequest = AlterPartitionRequest['topics'][number]['partitions'][number];
 type PartitionAnswer = ResponseOf<typeof AlterPartition>['topics'][number]['partitions'][number];
@@ -13,6 +14,7 @@ type PartitionAnswer = ResponseOf<typeof AlterPartition>['topics'][number]['part
  */
 export const alterPartition = handler<typeof AlterPartition>({
   api: AlterPartition,
+  elementHeapBytes: SMALL_ELEMENT_HEAP_BYTES,
   between: 'nodes',
   handle: async ({ brokerId, brokerEpoch, topics }, { metadata }) => {
     const wanted = topics.map(({ topicId, partitions }) => ({ topicId, partitions: partitions.map(proposalOf) }));

@@ -13,6 +13,7 @@ import type { Parts } from '../parts.js';
 import { type AnyHandler, handler, servedVersions } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
 import { type ForwardedHandler, isForwarded } from './forwarded.js';
+import { requestReadLimits } from '../server/request-limits.js';
 
 /**
  * Envelope (58), v0: a broker hands on what a client asked it; answered by the active controller as the client would be
@@ -53,6 +54,7 @@ async function answerOf(
     throw new ApiError('UNSUPPORTED_VERSION', `${api.name} has versions ${first} to ${last}, not ${apiVersion}`);
   }
   const context = { ...envelopeContext, apiVersion, correlationId, clientId };
+  body.limitTo(requestReadLimits(asked, parts.config.limits.requestHeapBytesMax));
   const request = readable(() => decodeRequestBody(api, apiVersion, body));
   let answer: unknown;
   try {

@@ -4,6 +4,10 @@ import { DescribeProducers, type DescribeProducersResponse, errorCode } from '@t
 import type { Parts } from '../parts.js';
 import { handler } from '../server/handler.js';
 import { partitionError } from './partition-error.js';
+import { ResponseBudget } from './response-budget.js';
+
+/** The heap that one producer of the response takes while it is built. */
+const PRODUCER_BYTES = 200;
 
 type PartitionResult = DescribeProducersResponse['topics'][number]['partitions'][number];
 
@@ -15,13 +19,14 @@ type PartitionResult = DescribeProducersResponse['topics'][number]['partitions']
  */
 export const describeProducers = handler({
   api: DescribeProducers,
-  handle: (request, { replicas }) => ({
-    throttleTimeMs: 0,
-    topics: request.topics.map(({ name, partitionIndexes }) => ({
+  handle(request, { replicas }) {
+    const budget = new ResponseBudget();
+    const topics = request.topics.map(({ name, partitionIndexes }) => ({
       name,
-      partitions: partitionIndexes.map((index) => describeOne(replicas, name, index)),
-    })),
-  }),
+      partitions: partitionIndexes.map((index) => describeOne(replicas, name, index, budget)),
+    }));
+    return { throttleTimeMs: 0, topics };
+  },
   failed: (request, error) => ({
     throttleTimeMs: 0,
     topics: request.topics.map(({ name, partitionIndexes }) => ({
@@ -31,13 +36,23 @@ export const describeProducers = handler({
   }),
 });
 
-function describeOne(replicas: Parts['replicas'], topic: string, partitionIndex: number): PartitionResult {
+function describeOne(
+  replicas: Parts['replicas'],
+  topic: string,
+  partitionIndex: number,
+  budget: ResponseBudget,
+): PartitionResult {
   try {
     const fault = topicNameFault(topic);
     if (fault !== undefined) throw new ApiError('INVALID_TOPIC_EXCEPTION', fault);
     const partition = replicas.mustFind(topic, partitionIndex);
     partition.mustLead();
-    const activeProducers = partition.log.activeProducers().map(({ lastTimestampMs, ...producer }) => ({
+    const producers = budget.take(
+      partition,
+      () => partition.log.activeProducers(),
+      ({ length }) => length * PRODUCER_BYTES,
+    );
+    const activeProducers = producers.map(({ lastTimestampMs, ...producer }) => ({
       ...producer,
       lastTimestamp: lastTimestampMs,
     }));

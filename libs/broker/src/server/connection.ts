@@ -1,15 +1,18 @@
 import type { Clock, Link } from '@trunkline/kernel';
-import { FrameAssembler, FrameRefused } from './frame-assembler.js';
+import { FrameAssembler } from '@trunkline/protocol';
+import { checkedFrameSize, FrameRefused } from './frame-size.js';
+import { HOLD_GRACE_MS } from './load-shedding.js';
 import type { MemoryBudget } from './memory-budget.js';
 import type { BrokerMetrics, CloseReason } from './metrics.js';
-import type { ConnectionFacts, Outcome, Router } from './router.js';
+import { apiKeyOf, type ConnectionFacts, type Outcome, type Router } from './router.js';
+import type { Scheduler } from './scheduler.js';
 import type { ServerLimits } from './server-limits.js';
 
 /** A link that was ended, and whose peer does not end its side, is destroyed after so long. */
 const LINGER_MS_MAX = 2_000;
 
-/** The int32 in front of each frame. */
-const FRAME_SIZE_BYTES = 4;
+/** While the scheduler is busy, a connection may still use this much of each time slice for cheap requests. */
+const CHEAP_MS = 2;
 
 /** What a connection needs of its server. */
 export interface ConnectionHost {
@@ -20,6 +23,7 @@ export interface ConnectionHost {
   readonly answers: MemoryBudget;
   readonly metrics: BrokerMetrics;
   readonly clock: Clock;
+  readonly scheduler: Scheduler;
   /** Whether requests may begin: a broker that starts lets them wait. */
   readonly serving: boolean;
   /** Whether those may begin that other nodes need before. */
@@ -30,10 +34,19 @@ export interface ConnectionHost {
   closed(connection: Connection): void;
 }
 
+/** Memory that a connection has held for longer than the grace period without making progress, by budget. */
+export interface HoardedBytes {
+  readonly requests: number;
+  readonly heap: number;
+  readonly responses: number;
+}
+
 /** A request that has begun, in the order of its frame. */
 interface Begun {
   readonly bytes: number;
   readonly overlaps: boolean;
+  readonly startedMs: number;
+  heapBytes: number;
   outcome: Outcome | undefined;
 }
 
@@ -52,9 +65,22 @@ export class Connection {
   readonly #assembler: FrameAssembler;
   readonly #begun: Begun[] = [];
   readonly #retry = (): void => this.work();
+  readonly #retryLater = (): void => this.#host.scheduler.enqueue(this.#retry);
   #held: Uint8Array | undefined;
-  /** What the budget was asked for on behalf of bytes that are in no request yet: those that came, those that are to come. */
+  /** Received bytes that are in no request yet, as charged to the budget. */
   #reservedBytes = 0;
+  /** Since when an incomplete frame has been buffered, pauses included. */
+  #bufferedSinceMs: number | undefined;
+  /** Why the held frame waits, if the broker's load is the reason. */
+  #waitsFor: 'time-slice' | 'heap' | undefined;
+  /** The link closed while produces waited for a time slice. They still run, because with acks=0 nobody retries them. */
+  #closesAfterProduces = false;
+  /** The held frame was decoded once, and found too large to start while the heap budget is spent. */
+  #isTooLargeForHeap = false;
+  #slice = -1;
+  #usedOfSliceMs = 0;
+  #latestApiKey = -1;
+  #latestMs = 0;
   #working = false;
   /** Begins nothing more, and ends when what has begun is answered. */
   #draining = false;
@@ -67,6 +93,7 @@ export class Connection {
   #pendingBytes = 0;
   /** What was written since the link was last empty: taken from the budget of answers. */
   #untakenBytes = 0;
+  #untakenSinceMs = 0;
   #takenMs: number;
 
   constructor(link: Link, facts: Omit<ConnectionFacts, 'closed'>, host: ConnectionHost) {
@@ -74,7 +101,7 @@ export class Connection {
     this.remote = link.remote;
     this.facts = { ...facts, closed: this.#gone.signal };
     this.#host = host;
-    this.#assembler = new FrameAssembler(host.limits.requestBytesMax);
+    this.#assembler = new FrameAssembler((size) => checkedFrameSize(size, host.limits.requestBytesMax));
     this.#activeMs = this.#takenMs = host.clock.monotonicMs();
     link.open({ data: (bytes) => this.#data(bytes), drained: () => this.#drained(), closed: () => this.#closed() });
   }
@@ -82,6 +109,22 @@ export class Connection {
   /** Requests that have begun and are not answered. */
   get inFlight(): number {
     return this.#begun.length;
+  }
+
+  /** Whether the peer has ever sent a complete request. */
+  get hasSentRequest(): boolean {
+    return this.#slice >= 0 || this.#held !== undefined;
+  }
+
+  /** Overlapping requests wait for the broker's disks and replicas, not for the peer, so they do not count. */
+  hoardedBytes(nowMs: number): HoardedBytes {
+    const isOld = (sinceMs: number | undefined): boolean => sinceMs !== undefined && nowMs - sinceMs >= HOLD_GRACE_MS;
+    const [first] = this.#begun;
+    const parked = first?.overlaps === false && isOld(first.startedMs) ? first : undefined;
+    const responses = isOld(this.#untakenSinceMs) ? this.#untakenBytes : 0;
+    const blocked = parked !== undefined || responses > 0 ? (this.#held?.byteLength ?? 0) : 0;
+    const incomplete = isOld(this.#bufferedSinceMs) ? this.#reservedBytes : 0;
+    return { requests: incomplete + blocked + (parked?.bytes ?? 0), heap: parked?.heapBytes ?? 0, responses };
   }
 
   /** Ends it at once. */
@@ -107,20 +150,20 @@ export class Connection {
     if (pendingBytes === 0 || pendingBytes < this.#pendingBytes) this.#takenMs = nowMs;
     this.#pendingBytes = pendingBytes;
     if (nowMs - this.#takenMs > limits.outboundStallMsMax) {
-      return this.#drop(
+      return this.drop(
         'stalled',
         `${pendingBytes} bytes of answers were not taken for ${limits.outboundStallMsMax} ms`,
       );
     }
-    if (this.#begun.length > 0 || pendingBytes > 0) this.#activeMs = nowMs;
+    if (this.#begun.length > 0 || pendingBytes > 0 || this.#waitsFor !== undefined) this.#activeMs = nowMs;
     else if (nowMs - this.#activeMs > limits.idleMsMax) {
-      return this.#drop('idle', `silent for ${limits.idleMsMax} ms`);
+      return this.drop('idle', `silent for ${limits.idleMsMax} ms`);
     }
     if (this.#frameSinceMs === undefined || this.#paused) return;
     const elapsedMs = nowMs - this.#frameSinceMs - limits.frameGraceMs;
     const cameBytes = this.#assembler.bufferedBytes - this.#frameSinceBytes;
     if (elapsedMs > 0 && cameBytes * 1000 < elapsedMs * limits.frameBytesPerSecondMin) {
-      this.#drop('slow-frame', `a request came slower than ${limits.frameBytesPerSecondMin} bytes a second`);
+      this.drop('slow-frame', `a request came slower than ${limits.frameBytesPerSecondMin} bytes a second`);
     }
   }
 
@@ -146,9 +189,8 @@ export class Connection {
       for (;;) {
         const frame = this.#held ?? this.#nextFrame();
         this.#held = frame;
-        if (frame === undefined || !this.#mayBegin(frame)) break;
-        this.#held = undefined;
-        this.#begin(frame);
+        this.#waitsFor = undefined;
+        if (frame === undefined || !this.#mayBegin(frame) || !this.#begin(frame)) break;
         if (this.#endedMs !== undefined) return;
       }
       this.#regulate();
@@ -157,6 +199,7 @@ export class Connection {
       this.#refuse('refused-frame', error.message);
     } finally {
       this.#working = false;
+      if (this.#closesAfterProduces) this.#closed();
     }
   }
 
@@ -165,8 +208,10 @@ export class Connection {
     const frame = this.#assembler.next();
     if (frame === undefined) return undefined;
     this.#host.budget.take(frame.byteLength);
-    this.#reserve(Math.max(0, this.#reservedBytes - frame.byteLength - FRAME_SIZE_BYTES));
-    this.#frameSinceMs = undefined;
+    this.#reserve(Math.min(this.#reservedBytes, this.#assembler.bufferedBytes));
+    this.#frameSinceMs = this.#bufferedSinceMs = undefined;
+    // A large frame keeps the overdraft until it is answered, or one after another could pile up beyond the budget.
+    if (frame.byteLength < this.#host.budget.bytesMax / 16) this.#host.budget.endOverdraft(this.#retry);
     return frame;
   }
 
@@ -179,25 +224,68 @@ export class Connection {
 
   #mayBegin(frame: Uint8Array): boolean {
     if (this.#draining || !(this.#host.serving || this.#isEarly(frame))) return false;
-    if (this.#link.pendingBytes > this.#host.limits.outboundBytesMax) return false;
-    if (this.#begun.length === 0) return true;
-    if (this.#begun.length >= this.#host.limits.overlappingRequestsMax) return false;
-    return this.#begun.at(-1)!.overlaps && this.#host.router.overlaps(frame);
+    const { answers, limits, router } = this.#host;
+    if (this.#link.pendingBytes > (answers.isSpent ? 0 : limits.outboundBytesMax)) return false;
+    if (this.#begun.length > 0) {
+      if (this.#begun.length >= limits.overlappingRequestsMax || router.heap.isSpent) return false;
+      if (!this.#begun.at(-1)!.overlaps || !router.overlaps(frame)) return false;
+    }
+    return this.#hasTimeFor(frame);
+  }
+
+  /** Queues the connection if the time slice is used up, unless this request is likely to be cheap. */
+  #hasTimeFor(frame: Uint8Array): boolean {
+    const { router, scheduler } = this.#host;
+    if (this.#slice !== scheduler.slice) {
+      this.#slice = scheduler.slice;
+      this.#usedOfSliceMs = 0;
+    }
+    if (!scheduler.isBusy) return true;
+    const apiKey = apiKeyOf(frame);
+    const expectedMs = apiKey === this.#latestApiKey ? this.#latestMs : router.latestMs(apiKey);
+    if (this.#usedOfSliceMs + expectedMs < CHEAP_MS) return true;
+    this.#waitsFor = 'time-slice';
+    scheduler.enqueue(this.#retry);
+    return false;
   }
 
   #isEarly(frame: Uint8Array): boolean {
     return this.#host.servingNodes && this.#host.router.isEarly(frame);
   }
 
-  #begin(frame: Uint8Array): void {
-    const overlaps = this.#host.router.overlaps(frame);
-    const begun: Begun = { bytes: frame.byteLength, overlaps, outcome: undefined };
+  /** Starts the held frame. Returns false if it has to wait for heap. */
+  #begin(frame: Uint8Array): boolean {
+    const { clock, router, scheduler } = this.#host;
+    if (this.#isTooLargeForHeap && router.heap.isSpent) return this.#waitForHeap();
+    const startedMs = clock.monotonicMs();
+    const overlaps = router.overlaps(frame);
+    const begun: Begun = { bytes: frame.byteLength, overlaps, startedMs, heapBytes: 0, outcome: undefined };
     this.#begun.push(begun);
-    this.#host.router.route(frame, this.facts, (outcome) => {
+    this.#held = undefined;
+    const heapBytes = router.route(frame, this.facts, (outcome) => {
       begun.outcome = outcome;
       this.#answer();
       this.work();
     });
+    this.#latestApiKey = apiKeyOf(frame);
+    this.#latestMs = clock.monotonicMs() - startedMs;
+    this.#usedOfSliceMs += this.#latestMs;
+    router.noteDuration(this.#latestApiKey, this.#latestMs);
+    scheduler.charge(this.#latestMs);
+    this.#isTooLargeForHeap = heapBytes === undefined;
+    if (heapBytes !== undefined) {
+      begun.heapBytes = heapBytes;
+      return true;
+    }
+    this.#begun.pop();
+    this.#held = frame;
+    return this.#waitForHeap();
+  }
+
+  #waitForHeap(): false {
+    this.#waitsFor = 'heap';
+    this.#host.router.heap.whenFree(this.#retryLater);
+    return false;
   }
 
   /** Writes what is ready, as far as everything before it is. */
@@ -205,6 +293,7 @@ export class Connection {
     let { outcome } = this.#begun[0] ?? {};
     while (outcome !== undefined) {
       this.#host.budget.give(this.#begun.shift()!.bytes);
+      this.#host.budget.endOverdraft(this.#retry);
       if (outcome.kind === 'answer') this.#write(outcome);
       else if (outcome.kind === 'close') this.#refuse('refused-request', outcome.why);
       outcome = this.#begun[0]?.outcome;
@@ -213,8 +302,9 @@ export class Connection {
   }
 
   #write({ chunks, bytes }: Extract<Outcome, { kind: 'answer' }>): void {
-    if (this.#endedMs !== undefined) return;
+    if (this.#endedMs !== undefined || this.#closesAfterProduces) return;
     this.#link.write(chunks);
+    if (this.#untakenBytes === 0) this.#untakenSinceMs = this.#host.clock.monotonicMs();
     this.#host.answers.take(bytes);
     this.#untakenBytes += bytes;
     this.#host.metrics.sentBytes += bytes;
@@ -229,6 +319,10 @@ export class Connection {
 
   /** Reads on, or lets the peer wait: far behind a request that cannot begin, and where the memory of all is spent. */
   #regulate(): void {
+    const { bufferedBytes } = this.#assembler;
+    this.#reserve(bufferedBytes);
+    const isReceiving = this.#held === undefined && bufferedBytes > 0;
+    if (isReceiving) this.#bufferedSinceMs ??= this.#host.clock.monotonicMs();
     const wait = this.#draining || !(this.#held === undefined ? this.#mayFinish() : this.#mayReadAhead());
     if (wait === this.#paused) return;
     this.#paused = wait;
@@ -242,7 +336,6 @@ export class Connection {
   /** Whether more may come behind a request that waits: some may, or the end of the peer would not be seen. */
   #mayReadAhead(): boolean {
     const { bufferedBytes } = this.#assembler;
-    if (bufferedBytes > this.#reservedBytes) this.#reserve(bufferedBytes);
     this.#frameSinceMs = undefined; // The peer may be held up by us at any time.
     return bufferedBytes < this.#host.limits.readAheadBytesMax && this.#isMemoryLeft();
   }
@@ -250,11 +343,9 @@ export class Connection {
   /** Whether the frame that has begun to come may come whole. */
   #mayFinish(): boolean {
     if (this.#frameSinceMs === undefined && this.#assembler.bufferedBytes > 0) this.#measureFrame();
-    const bytes = this.#assembler.frameBytes;
-    if (bytes === undefined || this.#reservedBytes >= bytes) return true;
-    if (!this.#isMemoryLeft()) return false;
-    this.#reserve(bytes);
-    return true;
+    if (this.#assembler.bufferedBytes === 0 || this.#isMemoryLeft()) return true;
+    // A connection with a request in flight will free memory, and is retried then.
+    return this.#begun.length === 0 && this.#host.budget.mayOverdraw(this.#retry);
   }
 
   #isMemoryLeft(): boolean {
@@ -284,20 +375,25 @@ export class Connection {
     this.#link.resume();
   }
 
-  /** There is nobody to wait for: the peer takes or gives nothing. */
-  #drop(reason: CloseReason, why: string): void {
+  /** Closes the connection immediately, and logs why. */
+  drop(reason: CloseReason, why: string): void {
     this.#host.closing(this, reason, why);
     this.#endedMs = this.#host.clock.monotonicMs();
     this.#link.destroy();
   }
 
   #closed(): void {
+    const waitsForSlice = this.#endedMs === undefined && this.#waitsFor === 'time-slice';
+    this.#closesAfterProduces = waitsForSlice && this.#held !== undefined && this.#host.router.overlaps(this.#held);
+    if (this.#closesAfterProduces) return;
     this.#endedMs ??= this.#host.clock.monotonicMs();
     const { budget } = this.#host;
     this.#taken();
     budget.forget(this.#retry);
+    this.#host.router.heap.forget(this.#retryLater);
     budget.give(this.#held?.byteLength ?? 0);
     this.#reserve(0);
+    budget.endOverdraft(this.#retry);
     this.#held = undefined;
     this.#gone.abort();
     this.#host.closed(this);

@@ -31,6 +31,8 @@ export interface ApiHandler<A extends AnyApi> {
   readonly between?: 'nodes';
   /** Answered before clients are served, as nodes need it of each other; clients may ask it all the same. */
   readonly early?: true;
+  /** The heap that each array element of a request is estimated to take, which bounds their number. Default: 512. */
+  readonly elementHeapBytes?: number;
   /**
    * Answers a request. May answer at once (hot paths do: an append and the fetches it wakes are one turn of the event
    * loop) or later; the connection writes answers in the order of the requests.
@@ -47,6 +49,7 @@ export interface AnyHandler {
   readonly overlaps?: boolean;
   readonly between?: 'nodes';
   readonly early?: true;
+  readonly elementHeapBytes?: number;
   handle(request: unknown, parts: Parts, context: RequestContext): unknown;
   failed(request: unknown, error: ApiError, context: RequestContext): unknown;
 }

@@ -22,29 +22,41 @@ describe('limits of memory', () => {
     holder.send(parked);
     expect(world.server.budget.takenBytes).toBe(parked.byteLength - 4);
     const frame = world.heartbeatFrame('', 3000);
+    const overdrawing = world.connect();
+    overdrawing.send(frame.subarray(0, 100));
     large.send(frame.subarray(0, 100));
-    expect(large.paused).toBe(true);
+    expect([overdrawing.paused, large.paused]).toEqual([false, true]);
     small.send(world.heartbeatFrame());
     expect(small.answers()).toEqual([2]);
     await world.answer('heartbeat');
     expect(large.paused).toBe(false);
-    expect(world.server.budget.takenBytes).toBe(frame.byteLength);
+    expect(world.server.budget.takenBytes).toBe(200);
     large.send(frame.subarray(100));
+    overdrawing.close();
     expect(large.answers()).toEqual([1]);
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('take back what a connection was promised when it goes', () => {
+  it('charge the bytes that arrived, not the size that was announced', () => {
     const world = new ServerWorld({ queuedRequestBytesMax: 1000 });
-    const [claimer, other] = [world.connect(), world.connect()];
-    claimer.send(Uint8Array.of(0, 1, 0, 0, 0, 12)); // 64 KB are to come.
-    expect(world.server.budget.takenBytes).toBe(65_540);
-    other.send(Uint8Array.of(0, 1, 0, 0, 0, 12));
-    expect(other.paused).toBe(true);
-    claimer.close();
-    expect(other.paused).toBe(false);
-    other.close();
+    const links = [world.connect(), world.connect(), world.connect()];
+    for (const link of links) link.send(Uint8Array.of(0, 1, 0, 0, 0, 12)); // 64 KB are to come.
+    expect(world.server.budget.takenBytes).toBe(18);
+    expect(links.map(({ paused }) => paused)).toEqual([false, false, false]);
+    for (const link of links) link.close();
     expect(world.server.budget.takenBytes).toBe(0);
+  });
+
+  it('let incomplete requests that fill the budget finish one after the other', () => {
+    const world = new ServerWorld({ queuedRequestBytesMax: 1000 });
+    const links = [world.connect(), world.connect(), world.connect()];
+    const frame = world.heartbeatFrame('', 3000);
+    for (const link of links) link.send(frame.subarray(0, 1500));
+    for (const [index, link] of links.entries()) {
+      expect(links.slice(index).map(({ paused }) => paused)).toEqual([false, true, true].slice(0, 3 - index));
+      link.send(frame.subarray(1500));
+      expect(link.answers()).toEqual([0]);
+    }
   });
 
   it('let a peer send on behind a parked request, a little, and count it', async () => {
@@ -124,12 +136,12 @@ describe('limits of time', () => {
   });
 
   it('do not count the time in which the broker itself lets the peer wait', async () => {
-    const world = new ServerWorld({ frameGraceMs: 10 * SECOND, queuedRequestBytesMax: 10 });
-    const [holder, waiting] = [world.connect(), world.connect()];
-    holder.send(world.heartbeatFrame('park', 100));
-    waiting.send(Uint8Array.of(0, 1, 0, 0, 0, 12));
+    const world = new ServerWorld({ frameGraceMs: 10 * SECOND, queuedRequestBytesMax: 100 });
+    const waiting = world.connect();
+    waiting.send(concatBytes([world.find('k'.repeat(100)), Uint8Array.of(0, 1, 0, 0, 0, 12)]));
+    expect(waiting.paused).toBe(true);
     world.clock.advance(60 * SECOND);
-    await world.answer('heartbeat');
+    await world.answer('k'.repeat(100));
     world.clock.advance(9 * SECOND);
     expect(waiting.ended).toBeUndefined();
     world.clock.advance(9 * SECOND);

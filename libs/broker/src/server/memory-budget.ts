@@ -10,6 +10,7 @@ export class MemoryBudget {
   #takenBytes = 0;
   readonly #waiting = new Set<() => void>();
   #waking = false;
+  #overdraftHolder: (() => void) | undefined;
 
   /** `bytesMax`: Infinity for no limit. */
   constructor(bytesMax: number) {
@@ -36,7 +37,7 @@ export class MemoryBudget {
   /** Gives bytes back, and wakes who waits, the longest wait first, until the budget is spent again. */
   give(bytes: number): void {
     this.#takenBytes -= bytes;
-    if (this.#waking) return;
+    if (this.#waking || this.#waiting.size === 0) return;
     this.#waking = true;
     try {
       // One round over those who wait now: who is still not served waits again, behind the others.
@@ -52,6 +53,25 @@ export class MemoryBudget {
   /** Calls `run` once when something is left again. The same function waits once. */
   whenFree(run: () => void): void {
     this.#waiting.add(run);
+  }
+
+  /**
+   * Whether the caller, identified by its `whenFree` callback, may go on taking bytes although the budget is spent. One
+   * caller at a time may, or partly received requests could fill the budget and wait for each other indefinitely.
+   */
+  mayOverdraw(run: () => void): boolean {
+    this.#overdraftHolder ??= run;
+    return this.#overdraftHolder === run;
+  }
+
+  /** Ends the caller's overdraft, if it has one, and offers it to those that wait. */
+  endOverdraft(run: () => void): void {
+    if (this.#overdraftHolder !== run) return;
+    this.#overdraftHolder = undefined;
+    for (const waiting of Array.from(this.#waiting)) {
+      if (this.#overdraftHolder !== undefined) return;
+      if (this.#waiting.delete(waiting)) waiting();
+    }
   }
 
   forget(run: () => void): void {

@@ -15,7 +15,8 @@ export interface ApiMetrics {
 export const REQUEST_MS_BOUNDS: readonly number[] = [0.1, 0.5, 1, 5, 10, 50, 100, 500, 1000, 5000];
 
 /** Why the broker closed a connection. */
-export type CloseReason = 'refused-frame' | 'refused-request' | 'idle' | 'slow-frame' | 'stalled' | 'limit' | 'defect';
+export type CloseReason =
+  'refused-frame' | 'refused-request' | 'idle' | 'slow-frame' | 'stalled' | 'limit' | 'memory' | 'defect';
 
 /**
  * Counters of a broker as plain numbers: whoever counts adds one, whoever shows them reads. No labels that a client

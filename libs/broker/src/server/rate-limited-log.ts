@@ -17,7 +17,7 @@ export class RateLimitedLog {
   warn(message: string, fields?: LogFields): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs >= this.#windowEndMs) {
-      if (this.#leftOut > 0) this.logger.warn(`${this.#leftOut} more lines about connections were left out`);
+      if (this.#leftOut > 0) this.logger.warn(`${this.#leftOut} more lines of this kind were left out`);
       this.#windowEndMs = nowMs + WINDOW_MS;
       this.#written = 0;
       this.#leftOut = 0;

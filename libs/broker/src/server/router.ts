@@ -3,6 +3,7 @@ import {
   ApiVersions,
   ERROR_CODES,
   MALFORMED,
+  type ReadLimits,
   type ReceivedRequest,
   type ResponseOf,
   type AnyApi,
@@ -13,8 +14,10 @@ import {
 } from '@trunkline/protocol';
 import type { Parts } from '../parts.js';
 import { type AnyHandler, CLOSE_CONNECTION, NO_ANSWER, servedVersions, shownVersions } from './handler.js';
+import type { MemoryBudget } from './memory-budget.js';
 import { type ApiMetrics, type BrokerMetrics, countRequest } from './metrics.js';
 import type { RequestContext } from './request-context.js';
+import { requestReadLimits } from './request-limits.js';
 
 /** What shall happen to the connection: an answer's bytes, nothing, or its end. */
 export type Outcome =
@@ -30,6 +33,9 @@ interface Route {
   readonly first: number;
   readonly last: number;
   readonly metrics: ApiMetrics;
+  readonly readLimits: ReadLimits;
+  /** How long the latest request occupied the event loop before its handler returned. */
+  latestMs: number;
 }
 
 export interface RouterOptions {
@@ -37,6 +43,10 @@ export interface RouterOptions {
   readonly parts: Parts;
   readonly metrics: BrokerMetrics;
   readonly logger: Logger;
+  /** trunkline.request.max.heap.bytes */
+  readonly requestHeapBytesMax: number;
+  /** The estimated heap of all requests in flight. */
+  readonly heap: MemoryBudget;
   /** Hears of a broken invariant: the process, or the simulated node, has to end. */
   readonly onDefect: (defect: Error) => void;
   /** Whether there may be other nodes; else what only nodes ask is not served. Default true. */
@@ -46,6 +56,9 @@ export interface RouterOptions {
 function answered(chunks: readonly Uint8Array[]): Outcome {
   return { kind: 'answer', chunks, bytes: byteLength(chunks) };
 }
+
+/** A request of up to about ten partitions starts even if the heap budget is spent, unless it overlaps another. */
+const SMALL_REQUEST_HEAP_BYTES = 8 * 1024;
 
 const NONE: Outcome = { kind: 'none' };
 
@@ -57,54 +70,74 @@ const NONE: Outcome = { kind: 'none' };
  * fault: logged with its stack, answered with UNKNOWN_SERVER_ERROR.
  */
 export class Router {
+  readonly heap: MemoryBudget;
   readonly #routes = new Map<number, Route>();
   readonly #options: RouterOptions;
 
   constructor(options: RouterOptions) {
     this.#options = options;
+    this.heap = options.heap;
     for (const handler of options.handlers) {
       if (handler.between === 'nodes' && options.hasNodes === false) continue;
       const [first, last] = servedVersions(handler);
-      this.#routes.set(handler.api.key, { handler, first, last, metrics: options.metrics.api(handler.api.name) });
+      const metrics = options.metrics.api(handler.api.name);
+      const readLimits = requestReadLimits(handler, options.requestHeapBytesMax);
+      this.#routes.set(handler.api.key, { handler, first, last, metrics, readLimits, latestMs: 0 });
     }
   }
 
   /** Whether the request in this frame may begin while earlier ones of its kind are unanswered. */
   overlaps(frame: Uint8Array): boolean {
-    if (frame.byteLength < 2) return false;
-    return this.#routes.get((frame[0]! << 8) | frame[1]!)?.handler.overlaps === true;
+    return this.#routes.get(apiKeyOf(frame))?.handler.overlaps === true;
   }
 
   /** Whether the request in this frame is answered before clients are served: other nodes need it to come up. */
   isEarly(frame: Uint8Array): boolean {
-    if (frame.byteLength < 2) return false;
-    const handler = this.#routes.get((frame[0]! << 8) | frame[1]!)?.handler;
+    const handler = this.#routes.get(apiKeyOf(frame))?.handler;
     return handler?.early === true || handler?.between === 'nodes';
   }
 
-  /** Calls `done` exactly once: in this call when the handler answers at once. Never throws. */
-  route(frame: Uint8Array, connection: ConnectionFacts, done: (outcome: Outcome) => void): void {
-    let received: ReceivedRequest;
+  /** How long the latest request of an API occupied the event loop, as an estimate for the next one. */
+  latestMs(apiKey: number): number {
+    return this.#routes.get(apiKey)?.latestMs ?? 0;
+  }
+
+  noteDuration(apiKey: number, ms: number): void {
+    const route = this.#routes.get(apiKey);
+    if (route !== undefined) route.latestMs = ms;
+  }
+
+  /**
+   * Starts a request, and calls `done` exactly once: in this call if the handler responds immediately. Never throws.
+   *
+   * @returns The heap that the request holds until it is done. Undefined if it is too large to start while `heap` is
+   *   spent: `done` is not called, and the caller routes the frame again later.
+   */
+  route(frame: Uint8Array, connection: ConnectionFacts, done: (outcome: Outcome) => void): number | undefined {
+    const call = this.#decode(frame, connection);
+    if ('kind' in call) {
+      done(call);
+      return 0;
+    }
+    if (call.heapBytes > SMALL_REQUEST_HEAP_BYTES && this.heap.isSpent) return undefined;
+    this.#run(call, done);
+    return call.heapBytes;
+  }
+
+  #decode(frame: Uint8Array, connection: ConnectionFacts): Call | Outcome {
     try {
-      received = decodeRequestHeader(frame);
+      const route = this.#routes.get(apiKeyOf(frame));
+      const received = decodeRequestHeader(frame, route?.readLimits);
+      const { api, apiVersion, body } = received;
+      if (route === undefined || apiVersion < route.first || apiVersion > route.last) {
+        return this.#unserved(received, route);
+      }
+      const request = decodeRequestBody(api, apiVersion, body);
+      const heapBytes = route.readLimits.decodedBytesMax - body.left;
+      return { route, received, request, frameBytes: frame.byteLength, heapBytes, connection };
     } catch (error) {
-      done(this.#unreadable(error));
-      return;
+      return this.#unreadable(error);
     }
-    const { api, apiVersion } = received;
-    const route = this.#routes.get(api.key);
-    if (route === undefined || apiVersion < route.first || apiVersion > route.last) {
-      done(this.#unserved(received, route));
-      return;
-    }
-    let request: unknown;
-    try {
-      request = decodeRequestBody(api, apiVersion, received.body);
-    } catch (error) {
-      done(this.#unreadable(error));
-      return;
-    }
-    this.#run({ route, received, request, frameBytes: frame.byteLength, connection }, done);
   }
 
   #run(call: Call, done: (outcome: Outcome) => void): void {
@@ -114,6 +147,7 @@ export class Router {
     route.metrics.requests += 1;
     route.metrics.requestBytes += call.frameBytes;
     metrics.requestsInFlight += 1;
+    this.heap.take(call.heapBytes);
     // Named one by one: a spread costs more than the rest of this method.
     const context: RequestContext = {
       apiVersion: received.apiVersion,
@@ -128,6 +162,7 @@ export class Router {
       metrics.requestsInFlight -= 1;
       const bytes = outcome.kind === 'answer' ? outcome.bytes : 0;
       countRequest(route.metrics, parts.clock.monotonicMs() - beganMs, bytes);
+      this.heap.give(call.heapBytes);
       done(outcome);
     };
     let answer: unknown;
@@ -184,7 +219,8 @@ export class Router {
 
   #unreadable(reason: unknown): Outcome {
     if (reason instanceof ApiError && (reason.code === MALFORMED || reason.code === 'UNSUPPORTED_VERSION')) {
-      return { kind: 'close', why: reason.detail };
+      const advice = reason.detail.includes('when decoded') ? '; see trunkline.request.max.heap.bytes' : '';
+      return { kind: 'close', why: reason.detail + advice };
     }
     this.#report('a request could not be read', reason);
     return { kind: 'close', why: 'the request could not be read' };
@@ -205,10 +241,16 @@ export class Router {
   }
 }
 
+/** The API key of a request frame; -1 if the frame is too short to have one. */
+export function apiKeyOf(frame: Uint8Array): number {
+  return frame.byteLength < 2 ? -1 : (frame[0]! << 8) | frame[1]!;
+}
+
 interface Call {
   readonly route: Route;
   readonly received: ReceivedRequest;
   readonly request: unknown;
   readonly frameBytes: number;
+  readonly heapBytes: number;
   readonly connection: ConnectionFacts;
 }

@@ -2,6 +2,8 @@
 export interface ServerLimits {
   /** socket.request.max.bytes */
   readonly requestBytesMax: number;
+  /** trunkline.request.max.heap.bytes: the estimated heap of one decoded request and its response */
+  readonly requestHeapBytesMax: number;
   /** queued.max.request.bytes: all connections together; Infinity: no limit */
   readonly queuedRequestBytesMax: number;
   /**
@@ -38,6 +40,7 @@ export interface ServerLimits {
 /** Kafka's defaults where it has some; real ones where Kafka has none. */
 export const SERVER_LIMITS: ServerLimits = Object.freeze({
   requestBytesMax: 104_857_600,
+  requestHeapBytesMax: 33_554_432,
   queuedRequestBytesMax: 268_435_456,
   queuedResponseBytesMax: 268_435_456,
   connectionsMax: 10_000,

@@ -8,15 +8,20 @@ import {
   type Timer,
   printable,
 } from '@trunkline/kernel';
-import { Connection, type ConnectionHost } from './connection.js';
+import { Connection, type ConnectionHost, type HoardedBytes } from './connection.js';
+import { IN_PROCESS_HOST } from './in-process-link.js';
+import { hoarders } from './load-shedding.js';
 import { MemoryBudget } from './memory-budget.js';
 import type { BrokerMetrics, CloseReason } from './metrics.js';
 import { RateLimitedLog } from './rate-limited-log.js';
 import type { Router } from './router.js';
+import type { Scheduler } from './scheduler.js';
 import type { ServerLimits } from './server-limits.js';
 
 const CHECK_EVERY_MS = 1_000;
 const RATE_WINDOW_MS = 1_000;
+/** Clients send ApiVersions as soon as they connect. A connection that is silent for longer can be displaced. */
+const FIRST_REQUEST_MS = 1_000;
 
 export interface ServerOptions {
   readonly router: Router;
@@ -27,6 +32,9 @@ export interface ServerOptions {
   readonly logger: Logger;
   /** What answers hold; fetches look at it before they read. */
   readonly answers: MemoryBudget;
+  readonly scheduler: Scheduler;
+  /** Connections over sockets that the process has descriptors for. Default: no limit but `max.connections`. */
+  readonly socketsMax?: number | undefined;
 }
 
 /** The socket side of a broker: listeners, connections and their limits. */
@@ -37,10 +45,14 @@ export class Server implements ConnectionHost {
   readonly clock: Clock;
   readonly budget: MemoryBudget;
   readonly answers: MemoryBudget;
+  readonly scheduler: Scheduler;
+  readonly #socketsMax: number;
   readonly #network: Network;
   readonly #log: RateLimitedLog;
   readonly #listeners: Listener[] = [];
   readonly #connections = new Map<Connection, string>();
+  /** Connections that may not have sent a request yet, with the time at which they were accepted, oldest first. */
+  readonly #silent = new Map<Connection, number>();
   readonly #perHost = new Map<string, number>();
   #nextId = 1;
   #serving = false;
@@ -58,6 +70,8 @@ export class Server implements ConnectionHost {
     this.clock = options.clock;
     this.budget = new MemoryBudget(options.limits.queuedRequestBytesMax);
     this.answers = options.answers;
+    this.scheduler = options.scheduler;
+    this.#socketsMax = options.socketsMax ?? Infinity;
     this.#network = options.network;
     this.#log = new RateLimitedLog(options.logger, options.clock);
   }
@@ -104,7 +118,9 @@ export class Server implements ConnectionHost {
     this.metrics.connectionsOpen += 1;
     this.#perHost.set(host, (this.#perHost.get(host) ?? 0) + 1);
     const facts = { clientHost: `/${host}`, listenerName, connectionId: this.#nextId++ };
-    this.#connections.set(new Connection(link, facts, this), host);
+    const connection = new Connection(link, facts, this);
+    this.#connections.set(connection, host);
+    if (host !== IN_PROCESS_HOST) this.#silent.set(connection, this.clock.monotonicMs());
     this.#timer ??= this.clock.after(CHECK_EVERY_MS, () => this.#check());
   }
 
@@ -119,6 +135,7 @@ export class Server implements ConnectionHost {
     const host = this.#connections.get(connection);
     if (host === undefined) return;
     this.#connections.delete(connection);
+    this.#silent.delete(connection);
     this.metrics.connectionsOpen -= 1;
     const left = (this.#perHost.get(host) ?? 0) - 1;
     if (left > 0) this.#perHost.set(host, left);
@@ -151,7 +168,8 @@ export class Server implements ConnectionHost {
   #refusal(host: string): string | undefined {
     const { limits } = this;
     if (this.#closing) return 'the broker is closing';
-    if (this.#connections.size >= limits.connectionsMax) return `max.connections (${limits.connectionsMax}) are open`;
+    const full = this.#fullReason(host);
+    if (full !== undefined && !this.#displaceSilent()) return full;
     const perHostMax = limits.connectionsPerHostOverrides.get(host) ?? limits.connectionsPerHostMax;
     if ((this.#perHost.get(host) ?? 0) >= perHostMax)
       return `max.connections.per.ip (${perHostMax}) are open from there`;
@@ -167,11 +185,46 @@ export class Server implements ConnectionHost {
     return undefined;
   }
 
+  #fullReason(host: string): string | undefined {
+    const { connectionsMax } = this.limits;
+    if (this.#connections.size >= connectionsMax) return `max.connections (${connectionsMax}) are open`;
+    const sockets = this.#connections.size - (this.#perHost.get(IN_PROCESS_HOST) ?? 0);
+    if (host === IN_PROCESS_HOST || sockets < this.#socketsMax) return undefined;
+    return `the file descriptor limit allows ${this.#socketsMax} connections; raise ulimit -n`;
+  }
+
+  /** Closes the oldest connection that has never sent a request, so that idle sockets cannot lock clients out. */
+  #displaceSilent(): boolean {
+    for (const [connection, acceptedMs] of this.#silent) {
+      if (this.clock.monotonicMs() - acceptedMs < FIRST_REQUEST_MS) return false;
+      this.#silent.delete(connection);
+      if (connection.hasSentRequest) continue;
+      connection.drop('limit', 'it has sent no request, and the connection limit is reached');
+      this.closed(connection); // Its descriptor is free now, although the link reports that later.
+      return true;
+    }
+    return false;
+  }
+
+  /** Unsent responses are tolerated up to twice their budget: consumers that only read when they poll fill it. */
+  #shedLoad(nowMs: number): void {
+    const shed = (budget: MemoryBudget, kind: keyof HoardedBytes, toleratedShare: number, what: string): void => {
+      const bytesOf = (connection: Connection): number => connection.hoardedBytes(nowMs)[kind];
+      for (const connection of hoarders(budget, this.#connections.keys(), bytesOf, budget.bytesMax * toleratedShare)) {
+        connection.drop('memory', `it holds ${bytesOf(connection)} bytes of ${what}`);
+      }
+    };
+    shed(this.budget, 'requests', 0.5, 'incomplete or parked requests, and queued.max.request.bytes is reached');
+    shed(this.router.heap, 'heap', 0.5, 'heap for a parked request, and the heap for requests is exhausted');
+    shed(this.answers, 'responses', 2, 'unread responses, and trunkline.queued.max.response.bytes is exceeded');
+  }
+
   /** One timer looks at all connections: a timer a request would cost more than the request. */
   #check(): void {
     this.#timer = undefined;
     const nowMs = this.clock.monotonicMs();
     for (const connection of this.#connections.keys()) connection.check(nowMs);
+    this.#shedLoad(nowMs);
     if (this.#connections.size > 0) this.#timer = this.clock.after(CHECK_EVERY_MS, () => this.#check());
   }
 }

@@ -104,9 +104,13 @@ function array(element: Compiled, flexible: boolean, mayBeNull: boolean): Compil
     if (count * bytesMin > reader.remaining) {
       throw reader.refuse(`an array of ${count} elements, ${reader.remaining} bytes are left`);
     }
-    reader.charge(ARRAY_DECODED_BYTES + count * slotBytes);
+    reader.chargeArray(count, ARRAY_DECODED_BYTES + count * slotBytes);
+    const { enclosingTextBytes } = reader;
     const values: unknown[] = [];
-    for (let left = count; left > 0; left--) values.push(read(reader));
+    for (let left = count; left > 0; left--) {
+      values.push(read(reader));
+      reader.enclosingTextBytes = enclosingTextBytes;
+    }
     return values;
   };
   return flexible
@@ -161,11 +165,15 @@ function struct(fields: Fields, version: number, flexible: boolean): Compiled {
   return { read, bytesMin, decodedBytes };
 }
 
+/** An unknown tag occupies no memory. The charge bounds the time that skipping millions of them would take. */
+const TAG_DECODED_BYTES = 8;
+
 function readTags(values: Values, reader: Reader, count: number, tags: ReadonlyMap<number, Step>): void {
   const { taggedFieldsMax, unknownTagBytesMax } = reader.limits;
   if (count > taggedFieldsMax) throw reader.refuse(`${count} tagged fields, at most ${taggedFieldsMax} are read`);
   let before = -1;
   for (let left = count; left > 0; left--) {
+    reader.charge(TAG_DECODED_BYTES);
     const tag = reader.unsignedVarint();
     if (tag <= before) throw reader.refuse(`tag ${tag} after tag ${before}`);
     before = tag;

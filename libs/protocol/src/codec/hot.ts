@@ -43,7 +43,7 @@ export const STRUCT_DECODED_BYTES = 24;
 export function hotCount(reader: Reader, elementBytesMin: number, elementDecodedBytes: number): number {
   const count = reader.compactLength();
   if (count < 0 || count * elementBytesMin > reader.remaining) return -1;
-  reader.charge(ARRAY_DECODED_BYTES + count * (SLOT_DECODED_BYTES + elementDecodedBytes));
+  reader.chargeArray(count, ARRAY_DECODED_BYTES + count * (SLOT_DECODED_BYTES + elementDecodedBytes));
   return count;
 }
 
@@ -57,11 +57,14 @@ export function hotElements<T>(
   read: (reader: Reader) => T | undefined,
 ): T[] | undefined {
   if (count === 0) return [];
+  const { enclosingTextBytes } = reader;
   const first = read(reader);
+  reader.enclosingTextBytes = enclosingTextBytes;
   if (first === undefined) return undefined;
   const elements = [first];
   for (let left = count - 1; left > 0; left--) {
     const element = read(reader);
+    reader.enclosingTextBytes = enclosingTextBytes;
     if (element === undefined) return undefined;
     elements.push(element);
   }

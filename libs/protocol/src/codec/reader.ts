@@ -6,6 +6,12 @@ import { UUID_BYTES, readText, readUuid } from './text.js';
 export interface ReadLimits {
   /** About what the decoded values may occupy, in bytes: views count as views, not with what they show. */
   readonly decodedBytesMax: number;
+  /**
+   * For a receiver that builds state or a response for each array element: the heap that this takes, charged against
+   * `decodedBytesMax` before the array is read. Each element is then also charged for long strings in the structures
+   * around it, because keys and error messages repeat them. Default: only the decoded values are charged.
+   */
+  readonly elementBytes?: number;
   /** Tagged fields in one tag section. */
   readonly taggedFieldsMax: number;
   /** Bytes of one tagged field that no table knows. */
@@ -18,6 +24,9 @@ export const READ_LIMITS: ReadLimits = Object.freeze({
   unknownTagBytesMax: 128 * 1024,
 });
 
+/** Strings up to this length, which covers every valid topic name, are part of `elementBytes`. */
+const ORDINARY_TEXT_BYTES_MAX = 320;
+
 /** Of the upper half of a number that a double holds exactly. */
 const HIGH_MAX = 2 ** 21;
 
@@ -28,7 +37,10 @@ const HIGH_MAX = 2 ** 21;
  */
 export class Reader {
   readonly bytes: Uint8Array;
-  readonly limits: ReadLimits;
+  /** Fixed at construction, except through {@link limitTo}. */
+  limits: ReadLimits;
+  /** Bytes of the long strings in the structures that are being read. Array readers reset it after each element. */
+  enclosingTextBytes = 0;
   at = 0;
   end: number;
   /** What is being read, for the text of a refusal. */
@@ -53,6 +65,12 @@ export class Reader {
     return this.#left;
   }
 
+  /** Applies other limits to what follows. What was charged so far still counts. */
+  limitTo(limits: ReadLimits): void {
+    this.#left += limits.decodedBytesMax - this.limits.decodedBytesMax;
+    this.limits = limits;
+  }
+
   /** Goes back to where `at` and `left` were these. */
   rewind(at: number, left: number): void {
     this.at = at;
@@ -75,6 +93,15 @@ export class Reader {
   charge(decodedBytes: number): void {
     this.#left -= decodedBytes;
     if (this.#left < 0) throw this.refuse(`more than ${this.limits.decodedBytesMax} bytes when decoded`);
+  }
+
+  /** Charges for an array of `count` elements, which occupy `decodedBytes` together. */
+  chargeArray(count: number, decodedBytes: number): void {
+    const { elementBytes, decodedBytesMax } = this.limits;
+    this.#left -= decodedBytes;
+    if (elementBytes !== undefined) this.#left -= count * (elementBytes + 2 * this.enclosingTextBytes);
+    if (this.#left >= 0) return;
+    throw this.refuse(`an array of ${count} elements takes more than ${decodedBytesMax} bytes when decoded`);
   }
 
   bool(): boolean {
@@ -171,6 +198,7 @@ export class Reader {
   text(length: number): string {
     const from = this.take(length);
     this.charge(24 + length);
+    if (length > ORDINARY_TEXT_BYTES_MAX) this.enclosingTextBytes += length;
     return readText(this.bytes, from, from + length);
   }
 

@@ -1,0 +1,31 @@
+/** A parked fetch, as its registry sees it. */
+export interface ParkedFetch {
+  readonly partitionCount: number;
+  /** Responds now with what there is. */
+  stop(): void;
+}
+
+/**
+ * Bounds the partitions that all parked fetches watch together. Over the limit, the fetches that have waited longest
+ * are answered early, which the protocol allows at any time.
+ */
+export class ParkedFetches {
+  readonly #fetches = new Set<ParkedFetch>();
+  #partitionCount = 0;
+
+  constructor(private readonly partitionsMax: number) {}
+
+  add(fetch: ParkedFetch): void {
+    this.#partitionCount += fetch.partitionCount;
+    while (this.#partitionCount > this.partitionsMax && this.#fetches.size > 0) {
+      const [oldest] = this.#fetches;
+      this.remove(oldest!);
+      oldest!.stop();
+    }
+    this.#fetches.add(fetch);
+  }
+
+  remove(fetch: ParkedFetch): void {
+    if (this.#fetches.delete(fetch)) this.#partitionCount -= fetch.partitionCount;
+  }
+}

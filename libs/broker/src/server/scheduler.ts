@@ -1,0 +1,94 @@
+import type { Clock } from '@trunkline/kernel';
+import type { Defer } from './in-process-link.js';
+
+/** Request handling may occupy the event loop for this long before sockets and timers are served again. */
+export const TIME_SLICE_MS = 20;
+const LIMITED_RUNNING_MAX = 2;
+
+/**
+ * Shares the event loop between requests. Once a time slice is used up, expensive work waits in one FIFO queue, of
+ * which each iteration of the event loop runs one slice. Cheap requests go on without waiting.
+ */
+export class Scheduler {
+  /** Increases with each time slice, so that a connection can tell how much of the current one it has used. */
+  slice = 0;
+  #usedMs = 0;
+  #isScheduled = false;
+  #isRunning = false;
+  #limitedRunning = 0;
+  readonly #limitedWaiting: (() => void)[] = [];
+  readonly #queue = new Set<() => void>();
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly defer: Defer,
+  ) {}
+
+  /** Whether the current time slice is used up. */
+  get isBusy(): boolean {
+    return this.#usedMs >= TIME_SLICE_MS;
+  }
+
+  /** Counts time spent on a request. */
+  charge(ms: number): void {
+    this.#usedMs += ms;
+    if (this.isBusy) this.#schedule();
+  }
+
+  /** Runs `task` in a later time slice. A task that is already queued keeps its position. */
+  enqueue(task: () => void): void {
+    this.#queue.add(task);
+    this.#schedule();
+  }
+
+  /** Runs `work` in a later time slice, and resolves with its result. */
+  run<T>(work: () => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.enqueue(() => {
+        try {
+          resolve(work());
+        } catch (error) {
+          reject(error);
+        }
+      });
+    });
+  }
+
+  /** Runs asynchronous work whose expensive steps cannot be timed, such as those after a disk read, a few at a time. */
+  async runLimited<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#limitedRunning < LIMITED_RUNNING_MAX) this.#limitedRunning += 1;
+    else await new Promise<void>((resolve) => this.#limitedWaiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.#limitedWaiting.shift();
+      if (next === undefined) this.#limitedRunning -= 1;
+      else this.enqueue(next);
+    }
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#isRunning) return;
+    this.#isScheduled = true;
+    this.defer(() => this.#runSlice());
+  }
+
+  #runSlice(): void {
+    this.#isScheduled = false;
+    this.#isRunning = true;
+    this.#usedMs = 0;
+    this.slice += 1;
+    const startedMs = this.clock.monotonicMs();
+    try {
+      for (const task of this.#queue) {
+        this.#queue.delete(task);
+        task();
+        this.#usedMs = this.clock.monotonicMs() - startedMs;
+        if (this.isBusy) break;
+      }
+    } finally {
+      this.#isRunning = false;
+      if (this.isBusy || this.#queue.size > 0) this.#schedule();
+    }
+  }
+}

@@ -1,0 +1,35 @@
+import { readFileSync } from 'node:fs';
+import { getHeapStatistics } from 'node:v8';
+
+/** The largest young generation that V8 adds to `--max-old-space-size` in the heap limit that it reports. */
+const YOUNG_GENERATION_BYTES_MAX = 192 * 1024 * 1024;
+
+/** The limits that this process runs under. */
+export interface ProcessLimits {
+  /** The heap available to long-lived objects. */
+  readonly heapBytes: number;
+  /** `ulimit -n`; Infinity if there is no limit, as on Windows. */
+  readonly descriptors: number;
+}
+
+/** Reads the heap limit and the file descriptor limit of this process. */
+export function processLimits(): ProcessLimits {
+  const reported = getHeapStatistics().heap_size_limit;
+  const heapBytes = Math.max(reported - YOUNG_GENERATION_BYTES_MAX, reported / 2);
+  const descriptors = Number(limitInProc() ?? limitInReport());
+  return { heapBytes, descriptors: descriptors > 0 ? descriptors : Infinity };
+}
+
+function limitInProc(): string | undefined {
+  try {
+    return /^Max open files\s+(\S+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1];
+  } catch {
+    return undefined; // Only Linux has this file.
+  }
+}
+
+/** The diagnostic report is portable, but takes milliseconds to build. */
+function limitInReport(): number | string | undefined {
+  const report: { userLimits?: { open_files?: { soft?: number | string } } } = process.report.getReport();
+  return report.userLimits?.open_files?.soft;
+}
