@@ -24,6 +24,7 @@ import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';
 import { ProducerIds } from './producer-ids.js';
 import { Delayed } from './replica/delayed.js';
+import { ReplicaRecovery } from './replica/recovery/replica-recovery.js';
 import { ReplicaManager } from './replica/replica-manager.js';
 import { Replication, type ReplicationPeers } from './replica/replication.js';
 import { replicationSettings } from './replica/replication-settings.js';
@@ -62,6 +63,8 @@ export class DataPath {
   onDirectoryFailed: (() => void) | undefined;
   readonly #assignments: DirectoryAssignments;
   #replication: Replication | undefined;
+  #recovery: ReplicaRecovery | undefined;
+  #closed = false;
   #ownEpoch: (() => bigint) | undefined;
 
   private constructor(
@@ -189,9 +192,17 @@ export class DataPath {
     return this.#ownEpoch?.() ?? metadata.image.brokers.get(config.nodeId)?.epoch ?? -1n;
   }
 
-  /** Tells the controller in which directories replicas are. To be called once the broker is registered. */
+  /**
+   * Starts telling the controller in which directories replicas are, and which of them have to be recovered. To be called
+   * once the broker is registered.
+   */
   tellDirectories(): void {
+    if (this.#closed) return;
     this.#assignments.begin();
+    const { config, clock, logger, peers, controllerChannel: controller } = this.options;
+    const { replicas, directories } = this;
+    const node = { nodeId: config.nodeId, brokerEpoch: () => this.#epoch, peers, controller };
+    this.#recovery = new ReplicaRecovery({ ...node, clock, logger, replicas, directories });
   }
 
   /**
@@ -213,6 +224,8 @@ export class DataPath {
 
   /** Ends what still waits, then closes the logs with everything on disk, and leaves the clean marker. */
   async close(): Promise<void> {
+    this.#closed = true;
+    this.#recovery?.close();
     this.#replication?.close();
     this.#assignments.close();
     this.delayed.close();

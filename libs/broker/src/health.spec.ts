@@ -13,13 +13,13 @@ const systemError = (code: string): Error => Object.assign(new Error(`${code}: s
 class ShortDisk extends NodeDisk {
   isOutOfDescriptors = false;
   /** Syncs of matching files fail. */
-  full: RegExp | undefined;
+  failing: RegExp | undefined;
 
   override async open(path: string): Promise<DiskFile> {
     if (this.isOutOfDescriptors) throw systemError('EMFILE');
     const file = await super.open(path);
     const sync = file.sync.bind(file);
-    file.sync = () => (this.full?.test(path) === true ? Promise.reject(systemError('ENOSPC')) : sync());
+    file.sync = () => (this.failing?.test(path) === true ? Promise.reject(systemError('EIO')) : sync());
     return file;
   }
 }
@@ -41,15 +41,15 @@ async function start(logger = silentLogger): Promise<void> {
 
 describe('a broker that cannot write until it is restarted', () => {
   it.each([
-    { what: 'a partition', full: /t-0/, write: () => produce(ask, 't', 0, 'a') },
-    { what: 'the metadata', full: /__cluster_metadata/, write: () => createTopic(ask, 'u', 1).catch(String) },
-  ])('to $what is not ready, and says why', async ({ full, write }) => {
+    { what: 'a partition', failing: /t-0/, write: () => produce(ask, 't', 0, 'a') },
+    { what: 'the metadata', failing: /__cluster_metadata/, write: () => createTopic(ask, 'u', 1).catch(String) },
+  ])('to $what is not ready, and says why', async ({ failing, write }) => {
     await start();
-    disk.full = full;
+    disk.failing = failing;
     expect(await write()).not.toBe('NONE');
-    disk.full = undefined;
+    disk.failing = undefined;
     expect(broker.broker.ready).toBe(false);
-    expect(broker.broker.problems()).toEqual([{ severity: 'fatal', message: expect.stringContaining('ENOSPC') }]);
+    expect(broker.broker.problems()).toEqual([{ severity: 'fatal', message: expect.stringContaining('EIO') }]);
     await broker.stop().catch(() => {}); // Without its metadata log, it cannot record its shutdown.
     broker = await startTestBroker({ dataDir: broker.dataDir });
     expect([broker.broker.ready, await produce(ask, 't', 0, 'b')]).toEqual([true, 'NONE']);
@@ -59,7 +59,7 @@ describe('a broker that cannot write until it is restarted', () => {
 describe('a broker with a partition that does not open', () => {
   it('stays ready for the others, and names it', async () => {
     await start();
-    disk.full = /u-0/;
+    disk.failing = /u-0/;
     await createTopic(ask, 'u', 1);
     expect(broker.broker.ready).toBe(true);
     expect(broker.broker.problems()).toEqual([{ severity: 'degraded', message: expect.stringContaining('u-0') }]);

@@ -1,3 +1,4 @@
+import { logFaultOf } from '@trunkline/log';
 import type { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import type { Parts } from './parts.js';
 
@@ -24,13 +25,20 @@ export function problemsOf(parts: Parts, disk: Pick<DescriptorRetryDisk, 'isWait
     // With several data directories, a failed one is taken offline and the node continues on the others.
     if (logs === undefined || failure !== undefined) add('degraded', `the data directory ${path} is offline`);
     else if (logs.isFull) add('degraded', `the volume of ${path} is almost full; producers are rejected`);
-    const failed =
-      failure === undefined ? [...(logs?.logs() ?? [])].find((log) => log.failed !== undefined) : undefined;
+    const open = failure === undefined ? [...(logs?.logs() ?? [])] : [];
+    const failed = open.find((log) => log.failed !== undefined && logFaultOf(log.failed) === undefined);
     if (failed !== undefined) add('fatal', `${failed.dir} is closed until the next start: ${failed.failed?.message}`);
+    for (const { identity, dir } of logs?.damagedCopies.all.slice(0, PARTITIONS_SHOWN_MAX) ?? []) {
+      add('degraded', `${identity.topic}-${identity.partition} is being repaired; its damaged log is kept in ${dir}`);
+    }
   }
   const offline = [...replicas.offline()];
-  for (const { name, reason } of offline.slice(0, PARTITIONS_SHOWN_MAX))
+  for (const { name, reason } of offline.filter(({ fault }) => fault === 'shortage').slice(0, PARTITIONS_SHOWN_MAX)) {
+    add('unavailable', `${name} is closed until its disk accepts writes again: ${reason}`);
+  }
+  for (const { name, reason } of offline.filter(({ fault }) => fault !== 'shortage').slice(0, PARTITIONS_SHOWN_MAX)) {
     add('degraded', `${name} is offline: ${reason}`);
+  }
   const damaged = [...replicas.partitions()].filter(({ log }) => log.isDamaged === true);
   for (const { name } of damaged.slice(0, PARTITIONS_SHOWN_MAX)) {
     add('degraded', `${name} has damaged records; the broker's log names the file and position`);

@@ -13,3 +13,5 @@ export { readWhole, replaceFile } from './checkpoint-file.js';
 export { TEMPORARY } from './log-files.js';
 export { readOwnIdentity } from './log-identity.js';
 export { ProducerBudget } from './producer-budget.js';
+export { type DamagedCopy } from './damaged-copies.js';
+export { type LogFault, logFaultOf } from './log-fault.js';

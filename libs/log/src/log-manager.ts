@@ -1,7 +1,9 @@
 import { ApiError, asError, type Offset, type Timer } from '@trunkline/kernel';
 import { type CleanStop, takeCleanMarker, writeCleanMarker } from './clean-marker.js';
+import { DamagedCopies } from './damaged-copies.js';
 import { DiskRoom } from './disk-room.js';
 import type { LogConfig } from './log.js';
+import { logFaultOf } from './log-fault.js';
 import { IDENTITY_FILE, isBlank } from './log-files.js';
 import {
   dirName,
@@ -19,6 +21,7 @@ import { deletedName, removeDeleted, removeOldStrays, strayName } from './strays
 import { TailBudget } from './tail-cache.js';
 import { Turns } from './turns.js';
 import { type KnownWatermark, readWatermarks, watermarkKey, writeWatermarks } from './watermark-file.js';
+import { WriteProbe } from './write-probe.js';
 
 export interface LogManagerOptions extends LogWorld, Pick<LogOptions, 'onLogFailed'> {
   /** The data directory. It is there, and the caller holds its lock. */
@@ -35,16 +38,20 @@ export interface LogManagerOptions extends LogWorld, Pick<LogOptions, 'onLogFail
  * Not done here: the lock on the directory and `meta.properties`, which the broker takes first.
  */
 export class LogManager {
+  readonly damagedCopies: DamagedCopies;
   readonly #config: LogManagerConfig;
   readonly #logs = new Map<string, PartitionLog>();
   /** Logs that are here and could not be opened: what they lack, nobody knows. */
   readonly #damaged = new Set<string>();
+  /** Logs that have failed in this process, so the last clean stop says nothing about their files. */
+  readonly #unclean = new Set<string>();
   /** What is done to the directory of a name, one after the other: a topic may be made anew while the old one goes. */
   readonly #turns = new Turns();
   readonly #budget: TailBudget;
   readonly #timers = new Map<string, Timer>();
   readonly #background = new Set<Promise<unknown>>();
   readonly #room: DiskRoom;
+  readonly #probe: WriteProbe;
   #closed = false;
   #failed: Error | undefined;
 
@@ -56,6 +63,8 @@ export class LogManager {
   ) {
     this.#config = { ...DEFAULT_LOG_MANAGER_CONFIG, ...options.config };
     this.#budget = new TailBudget(this.#config.tailBudgetBytes);
+    this.damagedCopies = new DamagedCopies(options);
+    this.#probe = new WriteProbe(options.disk, options.dir);
     const { reserveBytes } = this.#config;
     this.#room = new DiskRoom({ ...options, reserveBytes, onLookDue: () => this.#inBackground(this.#watchSpace()) });
   }
@@ -72,6 +81,7 @@ export class LogManager {
     });
     const manager = new LogManager(options, await takeCleanMarker(disk, dir), watermarks);
     await removeDeleted(options, dir);
+    await manager.damagedCopies.load();
     await manager.#room.look();
     manager.#every('retention', manager.#config.retentionCheckMs, () => manager.#removeOld());
     manager.#every('checkpoint', manager.#config.checkpointMs, () => manager.checkpoint());
@@ -97,9 +107,10 @@ export class LogManager {
     return new Set([...[...this.#logs.keys()].map(foldCase), ...this.#turns.names]).size;
   }
 
-  /** Whether a log failed since it was opened: it takes nothing any more, and its directory is not to be trusted. */
+  /** Whether a log has failed for a reason other than a shortage or damage, so that the disk cannot be trusted. */
   get hasFailed(): boolean {
-    for (const { failed } of this.#logs.values()) if (failed !== undefined) return true;
+    for (const { failed } of this.#logs.values())
+      if (failed !== undefined && logFaultOf(failed) === undefined) return true;
     return false;
   }
 
@@ -123,10 +134,19 @@ export class LogManager {
     return this.options.disk.space(this.dir);
   }
 
+  /** Resolves if the directory accepts writes, and rejects with the disk's error if it does not. */
+  async probeWrites(): Promise<void> {
+    await this.#probe.run();
+    await this.#room.look();
+  }
+
   /**
    * The log of a partition: the one that is open, the one that is on disk, or a new one. A directory with data of
    * an earlier topic of that name is set aside, and never used. Rejects with ApiError KAFKA_STORAGE_ERROR if the log is
    * damaged or its directory holds anything else; other logs are not affected.
+   *
+   * A log that has failed with a shortage or damage is recovered from its files as after a crash, and the result is a new
+   * object. That rejects with the disk's error as long as the directory accepts no writes.
    */
   async openLog(identity: LogIdentity, config: LogConfig): Promise<PartitionLog> {
     return this.#openOnce(identity, config, false);
@@ -143,10 +163,11 @@ export class LogManager {
     const name = dirName(identity);
     const { topicId } = identity;
     return (
-      this.#logOf(name, topicId) ??
+      this.#currentLog(name, topicId) ??
       (await this.#exclusively(name, async () => {
-        const known = this.#logOf(name, topicId);
+        const known = this.#currentLog(name, topicId);
         if (known !== undefined) return known;
+        await this.#releaseFailed(name, topicId);
         const opening = this.#open(name, identity, config, isFuture);
         opening.then(
           () => this.#damaged.delete(name),
@@ -155,6 +176,22 @@ export class LogManager {
         return await opening;
       }))
     );
+  }
+
+  /** The open log, unless it has to be reopened. */
+  #currentLog(name: string, topicId: string): PartitionLog | undefined {
+    const log = this.#logOf(name, topicId);
+    return logFaultOf(log?.failed) === undefined ? log : undefined;
+  }
+
+  async #releaseFailed(name: string, topicId: string): Promise<void> {
+    const log = this.#logOf(name, topicId);
+    if (log === undefined) return;
+    await this.probeWrites();
+    await log.releaseFiles();
+    this.#unclean.add(name);
+    this.#damaged.add(name); // No clean marker is left unless it opens again.
+    this.#logs.delete(name);
   }
 
   /** The open log of that very topic; undefined: none, or one of another topic of the name. */
@@ -188,6 +225,17 @@ export class LogManager {
     return await this.#exclusively(name, async () => {
       await this.#letGo(name, identity);
       return this.#setAside(identity, 'stray');
+    });
+  }
+
+  /** Closes a damaged log and moves it to {@link damagedCopies}. Returns its new path; the next open creates an empty log. */
+  async setAsideDamaged(identity: LogIdentity): Promise<string> {
+    const name = dirName(identity);
+    return await this.#exclusively(name, async () => {
+      await this.#letGo(name, identity);
+      this.#unclean.add(name);
+      this.#damaged.add(name); // No clean marker is left if the rename fails.
+      return this.damagedCopies.add(`${this.dir}/${name}`, identity);
     });
   }
 
@@ -307,12 +355,13 @@ export class LogManager {
       dir: `${this.dir}/${name}`,
       identity,
       config,
-      clean: this.lastStop !== undefined,
+      clean: this.lastStop !== undefined && !this.#unclean.has(name),
       tailBudget: this.#budget,
       tailBytesMax: this.#config.tailBytesMax,
       room: this.#room,
     });
     this.#logs.set(name, log);
+    this.#unclean.delete(name);
     return log;
   }
 

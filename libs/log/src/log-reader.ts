@@ -16,6 +16,8 @@ export interface ReadableLog {
   config(): LogConfig;
   /** Everything below this offset is in the files. */
   writtenEnd(): Offset;
+  /** Called whenever a read finds damaged records. */
+  onDamaged(): void;
 }
 
 /** Reads a log's files, and logs damage and I/O errors once each: clients retry such a read indefinitely. */
@@ -91,6 +93,7 @@ export class LogReader {
         if (generation % 2 === 1 || generation !== this.#generation) return undefined;
         this.#damagedOffset = Math.max(this.#damagedOffset, reason.offset);
         this.#report('a log is damaged; readers and followers stop at this offset', reason);
+        this.log.onDamaged();
         throw reason;
       }
       const isStorageError = reason instanceof ApiError && reason.code === 'KAFKA_STORAGE_ERROR';

@@ -58,6 +58,8 @@ export class LogWriter {
   #scheduled = false;
   #writing = false;
   #syncing = false;
+  #lastWrite: Promise<void> | undefined;
+  #lastSync: Promise<void> | undefined;
   #written: Offset;
   #synced: Offset;
   #durable: Offset;
@@ -157,6 +159,11 @@ export class LogWriter {
     for (const waiter of waiters) waiter.reject(storageError(reason));
   }
 
+  /** Resolves when the write and the sync that were running at a failure have returned. */
+  async settled(): Promise<void> {
+    await Promise.all([this.#lastWrite, this.#lastSync]);
+  }
+
   fail(reason: Error): void {
     if (this.#failed !== undefined) return;
     this.abandon(reason);
@@ -172,7 +179,7 @@ export class LogWriter {
       const file = write.segment.openFile;
       if (file === undefined || write.bytes > NOW_BYTES_MAX || this.#isSlow()) {
         this.#writing = true;
-        void this.#drainLater();
+        this.#lastWrite = this.#drainLater();
         return;
       }
       this.#queue.shift();
@@ -239,7 +246,7 @@ export class LogWriter {
   #startSync(): void {
     if (this.#syncing || !this.#wantsSync()) return;
     this.#syncing = true;
-    void this.#syncLoop();
+    this.#lastSync = this.#syncLoop();
   }
 
   #wantsSync(): boolean {

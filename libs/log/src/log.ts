@@ -39,6 +39,8 @@ export interface Log {
   readonly sizeBytes: number;
   /** A read has found damaged records that are still in the log. */
   readonly isDamaged?: boolean;
+  /** Called whenever a read finds damaged records. One listener. */
+  onDamaged?: (() => void) | undefined;
   /** Called synchronously after each move of `durableEnd`. One listener. */
   onDurable: ((durableEnd: Offset) => void) | undefined;
   /** Called once, when a write or sync failed: the log takes no more appends (KAFKA_STORAGE_ERROR) and reads are refused. */
@@ -99,6 +101,8 @@ export interface Log {
   flush(): Promise<Offset>;
   /** Removes what time and size say may go, whole segments only. Returns the segments removed. */
   applyRetention(nowMs: number): Promise<number>;
+  /** Rejects all further appends and reads, as after a failed write. */
+  fail?(reason: Error): void;
   close(): Promise<void>;
 }
 

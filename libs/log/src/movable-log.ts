@@ -34,6 +34,7 @@ export class MoveEnded extends Error {
 export class MovableLog implements Log {
   onDurable: ((durableEnd: Offset) => void) | undefined;
   onFailed: ((reason: Error) => void) | undefined;
+  onDamaged: (() => void) | undefined;
   replicatedEnd: (() => Offset) | undefined;
   #current: PartitionLog;
   #twin: LogTwin | undefined;
@@ -135,6 +136,9 @@ export class MovableLog implements Log {
   applyRetention(nowMs: number): Promise<number> {
     return this.#current.applyRetention(nowMs);
   }
+  fail(reason: Error): void {
+    this.#current.fail(reason);
+  }
   close(): Promise<void> {
     this.endMove();
     return this.#current.close();
@@ -184,7 +188,7 @@ export class MovableLog implements Log {
     this.#mustGoOn();
     await this.#orFail(steps.commit());
     if (twin.broken === undefined && twin.log.failed === undefined) {
-      source.onDurable = source.onFailed = source.replicatedEnd = undefined;
+      source.onDurable = source.onFailed = source.onDamaged = source.replicatedEnd = undefined;
       this.#twin = undefined;
       this.#adopt(twin.log);
       this.#moved();
@@ -250,6 +254,7 @@ export class MovableLog implements Log {
       this.#wake?.();
       this.onFailed?.(reason);
     };
+    log.onDamaged = () => this.onDamaged?.();
     log.replicatedEnd = () => this.replicatedEnd?.() ?? log.durableEnd;
   }
 

@@ -5,6 +5,7 @@ import type { EpochCache } from './epoch-cache.js';
 import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from './log.js';
 import { LogCheckpoints } from './log-checkpoints.js';
 import { cutAt, emptyAt, type LogEnds, type LogInside } from './log-cut.js';
+import { logFaultOf } from './log-fault.js';
 import { type LoadedLog, loadLog } from './log-loader.js';
 import type { LogIdentity, LogOptions } from './log-options.js';
 import { LogReader } from './log-reader.js';
@@ -27,6 +28,7 @@ const LANE_WAITING_MAX = 4096;
 export class PartitionLog implements Log {
   onDurable: ((durableEnd: Offset) => void) | undefined;
   onFailed: ((reason: Error) => void) | undefined;
+  onDamaged: (() => void) | undefined;
   replicatedEnd: (() => Offset) | undefined;
   #startOffset: Offset;
   #endOffset: Offset;
@@ -73,6 +75,7 @@ export class PartitionLog implements Log {
       epochs: this.#epochs,
       config: () => this.#config,
       writtenEnd: () => this.#writer.writtenEnd,
+      onDamaged: () => this.onDamaged?.(),
     });
   }
 
@@ -289,6 +292,12 @@ export class PartitionLog implements Log {
     await this.#chain.close();
   }
 
+  /** Abandons a log that has failed. When it resolves no write is running any more, so the files may be opened again. */
+  async releaseFiles(): Promise<void> {
+    await this.#writer.settled();
+    await this.abandon();
+  }
+
   #checkWell(): void {
     if (this.failed !== undefined) throw storageError(this.failed);
     if (this.#stopped === 'it is closed') throw new ApiError('KAFKA_STORAGE_ERROR', `${this.dir}: the log is closed`);
@@ -389,10 +398,8 @@ export class PartitionLog implements Log {
 
   #hasFailed(reason: Error): void {
     this.#tail.clear();
-    this.options.logger.error('a log failed and is closed until the next start', {
-      dir: this.dir,
-      why: reason.message,
-    });
+    const until = logFaultOf(reason) === undefined ? 'the next start' : 'it can be recovered';
+    this.options.logger.error(`a log failed and is closed until ${until}`, { dir: this.dir, why: reason.message });
     this.onFailed?.(reason);
     this.options.onLogFailed?.(reason);
   }

@@ -7,6 +7,7 @@ type StrayContext = Pick<LogWorld, 'disk' | 'clock' | 'logger'>;
 
 /** Topic, partition and topic id, then the time it was set aside. Early versions left the time out. */
 const STRAY = /^(.+-\d+\.[\w-]{22})(?:\.(\d{1,16}))?-stray$/;
+const DAMAGED = /^(.+-\d+\.[\w-]{22})\.\d{1,16}-damaged$/;
 const DELETED = /^(.+-\d+\.[\w-]{22})-delete$/;
 /** File names are limited to 255 bytes, and a topic name may have 249. */
 const TOPIC_PART_LENGTH_MAX = 180;
@@ -14,6 +15,16 @@ const TOPIC_PART_LENGTH_MAX = 180;
 /** The name of a log directory that the metadata does not know, set aside at `sinceMs` (since 1970). */
 export function strayName(identity: LogIdentity, sinceMs: number): string {
   return `${uniqueName(identity)}.${sinceMs}-stray`;
+}
+
+/** The name of a damaged log's directory, set aside at `sinceMs` (since 1970) while its replica is repaired. */
+export function damagedName(identity: LogIdentity, sinceMs: number): string {
+  return `${uniqueName(identity)}.${sinceMs}-damaged`;
+}
+
+/** Whether {@link damagedName} gave this name to that partition. */
+export function isDamagedName(name: string, identity: LogIdentity): boolean {
+  return DAMAGED.exec(name)?.[1] === uniqueName(identity);
 }
 
 /** The name of a log directory between its deletion and the removal of its files. */

@@ -58,10 +58,8 @@ describeUnless(whyNoVolumes(), 'a cluster of three whose disks run full', () => 
       return !(await isInSync(3));
     }, LIMIT_MS); // prettier-ignore
     await take('a record without it');
-    expect(nodes.log(3)).toMatch(/a log failed and is closed until the next start .*ENOSPC/);
+    expect(nodes.log(3)).toMatch(/a log failed and is closed until it can be recovered .*ENOSPC/);
     nodes.volume!(3).makeRoom();
-    await nodes.stop(3);
-    await nodes.start(3);
     await until('it is in sync again', () => isInSync(3), LIMIT_MS);
   }, 200_000); // prettier-ignore
 

@@ -3,6 +3,7 @@ import type { LogIdentity } from '@trunkline/log';
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from '@trunkline/metadata';
 import { AssignReplicasToDirs } from '@trunkline/protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
+import type { Asked } from '../peers/peers.js';
 
 export interface DirectoryAssignmentsOptions {
   readonly nodeId: NodeId;
@@ -14,14 +15,15 @@ export interface DirectoryAssignmentsOptions {
   readonly directoryOf: (identity: LogIdentity) => Uuid | undefined;
 }
 
-interface Assignment {
+/** The directory of one replica. */
+export interface Assignment {
   readonly topicId: Uuid;
   readonly partitionIndex: number;
   readonly directory: Uuid;
 }
 
 /** Kafka's limit of one request is a little above. */
-const ASSIGNMENTS_MAX = 2000;
+export const ASSIGNMENTS_MAX = 2000;
 const ANSWER_MS_MAX = 5000;
 /** After an answer that settles nothing. */
 const REST_MS = 100;
@@ -111,7 +113,8 @@ export class DirectoryAssignments {
   }
 }
 
-function directoriesOf(assignments: readonly Assignment[]) {
+/** Groups assignments as AssignReplicasToDirs lists them. */
+export function directoriesOf(assignments: readonly Assignment[]): Asked<typeof AssignReplicasToDirs>['directories'] {
   const directories = new Map<Uuid, Map<Uuid, { partitionIndex: number }[]>>();
   for (const { directory, topicId, partitionIndex } of assignments) {
     const topics = directories.get(directory) ?? new Map<Uuid, { partitionIndex: number }[]>();

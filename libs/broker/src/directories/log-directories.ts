@@ -5,6 +5,7 @@ import {
   type KnownWatermark,
   type Log,
   type LogConfig,
+  logFaultOf,
   type LogIdentity,
   LogManager,
   type LogManagerConfig,
@@ -15,7 +16,14 @@ import {
 } from '@trunkline/log';
 import { RESERVED_DIRECTORIES } from '@trunkline/metadata';
 import type { LogStore } from '../replica/replica-manager.js';
-import { type FoundDirectory, isOfDisk, isOnline, type LogDirectory, type OnlineDirectory } from './log-directory.js';
+import {
+  type FoundDirectory,
+  isOfDisk,
+  isOnline,
+  isUnusableAtStart,
+  type LogDirectory,
+  type OnlineDirectory,
+} from './log-directory.js';
 import { type PlacedReplica, ReplicaMoves } from './replica-moves.js';
 import { type FoundReplica, settleReplica } from './settle-replica.js';
 
@@ -105,7 +113,10 @@ export class LogDirectories implements LogStore {
     if (this.#lone !== undefined) return this.#lone.logs.openLog(identity, config);
     const key = keyOf(identity);
     const known = this.#placed.get(key);
-    if (known !== undefined && known.identity.topicId === identity.topicId && isOnline(known.at)) return known.log;
+    if (known !== undefined && known.identity.topicId === identity.topicId && isOnline(known.at)) {
+      if (logFaultOf(known.log.current.failed) === undefined) return known.log;
+      await this.moves.inTurn(() => this.moves.cancel(known)); // The copy may have records that the log could not write.
+    }
     const { at, log, future } = await this.#open(identity, config, assigned);
     const replica: PlacedReplica = { identity, at, log: new MovableLog(log) };
     this.#placed.set(key, replica);
@@ -116,13 +127,21 @@ export class LogDirectories implements LogStore {
 
   async deleteLog(identity: LogIdentity): Promise<void> {
     if (this.#lone !== undefined) return this.#lone.logs.deleteLog(identity);
-    const key = keyOf(identity);
-    const replica = this.#placed.get(key);
-    if (replica?.identity.topicId === identity.topicId) {
-      this.#placed.delete(key);
-      await this.moves.inTurn(() => this.moves.cancel(replica));
-    }
+    await this.#forget(identity);
     for (const { at } of await this.#find(identity)) await at.logs.deleteLog(identity);
+  }
+
+  async setAsideDamaged(identity: LogIdentity): Promise<void> {
+    await this.#forget(identity);
+    for (const { at } of await this.#find(identity)) {
+      const dir = await this.#guarded(at, () => at.logs.setAsideDamaged(identity));
+      this.options.logger.warn('set aside a damaged log; it is kept until the replica is in sync again', { dir });
+    }
+  }
+
+  /** The logs of the directory that holds a replica; undefined if it has no directory yet. */
+  logsOf(identity: LogIdentity): LogManager | undefined {
+    return (this.#lone ?? this.placed(identity)?.at)?.logs;
   }
 
   knownWatermark(identity: LogIdentity): Offset | undefined {
@@ -159,8 +178,9 @@ export class LogDirectories implements LogStore {
     return strays;
   }
 
-  /** Takes a directory out of service, and all replicas in it. */
+  /** Takes a directory out of service, and all replicas in it, unless the reason is a shortage or one damaged log. */
   failed(directory: LogDirectory, reason: Error): void {
+    if (logFaultOf(reason) !== undefined) return;
     if (this.#lone !== undefined) return this.onFailed?.(directory, reason);
     if (!isOnline(directory)) return;
     this.moves.leave(directory);
@@ -181,6 +201,15 @@ export class LogDirectories implements LogStore {
   get #lone(): OnlineDirectory | undefined {
     const [first] = this.all;
     return this.all.length === 1 && first !== undefined && isOnline(first) ? first : undefined;
+  }
+
+  /** Forgets where a replica is, and cancels its move. */
+  async #forget(identity: LogIdentity): Promise<void> {
+    const key = keyOf(identity);
+    const replica = this.#placed.get(key);
+    if (replica?.identity.topicId !== identity.topicId) return;
+    this.#placed.delete(key);
+    await this.moves.inTurn(() => this.moves.cancel(replica));
   }
 
   async #open(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<Opened> {
@@ -253,7 +282,7 @@ async function openLogs(options: LogManagerOptions, isLone: boolean): Promise<Lo
   try {
     return await LogManager.open(options);
   } catch (reason) {
-    if (isLone || !isOfDisk(reason)) throw reason;
+    if (isLone || !isUnusableAtStart(reason)) throw reason;
     options.logger.error(`the data directory ${options.dir} is offline: ${asError(reason).message}`);
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { ApiError, systemCode, type Uuid } from '@trunkline/kernel';
-import type { LogManager } from '@trunkline/log';
+import { logFaultOf, type LogManager } from '@trunkline/log';
 
 /** A directory of `log.dirs` as the start found it. */
 export interface FoundDirectory {
@@ -26,11 +26,13 @@ export function isOnline(directory: LogDirectory): directory is OnlineDirectory 
   return directory.failure === undefined && directory.logs !== undefined;
 }
 
-/** Not the disk's fault, but the process' or a file's. */
-const HARMLESS: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ELOCKED']);
-
 /** Whether a failure tells that the disk below a directory cannot be used, and not only one log in it (C70). */
 export function isOfDisk(reason: unknown): boolean {
   const code = reason instanceof ApiError ? undefined : systemCode(reason);
-  return code !== undefined && /^E[A-Z0-9]+$/.test(code) && !HARMLESS.has(code);
+  return code !== undefined && /^E[A-Z0-9]+$/.test(code) && code !== 'ELOCKED' && logFaultOf(reason) === undefined;
+}
+
+/** Whether a start continues without the directory. A full one counts too, because it has no logs yet that could reopen. */
+export function isUnusableAtStart(reason: unknown): boolean {
+  return isOfDisk(reason) || ['ENOSPC', 'EDQUOT'].includes(systemCode(reason) ?? '');
 }

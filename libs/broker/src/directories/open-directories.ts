@@ -4,7 +4,7 @@ import type { BrokerConfig } from '../config.js';
 import { METADATA_DIR } from '../node/metadata-log-of.js';
 import type { Opened } from '../opened.js';
 import { directoryFault, StartFault } from '../start-fault.js';
-import { type FoundDirectory, isOfDisk } from './log-directory.js';
+import { type FoundDirectory, isUnusableAtStart } from './log-directory.js';
 
 const LOCK_NAME = '.lock';
 
@@ -41,7 +41,7 @@ export async function openDirectories(options: OpenDirectoriesOptions): Promise<
     }
     const id = await openOne(options, path).catch((reason: unknown) => {
       if (reason instanceof StartFault) throw reason;
-      if (!isOfDisk(reason)) throw directoryFault(path, reason);
+      if (!isUnusableAtStart(reason)) throw directoryFault(path, reason);
       logger.error(`the data directory ${path} is offline: ${asError(reason).message}`, { code: systemCode(reason) });
       return undefined;
     });

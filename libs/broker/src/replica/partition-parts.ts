@@ -24,6 +24,8 @@ export interface ReplicationWorld extends ReplicationRules {
   monotonicMs(): number;
   /** The partition has an ISR to propose: {@link Proposing.takeProposal}. */
   hasProposal(partition: Proposing): void;
+  /** A write or a sync of a partition's log has failed. */
+  logFailed?(): void;
 }
 
 /** What a partition is made of. */

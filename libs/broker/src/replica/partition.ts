@@ -75,6 +75,7 @@ export class Partition implements Proposing {
     log.replicatedEnd = () => this.highWatermark;
     log.onFailed = (reason) => {
       this.#end(new ApiError('KAFKA_STORAGE_ERROR', `the log of ${this.name} failed`, { cause: reason }));
+      this.#world.logFailed?.();
     };
   }
 

@@ -10,10 +10,9 @@ import {
   type Uuid,
   ZERO_UUID,
 } from '@trunkline/kernel';
-import { DamagedLog, type Log, type LogConfig, type LogIdentity } from '@trunkline/log';
+import { DamagedLog, type LogFault, logFaultOf, type LogIdentity } from '@trunkline/log';
 import {
   CONFIG_RESOURCE_TYPES,
-  directoryIn,
   type MetadataDelta,
   type MetadataImage,
   type PartitionImage,
@@ -26,18 +25,23 @@ import type { ErrorName } from '@trunkline/protocol';
 import { UNKNOWN_BROKER_EPOCH } from './isr.js';
 import { Partition } from './partition.js';
 import type { PartitionState, Proposing, ReplicationWorld } from './partition-parts.js';
+import { isDispensable, type LogStore, type OfflineReplica, offlineReplica, openReplicaLog } from './replica-opener.js';
 
-/** Where the logs are: opened once each, deleted with their topic. The log lib's manager is one. */
-export interface LogStore {
-  /**
-   * The log that is there, or a new one. `assigned`: the directory in which the controller takes it to be. Rejects when it
-   * cannot be used: the text says why.
-   */
-  openLog(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<Log>;
-  deleteLog(identity: LogIdentity): Promise<void>;
-  /** How far the last uptime knew a partition to be committed. */
-  knownWatermark(identity: LogIdentity): Offset | undefined;
-  writeWatermarks(known: readonly { readonly identity: LogIdentity; readonly highWatermark: Offset }[]): Promise<void>;
+export type { LogStore } from './replica-opener.js';
+
+/** A replica without a usable log. */
+export interface OfflineReport {
+  readonly identity: LogIdentity;
+  readonly name: string;
+  readonly reason: string;
+  /** Undefined if the broker cannot recover it by itself. */
+  readonly fault: LogFault | undefined;
+}
+
+/** A replica that has to be reopened or replaced. */
+export interface ReplicaFault {
+  readonly identity: LogIdentity;
+  readonly fault: LogFault;
 }
 
 /** What happens with the replicas of a node whose partitions have several. */
@@ -63,16 +67,11 @@ export interface ReplicaManagerOptions {
   readonly isHeld?: boolean;
 }
 
-/** A replica that should be here, and cannot be served: its log does not open. */
-interface Offline {
-  readonly offline: ApiError;
-}
-
 interface HostedTopic {
   readonly name: string;
   readonly id: Uuid;
   config: TopicConfig;
-  readonly partitions: (Partition | Offline | undefined)[];
+  readonly partitions: (Partition | OfflineReplica | undefined)[];
 }
 
 const NOBODY = -1 as NodeId;
@@ -88,6 +87,9 @@ const OPENED_AT_ONCE = 16;
  * What fails for one partition (a log that does not open) is that partition's state; all others live.
  */
 export class ReplicaManager {
+  /** Called when a log fails or does not open, and when a read finds damage. */
+  onFault: (() => void) | undefined;
+  readonly #approved = new WeakSet<Partition>();
   readonly #byName = new Map<string, HostedTopic>();
   readonly #byId = new Map<Uuid, HostedTopic>();
 
@@ -108,7 +110,13 @@ export class ReplicaManager {
       brokerEpoch: () => this.#image?.brokers.get(nodeId)?.epoch ?? UNKNOWN_BROKER_EPOCH,
       eligibleEpoch: (id) => this.#eligibleEpoch(id),
       hasProposal: (partition) => this.#listener?.hasProposal(partition),
+      logFailed: () => this.onFault?.(),
     };
+  }
+
+  /** The newest metadata that has been applied, or is being applied. */
+  get image(): MetadataImage | undefined {
+    return this.#image;
   }
 
   /** Tells `listener` from now on; of every partition that is here it is told at once. */
@@ -138,14 +146,32 @@ export class ReplicaManager {
     }
   }
 
-  /** The replicas of this node whose logs did not open. */
-  *offline(): Generator<{ readonly name: string; readonly reason: string }, void, void> {
-    for (const { name, partitions } of this.#byName.values()) {
-      for (const [index, found] of partitions.entries()) {
-        if (found === undefined || found instanceof Partition) continue;
-        yield { name: `${name}-${index}`, reason: found.offline.detail };
+  /** The replicas of this node whose logs did not open, or wait to be reopened or replaced. */
+  *offline(): Generator<OfflineReport, void, void> {
+    for (const { name: topic, id: topicId, partitions } of this.#byName.values()) {
+      for (const [partition, found] of partitions.entries()) {
+        const error = found instanceof Partition ? found.ended : found?.offline;
+        const fault = logFaultOf(error);
+        if (error === undefined || (found instanceof Partition && fault === undefined)) continue;
+        const reason = asError(error.cause).message;
+        yield { identity: { topic, topicId, partition }, name: `${topic}-${partition}`, reason, fault };
       }
     }
+  }
+
+  /** The replicas that wait for a new leader epoch, in which their logs are reopened or replaced. */
+  *faults(): Generator<ReplicaFault, void, void> {
+    for (const { identity, fault } of this.offline()) if (fault !== undefined) yield { identity, fault };
+    for (const partition of this.partitions()) {
+      if (!this.#approved.has(partition) || partition.ended !== undefined) continue;
+      const { topic, topicId, index } = partition;
+      yield { identity: { topic, topicId, partition: index }, fault: 'damage' };
+    }
+  }
+
+  /** Has a damaged partition's log replaced in the next leader epoch, provided that the replica is dispensable then. */
+  approveRepair(partition: Partition): void {
+    this.#approved.add(partition);
   }
 
   /** The partition, or the error that a request for it gets. */
@@ -256,19 +282,22 @@ export class ReplicaManager {
 
   async #place(topic: HostedTopic, partition: PartitionImage): Promise<void> {
     const { nodeId, logger } = this.options;
-    const found = topic.partitions[partition.index];
+    let found = topic.partitions[partition.index];
     if (!partition.replicas.includes(nodeId)) return found && this.#remove(topic, partition.index);
     const told = stateOf(partition);
     const state = this.#isHeld ? { ...told, leader: NOBODY } : told;
+    if (found instanceof Partition) found = (await this.#retire(found, partition)) ?? found;
+    topic.partitions[partition.index] = found;
     try {
       if (found instanceof Partition) await found.become(state);
-      else topic.partitions[partition.index] = await this.#open(topic, partition, state);
+      else topic.partitions[partition.index] = await this.#open(topic, partition, state, found);
       this.#listener?.placed(topic.partitions[partition.index] as Partition);
     } catch (reason) {
       const { message } = asError(reason);
       logger.error(`${topic.name}-${partition.index} is offline: ${message}`);
       if (found instanceof Partition) return;
-      topic.partitions[partition.index] = { offline: new ApiError('KAFKA_STORAGE_ERROR', message, { cause: reason }) };
+      topic.partitions[partition.index] = offlineReplica(reason, found?.served);
+      this.onFault?.();
     }
   }
 
@@ -290,31 +319,34 @@ export class ReplicaManager {
     }
   }
 
-  async #open({ name, id, config }: HostedTopic, told: PartitionImage, state: PartitionState): Promise<Partition> {
-    const { index } = told;
-    const identity = { topic: name, topicId: id, partition: index };
-    const { logs } = this.options;
-    const log = await this.#openLog(identity, config, told);
-    const knownWatermark = logs.knownWatermark(identity);
-    const parts = { topic: name, topicId: id, index, log, config, world: this.#world };
-    return Partition.open({ ...parts, ...(knownWatermark === undefined ? {} : { knownWatermark }) }, state);
+  /**
+   * Takes a partition out of service if its log is to be reopened or replaced. That is safe only at the start of a leader
+   * epoch: the controller and the leader then ignore everything that was said about the old log, and followers truncate
+   * the records that they received from it and that it could not write.
+   */
+  async #retire(partition: Partition, told: PartitionImage): Promise<OfflineReplica | undefined> {
+    if (told.leaderEpoch <= partition.leaderEpoch) return undefined;
+    const isReplaced = this.#approved.delete(partition) && isDispensable(told, this.options.nodeId);
+    const failure = logFaultOf(partition.ended) === undefined ? undefined : partition.ended?.cause;
+    const reason = isReplaced ? new DamagedLog('a read found damaged records') : failure;
+    if (reason === undefined) return undefined;
+    await partition.leave();
+    return offlineReplica(reason, { durableEnd: partition.log.durableEnd, highWatermark: partition.highWatermark });
   }
 
-  /**
-   * A damaged log goes, and the replica is copied anew, once its loss costs nothing: another node leads, and nobody counts on
-   * this one for anything that was committed. Until then it stays as it is.
-   */
-  async #openLog(identity: LogIdentity, config: LogConfig, told: PartitionImage): Promise<Log> {
-    const { logs, logger, nodeId } = this.options;
-    const directory = directoryIn(told, nodeId);
-    try {
-      return await logs.openLog(identity, config, directory);
-    } catch (reason) {
-      if (!(reason instanceof DamagedLog) || this.#isHeld || !isDispensable(told, nodeId)) throw reason;
-      logger.warn(`${identity.topic}-${identity.partition} is copied anew from node ${told.leader}: ${reason.damage}`);
-      await logs.deleteLog(identity);
-      return await logs.openLog(identity, config, directory);
-    }
+  async #open(
+    { name, id, config }: HostedTopic,
+    told: PartitionImage,
+    state: PartitionState,
+    previous: OfflineReplica | undefined,
+  ): Promise<Partition> {
+    const { index } = told;
+    const identity = { topic: name, topicId: id, partition: index };
+    const log = await openReplicaLog(this.options, { identity, config, state: told, isHeld: this.#isHeld, previous });
+    log.onDamaged = () => this.onFault?.();
+    const knownWatermark = previous?.served?.highWatermark ?? this.options.logs.knownWatermark(identity);
+    const parts = { topic: name, topicId: id, index, log, config, world: this.#world };
+    return Partition.open({ ...parts, ...(knownWatermark === undefined ? {} : { knownWatermark }) }, state);
   }
 
   async #delete({ name, id, partitions }: TopicImage): Promise<void> {
@@ -341,11 +373,6 @@ export class ReplicaManager {
       for (const found of topic.partitions) if (found instanceof Partition) found.reconfigure(topic.config);
     }
   }
-}
-
-/** Whether a replica may begin with nothing: no vote of the controller takes it for one that has what was committed. */
-function isDispensable({ leader, isr, elr, lastKnownElr }: PartitionImage, id: NodeId): boolean {
-  return leader !== NOBODY && leader !== id && ![...isr, ...elr, ...lastKnownElr].includes(id);
 }
 
 function stateOf({ leader, leaderEpoch, partitionEpoch, replicas, isr }: PartitionImage): PartitionState {
