@@ -9,10 +9,11 @@ import {
   type Random,
   type Uuid,
 } from '@trunkline/kernel';
-import type { CleanStop } from '@trunkline/log';
+import { type CleanStop, ProducerBudget } from '@trunkline/log';
 import { brokerConfigText, type MetadataManager, type ProducerIdBlock } from '@trunkline/metadata';
 import { AllocateProducerIds, errorName } from '@trunkline/protocol';
 import type { BrokerConfig } from './config.js';
+import type { ResourceLimits } from './config/resource-limits.js';
 import { DirectoryAssignments } from './directories/directory-assignments.js';
 import { LogDirectories } from './directories/log-directories.js';
 import type { FoundDirectory } from './directories/log-directory.js';
@@ -20,6 +21,7 @@ import { Pace } from './directories/pace.js';
 import { Fetches } from './fetch/fetches.js';
 import { nearestReplica } from './fetch/nearest-replica.js';
 import { MemoryBudget } from './server/memory-budget.js';
+import { RateLimitedLog } from './server/rate-limited-log.js';
 import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';
 import { ProducerIds } from './producer-ids.js';
@@ -32,6 +34,7 @@ import { ReplicaFlows } from './replica/throttle/replica-flows.js';
 
 export interface DataPathOptions {
   readonly config: BrokerConfig;
+  readonly limits: ResourceLimits;
   readonly metadata: MetadataManager;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -51,6 +54,16 @@ const MOVE_RATE = 'replica.alter.log.dirs.io.max.bytes.per.second';
 
 /** How long a producer waits here for a block of ids: after that it asks another broker, which may reach the controller. */
 const ALLOCATE_MS_MAX = 1_000;
+
+function producerBudgetOf({ limits, logger, clock }: DataPathOptions): ProducerBudget {
+  const log = new RateLimitedLog(logger, clock, 1);
+  return new ProducerBudget(limits.producerEntriesMax, (count) => {
+    log.warn(
+      `the state of ${count} recently active producers was evicted, so their retries may be stored twice; ` +
+        `reuse producers, or raise the heap size or trunkline.producer.state.max.entries (${limits.producerEntriesMax})`,
+    );
+  });
+}
 
 /** Everything that records pass through on their way in and out, put together. */
 export class DataPath {
@@ -94,6 +107,8 @@ export class DataPath {
       bytesMax: config.integer('fetch.max.bytes'),
       memory: new MemoryBudget(config.limits.queuedResponseBytesMax),
       sessionSlotsMax: config.integer('max.incremental.fetch.session.cache.slots'),
+      sessionPartitionsMax: options.limits.sessionPartitionsMax,
+      parkedPartitionsMax: options.limits.parkedPartitionsMax,
       nearest: (...of) => nearestReplica(metadata.image, ...of),
     });
     this.flows = new ReplicaFlows(clock, statics, {
@@ -112,6 +127,7 @@ export class DataPath {
     const pace = new Pace(clock, bytesPerSecond);
     const directories = await LogDirectories.open({
       ...options,
+      producerBudget: producerBudgetOf(options),
       pace: (bytes) => pace.take(bytes),
       config: {
         retentionCheckMs: config.integer('log.retention.check.interval.ms'),

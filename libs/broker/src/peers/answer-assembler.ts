@@ -1,4 +1,4 @@
-import { checkedFrameSize } from '../server/frame-assembler.js';
+import { checkedFrameSize } from '../server/frame-size.js';
 
 /**
  * Copies the frames of a stream of bytes, which are only lent, into the memory that their receiver wants them in.
