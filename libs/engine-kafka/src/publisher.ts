@@ -1,10 +1,13 @@
 import { type MessageHeaders, type OutgoingMessage, PublishCall, TrunklineError } from '@trunkline/bus';
-import { type Cluster, Producer, type ProducerHeader } from '@trunkline/client';
+import { type Cluster, PRODUCER_DEFAULTS, Producer, type ProducerHeader } from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
+import { OVERHEAD_BYTES } from './topic-configs.js';
 
 /** How long a topic that the cluster does not know may still appear: brokers learn of a new one at different moments. */
 const UNKNOWN_TOPIC_MS = 3_000;
+/** The largest request size that the client accepts. */
+const MAX_REQUEST_BYTES = 268_435_456;
 const NO_HEADERS: readonly ProducerHeader[] = [];
 
 interface TopicState {
@@ -40,6 +43,7 @@ export class Publisher {
       requestTimeoutMs,
       deliveryTimeoutMs,
       bufferBytesMax,
+      requestBytesMax: requestLimitOf(settings),
       maxBlockMs: 0,
       unknownTopicTimeoutMs: Math.min(UNKNOWN_TOPIC_MS, deliveryTimeoutMs),
     };
@@ -136,4 +140,9 @@ export function headersOf(headers: MessageHeaders): readonly ProducerHeader[] {
   const all: ProducerHeader[] = [];
   headers.forEach((value, key) => all.push({ key, value }));
   return all;
+}
+
+/** The producer's request size limit: large enough for one message of the engine's maximum size. */
+export function requestLimitOf({ messageBytesMax }: KafkaSettings): number {
+  return Math.min(MAX_REQUEST_BYTES, Math.max(PRODUCER_DEFAULTS.requestBytesMax, messageBytesMax + OVERHEAD_BYTES));
 }

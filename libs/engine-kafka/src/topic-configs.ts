@@ -8,7 +8,7 @@ export const FLUSH_CONFIG = 'trunkline.flush';
 export const JOBS_KEPT_MS = 604_800_000;
 
 /** Space for the key, headers and framing in addition to the largest value. */
-const OVERHEAD_BYTES = 131_072;
+export const OVERHEAD_BYTES = 131_072;
 const KAFKA_DEFAULT_MESSAGE_BYTES = 1_048_588;
 const KAFKA_DEFAULT_SEGMENT_MS = 604_800_000;
 /** Shorter segments would mean many small files. */

@@ -11,13 +11,14 @@ import {
   type Cluster,
   type GroupMetadata,
   type OffsetToCommit,
+  PRODUCER_DEFAULTS,
   Producer,
   type TopicPartition,
   nameOfPartition,
 } from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
-import { headersOf } from './publisher.js';
+import { headersOf, requestLimitOf } from './publisher.js';
 
 /** What transactions need of the member whose messages they are. */
 export interface TransactionalMember {
@@ -129,7 +130,9 @@ export class TransactionalDeliveries {
 
   async #make(transactionalId: string): Promise<Producer> {
     const { requestTimeoutMs, deliveryTimeoutMs } = this.settings;
-    const producer = new Producer(this.cluster, { requestTimeoutMs, deliveryTimeoutMs, transactionalId });
+    const requestBytesMax = requestLimitOf(this.settings);
+    const limits = { requestBytesMax, bufferBytesMax: Math.max(PRODUCER_DEFAULTS.bufferBytesMax, requestBytesMax) };
+    const producer = new Producer(this.cluster, { ...limits, requestTimeoutMs, deliveryTimeoutMs, transactionalId });
     try {
       await producer.initTransactions();
       return producer;
