@@ -39,6 +39,7 @@ const EMPTY_GROUP_MS = { alone: 1_000, several: 10_000 };
 /** The bus on brokers in this process, spoken to as any other broker, but over links that are no sockets. */
 export class EmbeddedEngine implements Engine {
   readonly name = 'embedded';
+  readonly isolatesDeliveries = true;
   readonly features: EngineFeatures;
   readonly messageBytesMax: number;
   readonly emptyGroupMs: number;

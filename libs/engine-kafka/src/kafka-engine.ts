@@ -19,6 +19,7 @@ import {
   nodeClock,
   nodeRandom,
   nodeScramHashes,
+  withIsolatedContext,
 } from '@trunkline/platform';
 import { Channels } from './channels.js';
 import { asTrunklineError } from './errors.js';
@@ -66,6 +67,7 @@ export class KafkaEngine implements Engine {
   readonly name = 'kafka';
   readonly messageBytesMax: number;
   readonly canRetryStart = true;
+  readonly isolatesDeliveries = true;
   readonly negotiatesTransactions = true;
   readonly #settings: KafkaSettings;
   readonly #ownLogger: Logger | undefined;
@@ -128,7 +130,7 @@ export class KafkaEngine implements Engine {
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
     const { cluster } = this.#parts().client;
-    return await KafkaSubscription.open(cluster, this.#settings, options, deliver, this.#shared);
+    return await KafkaSubscription.open(cluster, this.#settings, options, withIsolatedContext(deliver), this.#shared);
   }
 
   async members(_channel: string, group: string): Promise<number> {

@@ -10,6 +10,7 @@ import {
   type SubscriptionOptions,
   TrunklineError,
 } from '@trunkline/bus';
+import { withIsolatedContext } from '@trunkline/platform';
 import { type MemoryOptions, type MemorySettings, settingsOf } from './options.js';
 import { MemorySubscription } from './subscription.js';
 
@@ -23,6 +24,7 @@ export class MemoryEngine implements Engine {
   readonly name = 'memory';
   readonly messageBytesMax: number;
   readonly emptyGroupMs = 0;
+  readonly isolatesDeliveries = true;
   readonly features: EngineFeatures = {
     durable: false,
     orderedByKey: true,
@@ -69,7 +71,7 @@ export class MemoryEngine implements Engine {
     const partitions = channels.flatMap((channel) => store.partitionsOf(channel));
     const group = mode.kind === 'group' ? store.group(mode.group) : undefined;
     const closed = (gone: MemorySubscription): void => void this.#subscriptions.delete(gone);
-    const subscription = new MemorySubscription(this.#settings, options, deliver, group, closed);
+    const subscription = new MemorySubscription(this.#settings, options, withIsolatedContext(deliver), group, closed);
     this.#subscriptions.add(subscription);
     if (mode.kind === 'group') {
       group?.join(subscription, from);

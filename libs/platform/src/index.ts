@@ -1,3 +1,4 @@
+export * from './async-isolation.js';
 export * from './cluster-link.js';
 export * from './end-with-parent.js';
 export * from './env-number.js';

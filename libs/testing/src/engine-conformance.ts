@@ -1,4 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
+import { describeAsyncContext } from './engine-conformance-async-context.js';
 import { describeBroadcast } from './engine-conformance-broadcast.js';
 import { describeBusAnswers } from './engine-conformance-bus-answers.js';
 import { describeBusDeadLetters } from './engine-conformance-bus-dead-letters.js';
@@ -42,6 +43,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
       const { features } = await kit.engine(); // Started: some depend on the brokers.
       expect(features).toEqual(tested.features);
     });
+    describeAsyncContext(kit);
     describePublishing(kit);
     describeGroups(kit);
     describeRetries(kit);

@@ -1,0 +1,15 @@
+import { AsyncResource } from 'node:async_hooks';
+
+/** The async context in which this file was loaded, before the application has entered any `AsyncLocalStorage`. */
+const ROOT = new AsyncResource('Trunkline');
+
+/**
+ * Wraps `run` so that each call has a clean async context of its own. An engine delivers from whichever context woke it
+ * up, which may be that of a sender or of the previous message.
+ */
+export function withIsolatedContext<Input, Output>(run: (input: Input) => Output): (input: Input) => Output {
+  // Before Node 24, `enterWith` writes to the current resource, so calls cannot share one.
+  const inOwnScope = (input: Input): Output =>
+    new AsyncResource('TrunklineDelivery').runInAsyncScope(run, undefined, input);
+  return (input) => ROOT.runInAsyncScope(inOwnScope, undefined, input);
+}
