@@ -1,10 +1,11 @@
 import { type ChannelSpec, TrunklineError } from '@trunkline/bus';
+import type { Logger, Timer } from '@trunkline/kernel';
 import type { Connection } from './connection.js';
 import type { Keys } from './keys.js';
 import type { RedisSettings } from './options.js';
-import { ABOUT_FIELDS, MAKE } from './scripts.js';
+import { ABOUT_FIELDS, MAKE, RESTORE } from './scripts.js';
 
-/** What a channel was made with. It never changes, but for one that turns out to be a queue. */
+/** What a channel was made with. It may later turn out to be a queue, or gain partitions by being re-created. */
 export interface ChannelAbout {
   readonly partitions: number;
   readonly retentionMs: number;
@@ -18,6 +19,9 @@ export interface ChannelAbout {
   readonly isEssential: boolean;
 }
 
+/** Called with the new settings of a channel that now has more partitions. */
+export type GrowthListener = (channel: string, about: ChannelAbout) => void;
+
 const CHANNELS_MAX = 100_000;
 /** A hundred years: nothing is compacted here, so all of it is kept. */
 const FOR_EVER_MS = 36_525 * 86_400_000;
@@ -30,12 +34,34 @@ export function logLifeMs({ isWork, retentionMs }: ChannelAbout): number {
 /** Makes channels, and knows what those that exist were made with. */
 export class Channels {
   readonly #known = new Map<string, ChannelAbout>();
+  readonly #growthListeners = new Set<GrowthListener>();
+  #timer: Timer | undefined;
+  #isClosed = false;
 
   constructor(
     private readonly connection: Connection,
     private readonly keys: Keys,
     private readonly settings: RedisSettings,
+    private readonly logger: Logger,
   ) {}
+
+  /** Starts to check twice per `leaseMs` whether a known channel was deleted or re-created. */
+  start(): void {
+    if (this.#isClosed) return;
+    const { clock, leaseMs } = this.settings;
+    this.#timer = clock.after(leaseMs / 2, () => void this.restore().then(() => this.start()));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  /** Returns a function that removes the listener. */
+  onGrowth(listener: GrowthListener): () => void {
+    this.#growthListeners.add(listener);
+    return () => void this.#growthListeners.delete(listener);
+  }
 
   /** What this process has seen of it; undefined when it has to be looked up. */
   known(channel: string): ChannelAbout | undefined {
@@ -57,14 +83,30 @@ export class Channels {
     return this.#learn(channel, found);
   }
 
-  /** Writes the settings of known channels back where Redis has lost them. Never rejects: each reconnect tries again. */
+  /**
+   * Writes the settings of known channels back if Redis has lost them. If a channel was re-created with a different
+   * partition count, all processes adopt the higher one, so that no partition is written without being read.
+   * Never rejects: the next check tries again.
+   */
   async restore(channels: readonly string[] = [...this.#known.keys()]): Promise<void> {
     for (const channel of channels) {
       const about = this.#known.get(channel);
       if (about === undefined) continue;
       const args = [about.partitions, about.retentionMs, Number(about.isBrief), Number(about.isWork)];
-      await this.connection.run(MAKE, [this.keys.about(channel)], args).catch(() => {});
+      const partitions = await this.connection.run(RESTORE, [this.keys.about(channel)], args).catch(() => 0);
+      this.#grow(channel, Number(partitions));
     }
+  }
+
+  #grow(channel: string, partitions: number): void {
+    const known = this.#known.get(channel);
+    if (known === undefined || partitions <= known.partitions) return;
+    const about = { ...known, partitions };
+    this.#known.set(channel, about);
+    this.logger.warn(
+      `channel ${channel} was re-created; using ${partitions} partitions instead of ${known.partitions}`,
+    );
+    for (const listener of this.#growthListeners) listener(channel, about);
   }
 
   async #make({ channel, partitions, retentionMs, flush, compact, isWork }: ChannelSpec): Promise<void> {
@@ -81,8 +123,9 @@ export class Channels {
 
   #learn(channel: string, answer: unknown): ChannelAbout {
     const [partitions, retentionMs, brief, work] = answer as readonly string[];
+    this.#grow(channel, Number(partitions));
     const about = {
-      partitions: Number(partitions),
+      partitions: Math.max(Number(partitions), this.#known.get(channel)?.partitions ?? 0),
       retentionMs: Number(retentionMs),
       isBrief: brief === '1',
       isWork: work === '1',

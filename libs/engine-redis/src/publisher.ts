@@ -91,10 +91,15 @@ export class Publisher {
 
   #outletFor({ channel, key, partition, dedupe }: OutgoingMessage, about: ChannelAbout): Outlet | undefined {
     let outlets = this.#outlets.get(channel);
-    if (outlets === undefined) {
+    if (outlets === undefined || outlets.length < about.partitions) {
+      // Existing instances are kept: they hold the batch numbers by which Redis recognises a resent batch.
+      const existing = outlets;
       const settled = (sending: Sending): void => this.#settled(sending);
       outlets = Array.from({ length: about.partitions }, (_, index) => {
-        return new Outlet(this.parts, this.parts.keys.partition(channel, index), about, this.#sender, settled);
+        return (
+          existing?.[index] ??
+          new Outlet(this.parts, this.parts.keys.partition(channel, index), about, this.#sender, settled)
+        );
       });
       this.#outlets.set(channel, outlets);
     }

@@ -12,6 +12,7 @@ import {
   TrunklineError,
 } from '@trunkline/bus';
 import { type Logger, silentLogger } from '@trunkline/kernel';
+import { withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { Channels } from './channels.js';
 import { Connection } from './connection.js';
@@ -71,6 +72,7 @@ export class RedisEngine implements Engine {
   readonly messageBytesMax: number;
   readonly emptyGroupMs = MISSED_MS;
   readonly canRetryStart = true;
+  readonly isolatesDeliveries = true;
   readonly #settings: RedisSettings;
   readonly #ownLogger: Logger | undefined;
   readonly #subscriptions = new Set<RedisSubscription>();
@@ -106,7 +108,12 @@ export class RedisEngine implements Engine {
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
-    return await RedisSubscription.open(this.#parts().parts, options, deliver, this.#subscriptions);
+    return await RedisSubscription.open(
+      this.#parts().parts,
+      options,
+      withIsolatedContext(deliver),
+      this.#subscriptions,
+    );
   }
 
   async members(channel: string, group: string): Promise<number> {
@@ -165,7 +172,7 @@ export class RedisEngine implements Engine {
     const keys = new Keys(settings.prefix);
     const writes = new Connection(settings, 'writes');
     const reads = new Connection(settings, 'reads');
-    const channels = new Channels(reads, keys, settings);
+    const channels = new Channels(reads, keys, settings, logger);
     const wakes = new Wakes(settings);
     const parts = {
       settings,
@@ -192,6 +199,7 @@ export class RedisEngine implements Engine {
     reads.client.on('ready', () => void channels.restore());
     reads.onFailover(() => wakes.reconnect()); // It only listens, so it cannot notice that its server was demoted.
     parts.trimmer.begin();
+    channels.start();
     this.#running = { parts, publisher: new Publisher(parts) };
   }
 
@@ -207,7 +215,8 @@ export class RedisEngine implements Engine {
   }
 }
 
-function closeAll({ writes, reads, wakes }: RedisParts): void {
+function closeAll({ channels, writes, reads, wakes }: RedisParts): void {
+  channels.close();
   writes.close();
   reads.close();
   wakes.close();

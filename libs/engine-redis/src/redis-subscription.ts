@@ -11,6 +11,7 @@ import {
   TrunklineError,
   historyOffset,
 } from '@trunkline/bus';
+import { asError, sleep } from '@trunkline/kernel';
 import type { ChannelAbout } from './channels.js';
 import { reportTruncation } from './cursor.js';
 import { GroupReaders } from './group-readers.js';
@@ -18,11 +19,16 @@ import { type RedisParts, nameOf } from './parts.js';
 import { PartitionReader, type Reading } from './reader.js';
 import { CURSOR_TIME, ENDS, FIND } from './scripts.js';
 
+const ADD_RETRY_MS = 250;
+
 /** A running subscribe, of a group's member or of a reader of its own. */
 export class RedisSubscription implements Subscription {
   readonly #dispatcher: PartitionDispatcher;
   readonly #readers = new Map<string, PartitionReader>();
   readonly #history: HistoryWatch | undefined;
+  readonly #abouts = new Map<string, ChannelAbout>();
+  #removeGrowthListener: (() => void) | undefined;
+  #addError: string | undefined;
   #group: GroupReaders | undefined;
   #state: 'starting' | 'running' | 'paused' | 'closed' = 'starting';
   #closing: Promise<void> | undefined;
@@ -109,13 +115,18 @@ export class RedisSubscription implements Subscription {
       for (const { trouble } of this.#readers.values()) if (trouble !== undefined) return trouble;
       return undefined;
     };
-    return reads.trouble ?? wakes.trouble ?? this.#group?.trouble ?? ofReaders();
+    return reads.trouble ?? wakes.trouble ?? this.#group?.trouble ?? this.#addError ?? ofReaders();
   }
 
   async #begin(): Promise<void> {
     const { channels, mode, from, isWork } = this.options;
-    const abouts = new Map<string, ChannelAbout>();
+    const abouts = this.#abouts;
     for (const channel of channels) abouts.set(channel, await this.parts.channels.find(channel));
+    if (mode.kind !== 'history' && this.#state !== 'closed') {
+      this.#removeGrowthListener = this.parts.channels.onGrowth((channel, about) =>
+        this.#addPartitions(channel, about),
+      );
+    }
     if (mode.kind === 'group') {
       const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs } = this.parts.settings;
       const revokeDeadlineMs = isWork === true ? jobDeadlineMs : eventDeadlineMs;
@@ -136,6 +147,36 @@ export class RedisSubscription implements Subscription {
     const assign = (offset: number): AssignedPartition => this.#dispatcher.assign(channel, partition, offset);
     const cursor = { offset: end, timeMs };
     await this.#read({ about, cursor, assigned: assign(end), onTruncation: { kind: 'rewind', assign } });
+  }
+
+  /** A group takes new partitions at its next rebalance. A broadcast subscription reads them from their start. */
+  #addPartitions(channel: string, about: ChannelAbout): void {
+    const before = this.#abouts.get(channel);
+    if (before === undefined) return;
+    this.#abouts.set(channel, about);
+    const { mode } = this.options;
+    if (mode.kind !== 'broadcast' || mode.partition !== undefined) return;
+    for (let partition = before.partitions; partition < about.partitions; partition++) {
+      void this.#readFromStart({ channel, partition, about });
+    }
+  }
+
+  /** Retries until the partition is read or the subscription is closed. `status` reports the error meanwhile. */
+  async #readFromStart({ channel, partition, about }: Place): Promise<void> {
+    const { keys, reads, settings } = this.parts;
+    const assign = (offset: number): AssignedPartition => this.#dispatcher.assign(channel, partition, offset);
+    const assigned = assign(0);
+    while (this.#state !== 'closed') {
+      try {
+        const timeMs = (await reads.run(CURSOR_TIME, [keys.partition(channel, partition).log], [0])) as number;
+        await this.#read({ about, cursor: { offset: 0, timeMs }, assigned, onTruncation: { kind: 'rewind', assign } });
+        this.#addError = undefined;
+        return;
+      } catch (reason) {
+        this.#addError = asError(reason).message;
+        await sleep(settings.clock, ADD_RETRY_MS);
+      }
+    }
   }
 
   /** From one point to another, no further than the end of each partition as it is now. */
@@ -189,6 +230,7 @@ export class RedisSubscription implements Subscription {
 
   async #close(deadlineMs: number): Promise<void> {
     this.#state = 'closed';
+    this.#removeGrowthListener?.();
     await this.#group?.stop();
     await this.#dispatcher.drain(deadlineMs);
     for (const reader of this.#readers.values()) reader.stop();

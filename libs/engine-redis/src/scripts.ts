@@ -301,3 +301,15 @@ redis.call('RPUSH', KEYS[1], text(now))
 redis.call('LTRIM', KEYS[1], -count, -1)
 redis.call('PEXPIRE', KEYS[1], ARGV[2])
 return { 1, left_ms() }`);
+
+/**
+ * Restores a channel's settings if Redis has lost them, and raises its partition count to the one that the caller uses.
+ * Keys and arguments: as {@link MAKE}. Returns the stored partition count.
+ */
+export const RESTORE = workerScript(`
+local stored = tonumber(redis.call('HGET', KEYS[1], 'partitions') or 0)
+if stored < tonumber(ARGV[1]) then redis.call('HSET', KEYS[1], 'partitions', ARGV[1]) end
+redis.call('HSETNX', KEYS[1], 'retentionMs', ARGV[2])
+redis.call('HSETNX', KEYS[1], 'brief', ARGV[3])
+if ARGV[4] == '1' then redis.call('HSETNX', KEYS[1], 'work', 1) end
+return math.max(stored, tonumber(ARGV[1]))`);
