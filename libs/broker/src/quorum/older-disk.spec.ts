@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, silentLogger } from '@trunkline/kernel';
 import { CreateTopics, Metadata } from '@trunkline/protocol';
 import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { PausableClock } from '../../test/pausable-clock.js';
 import { METADATA_DIR } from '../node/metadata-log-of.js';
 
 const OLDER = /the data directory of node \d is an older copy .*remove .*older-copy/;
@@ -19,13 +20,15 @@ const logger = (node: number): Logger => ({
   warn: (text) => void warnings.push(text),
 });
 
-// Only the leader knows how far a voter had come, and it resigns 1.5 fetch timeouts after it loses its majority. It has to
-// stay leader while both other voters are down and one of them restarts.
-const config = { 'controller.quorum.fetch.timeout.ms': '5000' };
+// Only the leader knows how far a voter had come, and it resigns 1.5 fetch timeouts after it loses its majority. These
+// tests take its majority away, so that timeout is switched off. Followers notice a crash by the closed connection.
+const config = { 'controller.quorum.fetch.timeout.ms': '2000000000' };
+let clock: PausableClock;
 
 beforeEach(async () => {
   warnings = [];
-  cluster = await startTestCluster({ nodes: 3, voters: 3, logger, config });
+  clock = new PausableClock();
+  cluster = await startTestCluster({ nodes: 3, voters: 3, logger, config, clock });
 });
 afterEach(() => cluster.stop());
 
@@ -56,6 +59,13 @@ async function putOlderCopyBack(leader: number, id: number, third: number): Prom
   return dataDir;
 }
 
+/** A starting node waits only briefly for the leader's answer, so time stands still until it has decided. */
+async function expectRefused(id: number): Promise<void> {
+  clock.pause();
+  await expect(cluster.restart(id)).rejects.toThrow(OLDER);
+  clock.resume();
+}
+
 const letCatchUp = (dataDir: string): Promise<void> => rm(`${dataDir}/${METADATA_DIR}/older-copy`);
 
 describe('a voter with an older copy of its disk', () => {
@@ -63,10 +73,10 @@ describe('a voter with an older copy of its disk', () => {
     const leader = await until('a node decides', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
     const dataDir = await putOlderCopyBack(leader, id, third);
-    await expect(cluster.restart(id)).rejects.toThrow(OLDER);
+    await expectRefused(id);
     // The only node that has the topic goes before the copy has taken anything from it.
     await cluster.crash(leader);
-    await expect(cluster.restart(id)).rejects.toThrow(OLDER);
+    await expectRefused(id);
     await letCatchUp(dataDir);
     const starts = [cluster.restart(id), cluster.restart(third)];
     stood.clear();
@@ -81,7 +91,7 @@ describe('a voter with an older copy of its disk', () => {
     const leader = await until('a node decides', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
     const dataDir = await putOlderCopyBack(leader, id, third);
-    await expect(cluster.restart(id)).rejects.toThrow(OLDER);
+    await expectRefused(id);
     await letCatchUp(dataDir);
     await cluster.restart(id);
     const { quorum } = cluster.node(id).broker.parts;
@@ -110,8 +120,13 @@ describe('a voter with an older copy of its disk', () => {
     await create(leader, 'precious');
     await cluster.crash(id);
     await truncate(log, size + 1);
-    await cluster.restart(id);
-    expect(warnings.filter((text) => text.includes('the leader has seen it'))).toHaveLength(1);
+    const repairs = () => warnings.filter((text) => text.includes('the leader has seen it'));
+    clock.pause();
+    const started = cluster.restart(id);
+    await until('it has asked the leader', () => repairs().length > 0);
+    clock.resume();
+    await started;
+    expect(repairs()).toHaveLength(1);
     expect(await topicsAt(id)).toEqual(['precious']);
   });
 });
@@ -119,7 +134,7 @@ describe('a voter with an older copy of its disk', () => {
 describe('a broker without a vote', () => {
   it('is refused with an older copy of its disk as well', async () => {
     await cluster.stop();
-    cluster = await startTestCluster({ nodes: 2, voters: 1, logger });
+    cluster = await startTestCluster({ nodes: 2, voters: 1, logger, clock });
     const { dataDir } = cluster.node(2);
     await cluster.stopNode(2);
     await cp(dataDir, `${dataDir}-backup`, { recursive: true });
@@ -128,7 +143,7 @@ describe('a broker without a vote', () => {
     await cluster.stopNode(2);
     await rm(dataDir, { recursive: true });
     await cp(`${dataDir}-backup`, dataDir, { recursive: true });
-    await expect(cluster.restart(2)).rejects.toThrow(OLDER);
+    await expectRefused(2);
     await letCatchUp(dataDir);
     await cluster.restart(2);
     expect(await topicsAt(2)).toEqual(['precious']);
