@@ -11,6 +11,8 @@ import { TypeGraph } from './type-graph.mjs';
 
 const MAX_DEPTH = 4;
 const OPTIONS_TYPE = /(Options|Settings|Config|Policy)$/;
+/** These usually hold resolved values that users only read. They count as supplied only if a function accepts them. */
+const RESOLVED_TYPE = /(Settings|Config)$/;
 /** Interfaces that users implement, and the values that those implementations return. */
 const IMPLEMENTED_TYPES = new Set(
   `Engine EngineFeatures Subscription Delivery DedupeStore Claim ClaimCheck ClaimTicket PayloadStore BusVerbs HandlerLane
@@ -34,6 +36,10 @@ export function snapshotOf(root) {
     return !(isFunction || symbol.name.startsWith('__') || OPTIONS_TYPE.test(symbol.name));
   };
 
+  const accepted = acceptedTypes(
+    graph,
+    exports.flatMap(([, found]) => [...found.values()].map(({ type }) => type)),
+  );
   const snapshot = {};
   const described = new Map();
   for (const [entry, found] of exports) {
@@ -43,12 +49,24 @@ export function snapshotOf(root) {
       if (described.get(key) === symbol) continue; // A re-export: its members are listed under the first entry.
       described.set(key, symbol);
       const [kind, name] = key.split(' ');
-      const isSupplied = kind === 'type' && (OPTIONS_TYPE.test(name) || IMPLEMENTED_TYPES.has(name));
+      const isOptions = RESOLVED_TYPE.test(name) ? accepted.has(symbol) : OPTIONS_TYPE.test(name);
+      const isSupplied = kind === 'type' && (isOptions || IMPLEMENTED_TYPES.has(name));
       const types = graph.flatten(type, (inner) => inner !== type && inner.symbol !== symbol && isOpaque(inner));
       describe({ graph, isOpaque, paths }, [key], types, { isSupplied, isCalled: kind === 'value' || type.isClass() });
     }
   }
   return snapshot;
+}
+
+/** The symbols of the types that the exports or their methods take as a parameter, or as a property of options. */
+function acceptedTypes(graph, exportedTypes) {
+  const membersOf = (type) => [...graph.members([type]).keys()].flatMap((name) => graph.step([type], name));
+  const symbolOf = (type) => type.aliasSymbol ?? type.symbol;
+  const parameters = [...exportedTypes, ...exportedTypes.flatMap(membersOf)].flatMap((type) =>
+    Array.from({ length: graph.arity([type])?.max ?? 0 }, (_, index) => graph.step([type], `(${index})`)).flat(),
+  );
+  const options = parameters.filter((type) => /Options$|^__/.test(symbolOf(type)?.name ?? ''));
+  return new Set([...parameters, ...options.flatMap(membersOf)].map(symbolOf));
 }
 
 /** `isCalled` marks functions that users call, as opposed to callbacks that they write. */

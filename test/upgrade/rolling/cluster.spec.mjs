@@ -1,0 +1,62 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { describeUnless, freePort } from '@trunkline/testing';
+import { whyUnavailable } from '../release.mjs';
+import { expectEveryKindToArrive, expectNothingLost } from './checks.mjs';
+import { Deployment, buildVersions } from './deployment.mjs';
+
+const NODES = [1, 2, 3];
+
+describeUnless(whyUnavailable(), 'a rolling upgrade of a three-node cluster', () => {
+  let versions;
+  let deployment;
+  beforeAll(async () => {
+    versions = await buildVersions();
+    deployment = new Deployment(versions);
+  });
+  afterAll(async () => {
+    await deployment?.close();
+    versions?.close();
+  });
+
+  it('replaces one node at a time under load, and loses no acknowledged message', async () => {
+    const ports = await Promise.all(NODES.map(() => freePort()));
+    const connection = { brokers: ports.map((port) => `127.0.0.1:${port}`) };
+    const startNode = (version, id) =>
+      deployment.startBroker(version, id, ports[id - 1], {
+        'node.id': id,
+        'process.roles': 'broker,controller',
+        'controller.quorum.voters': NODES.map((voter) => `${voter}@${connection.brokers[voter - 1]}`).join(','),
+        'default.replication.factor': 3,
+        'offsets.topic.replication.factor': 3,
+        'min.insync.replicas': 2,
+      });
+    const startBoth = (role) =>
+      Promise.all(['old', 'new'].map((one) => deployment.startService(one, role, connection)));
+
+    for (const id of NODES) deployment.formatNode('old', id);
+    const oldNodes = await Promise.all(NODES.map((id) => startNode('old', id)));
+    const workers = await startBoth('worker');
+    const senders = await startBoth('sender');
+    // The request itself can fail while a node restarts.
+    const waitForInSync = (count) =>
+      deployment.waitFor(`${count} in-sync replicas`, async () => {
+        return (await senders[1].run('minInSync').catch(() => undefined)) === count;
+      });
+    await Promise.all(senders.map(({ run }) => run('startLoad')));
+    await expectEveryKindToArrive(deployment, senders);
+    await waitForInSync(3);
+
+    for (const id of NODES) {
+      expect(await oldNodes[id - 1].stop()).toBe(0);
+      await waitForInSync(2);
+      await startNode('new', id);
+      await waitForInSync(3);
+      await expectEveryKindToArrive(deployment, senders);
+    }
+
+    const sent = await expectNothingLost(deployment, senders, workers);
+    const stored = await senders[1].run('storedEvents');
+    const isLoadEvent = (id) => /^load-\w+-event-/.test(id);
+    expect(stored.filter(isLoadEvent).sort()).toEqual(sent.filter(isLoadEvent).sort());
+  });
+});

@@ -1,0 +1,122 @@
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { SourceTree } from '../release.mjs';
+import { waitFor } from '../wait.mjs';
+
+const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));
+const LOG_TAIL_LENGTH = 6_000;
+
+/** Bundles the service and the broker in both versions, `old` (released) and `new` (the working tree). */
+export async function buildVersions() {
+  const trees = { old: SourceTree.released(), new: SourceTree.current() };
+  const versions = { close: () => Object.values(trees).forEach((tree) => tree.close()) };
+  for (const [name, tree] of Object.entries(trees)) {
+    versions[name] = { service: await tree.bundle(SERVICE), broker: await tree.bundleBroker() };
+  }
+  return versions;
+}
+
+/** The processes of one test, and the handler calls that they reported. */
+export class Deployment {
+  records = [];
+  #directory = mkdtempSync(join(tmpdir(), 'trunkline-rolling-'));
+  #processes = [];
+  #log = '';
+  #versions;
+
+  constructor(versions) {
+    this.#versions = versions;
+  }
+
+  /** Starts service.mjs and returns `run(command, ...args)` and `stop()`. */
+  async startService(version, role, connection) {
+    const name = `${version} ${role}`;
+    const args = [this.#versions[version].service, JSON.stringify({ version, role, ...connection })];
+    const { child, exited } = this.#spawn(name, args);
+    const pending = new Map();
+    child.on('message', ({ record, id, ...response }) => {
+      if (record === undefined) pending.get(id)(response);
+      else this.records.push(record);
+    });
+    const run = async (command, ...args) => {
+      const id = pending.size;
+      const response = new Promise((resolve) => pending.set(id, resolve));
+      child.send({ id, command, args });
+      const { result, error } = await Promise.race([response, exited.then((code) => ({ error: `exit code ${code}` }))]);
+      if (error !== undefined) throw new Error(`${name}: ${error}\n${this.#log}`);
+      return result;
+    };
+    await run('start');
+    const stop = async () => {
+      await run('drain');
+      child.disconnect();
+      await exited;
+    };
+    return { version, run, stop };
+  }
+
+  formatNode(version, nodeId) {
+    const args = ['format', '--data-dir', `node-${nodeId}`, '--cluster-id', 'upgrade', '--node-id', String(nodeId)];
+    execFileSync(process.execPath, [this.#versions[version].broker, ...args], { cwd: this.#directory });
+  }
+
+  /** Starts a broker on the directory of `nodeId`. Its `stop()` sends SIGTERM and returns the exit code. */
+  async startBroker(version, nodeId, port, settings = {}) {
+    const name = `${version} broker ${nodeId}`;
+    const all = { 'http.listener': 'off', 'offsets.topic.num.partitions': 4, 'group.initial.rebalance.delay.ms': 0 };
+    const { child, exited } = this.#spawn(name, [
+      this.#versions[version].broker,
+      ...['start', '--listeners', `PLAINTEXT://127.0.0.1:${port}`, '--data-dir', `node-${nodeId}`],
+      ...Object.entries({ ...all, ...settings }).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
+    ]);
+    let output = '';
+    child.stdout.on('data', (text) => (output += text));
+    await this.waitFor(`${name} to start`, () => {
+      if (child.exitCode !== null) throw new Error(`${name} exited with code ${child.exitCode}\n${this.#log}`);
+      return /^ready /m.test(output);
+    });
+    const stop = () => {
+      child.kill('SIGTERM');
+      return exited;
+    };
+    return { stop };
+  }
+
+  /** Like `waitFor`, but a timeout includes the end of the processes' logs. */
+  waitFor(what, condition) {
+    return waitFor(() => `${typeof what === 'function' ? what() : what}\n${this.#log}`, condition);
+  }
+
+  /** Waits until a handler has completed each of these messages, and returns the first record of each. */
+  async handled(ids) {
+    const find = (id) => this.records.find((record) => record.id === id && record.kind !== 'failure');
+    let missing = ids;
+    await this.waitFor(
+      () => `${missing.length} messages, such as ${missing.slice(0, 5).join(', ')}`,
+      () => (missing = missing.filter((id) => find(id) === undefined)).length === 0,
+    );
+    return ids.map(find);
+  }
+
+  async close() {
+    for (const { child } of this.#processes) child.kill('SIGKILL');
+    await Promise.all(this.#processes.map(({ exited }) => exited));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  #spawn(name, args) {
+    const env = { ...process.env, TRUNKLINE_ENDS_WITH_PARENT: 'true' };
+    const child = spawn(process.execPath, args, {
+      cwd: this.#directory,
+      env,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
+    child.stderr.on('data', (text) => (this.#log = `${this.#log}${name}: ${text}`.slice(-LOG_TAIL_LENGTH)));
+    const started = { child, exited: new Promise((resolve) => child.once('exit', resolve)) };
+    this.#processes.push(started);
+    return started;
+  }
+}
