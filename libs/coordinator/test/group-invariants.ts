@@ -1,5 +1,11 @@
 import { invariant } from '@trunkline/kernel';
-import type { Claim } from './group-simulation.js';
+
+/** The identity that a client claims in its requests. */
+export interface Claim {
+  readonly generation: number;
+  readonly memberId: string;
+  readonly instanceId: string | null;
+}
 
 /** An assignment as a simulated group leader encodes it. */
 interface Assignment {

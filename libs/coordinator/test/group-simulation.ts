@@ -15,7 +15,7 @@ import {
 } from '@trunkline/coordinator';
 import { ManualClock } from '@trunkline/testing';
 import { subscription } from './group-script.js';
-import { GroupInvariants } from './group-invariants.js';
+import { type Claim, GroupInvariants } from './group-invariants.js';
 import { MemoryShardLog } from './memory-shard-log.js';
 
 export const PARTITIONS = 6;
@@ -24,13 +24,6 @@ const GROUP = 'g';
 /** Runs the pending promise callbacks. */
 async function settle(): Promise<void> {
   for (let round = 0; round < 24; round++) await Promise.resolve();
-}
-
-/** The identity that a client claims in its requests. */
-export interface Claim {
-  readonly generation: number;
-  readonly memberId: string;
-  readonly instanceId: string | null;
 }
 
 /** A simulated consumer. It joins, syncs, sends heartbeats and commits, and trusts every response. */

@@ -1,4 +1,4 @@
-import { invariant, offset as toOffset, type Lane, type Offset } from '@trunkline/kernel';
+import { invariant, offset as toOffset, type SerialQueue, type Offset } from '@trunkline/kernel';
 import type { Role, Settled } from './effects.js';
 import { endOf, type LogBatch, type SnapshotId } from './log-batch.js';
 import type { RaftListener, RaftStorage } from './ports.js';
@@ -6,28 +6,31 @@ import type { RaftListener, RaftStorage } from './ports.js';
 export interface ApplierOptions {
   readonly storage: RaftStorage;
   readonly listener: RaftListener;
-  /** Of the host: the log is read there, so that it does not change under the reader. */
-  readonly lane: Lane;
+  /** The host's queue. The log is read inside it, so that it cannot change during a read. */
+  readonly queue: SerialQueue;
   readonly fail: (reason: unknown) => void;
-  /** What the storage begins with. */
+  /** The newest snapshot in the storage at start-up. */
   readonly snapshot: SnapshotId | undefined;
 }
 
-interface Later {
-  /** Once everything below it was handed over. */
+interface Deferred {
+  /** The callback runs once every record below this offset has been applied. */
   readonly at: number;
   readonly run: () => Promise<void> | void;
 }
 
-/** Bytes of the log that are read at a time. */
+/** Maximum bytes of the log per read. */
 const READ_BYTES_MAX = 1024 * 1024;
 
-/** Hands what is committed to the listener, in order, beside the lane: a listener may be slow, heartbeats may not. */
+/**
+ * Passes committed batches to the listener, in order. It runs outside the host's queue, so that a slow listener does
+ * not delay heartbeats.
+ */
 export class Applier {
   #applied: Offset = toOffset(0);
   #committed: Offset = toOffset(0);
   #snapshot: SnapshotId | undefined;
-  readonly #later: Later[] = [];
+  readonly #deferred: Deferred[] = [];
   #running: Promise<void> | undefined;
   #isClosed = false;
 
@@ -37,18 +40,18 @@ export class Applier {
   }
 
   start(): void {
-    this.#go();
+    this.#runIfDue();
   }
 
-  /** A snapshot came from the leader: what was not handed over by now is in it. */
+  /** Continues from a snapshot fetched from the leader, which contains every record that has not been applied yet. */
   restart(snapshot: SnapshotId): void {
     this.#snapshot = snapshot;
     this.#committed = snapshot.endOffset;
-    this.#go();
+    this.#runIfDue();
   }
 
-  /** Everything below `committedTo`, then the ends of proposals, then the role. */
-  take(
+  /** Applies every record below `committedTo`, then completes the proposals, then reports the role. */
+  enqueue(
     committedTo: Offset | undefined,
     settled: readonly Settled[],
     role: Role | undefined,
@@ -57,27 +60,27 @@ export class Applier {
     if (committedTo !== undefined) this.#committed = committedTo;
     const at = this.#committed;
     for (const each of settled) {
-      // What was refused has nothing to wait for.
-      if (each.errorCode === 'NONE') this.#later.push({ at, run: () => settle(each) });
+      // A rejected proposal does not wait for the listener.
+      if (each.errorCode === 'NONE') this.#deferred.push({ at, run: () => settle(each) });
       else settle(each);
     }
-    if (role !== undefined) this.#later.push({ at, run: () => this.options.listener.roleChanged(role) });
-    this.#go();
+    if (role !== undefined) this.#deferred.push({ at, run: () => this.options.listener.roleChanged(role) });
+    this.#runIfDue();
   }
 
-  /** Resolves when the listener is not called any more. */
+  /** Resolves after the last call to the listener has finished. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#running;
   }
 
-  #go(): void {
+  #runIfDue(): void {
     if (this.#running === undefined && this.#isDue) this.#running = this.#run();
   }
 
   async #run(): Promise<void> {
     try {
-      // Asked before each wait, not after it: what comes while a wait ends must not be left lying.
+      // The check and the reset of `#running` happen in one tick, so work that arrives during an await is not missed.
       while (!this.#isClosed && this.#isDue) await this.#next();
       this.#running = undefined;
     } catch (reason) {
@@ -86,8 +89,8 @@ export class Applier {
   }
 
   get #isDue(): boolean {
-    const isSomethingLater = this.#later[0] !== undefined && this.#later[0].at <= this.#applied;
-    return this.#snapshot !== undefined || isSomethingLater || this.#applied < this.#committed;
+    const hasDueCallback = this.#deferred[0] !== undefined && this.#deferred[0].at <= this.#applied;
+    return this.#snapshot !== undefined || hasDueCallback || this.#applied < this.#committed;
   }
 
   async #next(): Promise<void> {
@@ -100,22 +103,22 @@ export class Applier {
       this.#applied = snapshot.endOffset;
       return;
     }
-    const later = this.#later[0];
-    if (later !== undefined && later.at <= this.#applied) {
-      this.#later.shift();
-      await later.run();
+    const deferred = this.#deferred[0];
+    if (deferred !== undefined && deferred.at <= this.#applied) {
+      this.#deferred.shift();
+      await deferred.run();
       return;
     }
     const batches = await this.#read();
-    if (batches.length === 0) return invariant(this.#snapshot !== undefined, 'what is committed can be read');
+    if (batches.length === 0) return invariant(this.#snapshot !== undefined, 'committed records can be read');
     await listener.committed(batches);
     this.#applied = endOf(batches.at(-1)!);
   }
 
-  /** Nothing when a snapshot has taken the place of what was to be read. */
+  /** Returns no batches if a snapshot has replaced the range. */
   async #read(): Promise<readonly LogBatch[]> {
     let batches: readonly LogBatch[] = [];
-    await this.options.lane.run(async () => {
+    await this.options.queue.run(async () => {
       if (this.#snapshot !== undefined) return;
       batches = await this.options.storage.read(this.#applied, this.#committed, READ_BYTES_MAX);
     });

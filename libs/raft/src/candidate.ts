@@ -1,22 +1,23 @@
-import type { NodeId } from '@trunkline/kernel';
+import { backoffDelayMs, type NodeId } from '@trunkline/kernel';
 import type { RaftResponse, VoteRequest } from './messages.js';
 import type { Replica, Sent } from './replica.js';
 import { RoleState } from './role.js';
 import { fetchRequest } from './unattached.js';
 import { isSame, type ReplicaKey } from './voters.js';
 
-/** Exponents above this make no difference. */
+/** The limit of the backoff exponent. */
 const ATTEMPTS_MAX = 10;
 
 /**
- * Stands for election. First as prospective: would a majority vote for me? Nothing is promised and no epoch begins, so a
- * node that was cut off disturbs nobody when it returns (KIP-996). Then as candidate, in a new epoch, with its own vote.
+ * Runs an election. As a prospective, the replica requests pre-votes, which bind nobody and start no epoch, so a node
+ * that was partitioned away does not disrupt the quorum when it returns (KIP-996). As a candidate, it starts a new
+ * epoch and votes for itself.
  *
- * Votes count only from voters of its own newest set, by node and disk (C11, C16).
+ * Only votes from its latest voter set count. A voter is identified by node id and directory id.
  */
 export class Candidate extends RoleState {
   readonly #votes = new Map<NodeId, boolean>();
-  readonly #askAtMs = new Map<NodeId, number>();
+  readonly #retryAtMs = new Map<NodeId, number>();
   #endsAtMs: number;
   #isLost = false;
 
@@ -25,18 +26,18 @@ export class Candidate extends RoleState {
     readonly kind: 'prospective' | 'candidate',
   ) {
     super(replica);
-    this.#endsAtMs = replica.nowMs + replica.patienceMs();
+    this.#endsAtMs = replica.nowMs + replica.electionWaitMs();
   }
 
   override get wakeAtMs(): number {
-    return Math.min(this.#endsAtMs, ...this.#askAtMs.values());
+    return Math.min(this.#endsAtMs, ...this.#retryAtMs.values());
   }
 
   override start(): void {
     if (this.replica.isVoter) this.#votes.set(this.replica.self.id, true);
     if (this.#count(true) >= this.replica.outline.voters.majority) return this.#win();
-    for (const voter of this.replica.otherVoters()) this.#ask(voter);
-    this.#lookForLeader();
+    for (const voter of this.replica.otherVoters()) this.#requestVote(voter);
+    this.#probeFormerLeader();
   }
 
   override tick(): void {
@@ -46,15 +47,15 @@ export class Candidate extends RoleState {
       return transitions.prospective();
     }
     for (const voter of this.replica.otherVoters()) {
-      if ((this.#askAtMs.get(voter.id) ?? Number.POSITIVE_INFINITY) <= nowMs) this.#ask(voter);
+      if ((this.#retryAtMs.get(voter.id) ?? Number.POSITIVE_INFINITY) <= nowMs) this.#requestVote(voter);
     }
   }
 
-  override excuse(untilMs: number): void {
+  override extendTimeouts(untilMs: number): void {
     this.#endsAtMs = Math.max(this.#endsAtMs, untilMs);
   }
 
-  override answered({ request }: Sent, response: RaftResponse): void {
+  override onResponse({ request }: Sent, response: RaftResponse): void {
     if (request.api !== 'vote' || response.api !== 'vote' || this.#isLost) return;
     const { outline } = this.replica;
     if (!outline.voters.has({ id: request.voterId, directoryId: request.voterDirectoryId })) return;
@@ -63,25 +64,26 @@ export class Candidate extends RoleState {
     if (outline.voters.size - this.#count(false) < outline.voters.majority) this.#lose();
   }
 
-  override unanswered({ request }: Sent, _refused: boolean): void {
+  override onNoResponse({ request }: Sent, _refused: boolean): void {
     if (request.api !== 'vote' || this.#isLost) return;
-    this.#askAtMs.set(request.voterId, this.replica.nowMs + this.replica.config.retryBackoffMs);
+    this.#retryAtMs.set(request.voterId, this.replica.nowMs + this.replica.config.retryBackoffMs);
   }
 
   /**
-   * Whoever is led by a node that its own voters do not name (they were changed without it) never hears of it by asking
-   * them: what others say of a leader that was lost is not taken, and the leader itself sends nothing to who is no voter.
+   * Fetches directly from the last known leader if that leader is not in this replica's voter set, which then is
+   * outdated. There is no other way back to it: reports from other voters about a lost leader are ignored, and the
+   * leader does not contact non-voters.
    */
-  #lookForLeader(): void {
+  #probeFormerLeader(): void {
     const { hard, outline, self } = this.replica;
     if (this.kind === 'candidate' || hard.leaderId === undefined || hard.leaderId === self.id) return;
     if (outline.voters.byId(hard.leaderId) !== undefined) return;
     this.replica.send(this.replica.peerOf(hard.leaderId), fetchRequest(this.replica, 0));
   }
 
-  #ask(voter: ReplicaKey): void {
+  #requestVote(voter: ReplicaKey): void {
     const { config, self, epoch, outline } = this.replica;
-    this.#askAtMs.delete(voter.id);
+    this.#retryAtMs.delete(voter.id);
     const request: VoteRequest = {
       api: 'vote',
       clusterId: config.clusterId,
@@ -104,16 +106,17 @@ export class Candidate extends RoleState {
     transitions.lead(granting.map(({ id, directoryId }) => ({ id, directoryId })));
   }
 
-  /** A majority has refused: another try, later each time, so that two candidates do not meet for ever. */
+  /**
+   * A majority has rejected it. It retries after a random, growing backoff, so that two candidates do not keep
+   * colliding.
+   */
   #lose(): void {
     const { nowMs, config, attempts } = this.replica;
     this.#isLost = true;
-    this.#askAtMs.clear();
-    const longest = Math.min(
-      config.electionBackoffMaxMs,
-      config.electionTimeoutMs * 2 ** Math.min(attempts, ATTEMPTS_MAX),
-    );
-    this.#endsAtMs = nowMs + 1 + config.random.below(Math.ceil(longest));
+    this.#retryAtMs.clear();
+    const policy = { initialMs: config.electionTimeoutMs, maxMs: config.electionBackoffMaxMs };
+    const maxBackoffMs = backoffDelayMs(policy, Math.min(attempts, ATTEMPTS_MAX) + 1);
+    this.#endsAtMs = nowMs + 1 + config.random.below(Math.ceil(maxBackoffMs));
   }
 
   #count(granted: boolean): number {
@@ -123,7 +126,7 @@ export class Candidate extends RoleState {
   }
 }
 
-/** The order in which a leader that goes would have others stand, and this replica's place in it; -1: not named. */
-export function placeAmong(preferred: readonly ReplicaKey[], self: ReplicaKey): number {
+/** Returns this replica's position among a resigning leader's preferred successors, or -1 if it is not listed. */
+export function successorRank(preferred: readonly ReplicaKey[], self: ReplicaKey): number {
   return preferred.findIndex((candidate) => isSame(candidate, self));
 }

@@ -1,41 +1,50 @@
 import { ApiError, type Random } from '@trunkline/kernel';
 import type { Endpoint, Peer, ReplicaKey, Voter } from './voters.js';
 
-/** How a replica behaves. Times in milliseconds. */
+/** The configuration of a replica. Times are in milliseconds. */
 export interface RaftConfig {
   readonly clusterId: string;
   /** This replica. */
   readonly self: ReplicaKey;
-  /** Where this node listens for the quorum; told to others with its reign and with UpdateRaftVoter. */
+  /** This node's quorum listeners. They are sent to others in BeginQuorumEpoch and UpdateRaftVoter. */
   readonly endpoints: readonly Endpoint[];
-  /** The first voters, all with their directory ids; they count until the log or a snapshot names others. Empty for a node that joins later. */
+  /**
+   * The initial voters with their directory ids. They apply until the log or a snapshot names others. Empty for a node
+   * that joins later.
+   */
   readonly initialVoters: readonly Voter[];
-  /** Whom a node that knows no leader asks for one: controller.quorum.bootstrap.servers. Ids may be made up, below -1. */
+  /** controller.quorum.bootstrap.servers: the nodes to query for the leader. Their ids may be placeholders below -1. */
   readonly bootstrapPeers: readonly Peer[];
   readonly random: Random;
-  /** Without a leader for so long, and up to twice as long: an election. controller.quorum.election.timeout.ms */
+  /** controller.quorum.election.timeout.ms: a voter without a leader starts an election after one to two times this. */
   readonly electionTimeoutMs: number;
-  /** Longest wait between two elections of one candidate: controller.quorum.election.backoff.max.ms */
+  /** controller.quorum.election.backoff.max.ms: the maximum backoff between two elections of one candidate. */
   readonly electionBackoffMaxMs: number;
-  /** No answer from the leader for so long: a follower stands for election. A leader that hears no majority for 1.5 times as long resigns. controller.quorum.fetch.timeout.ms */
+  /**
+   * controller.quorum.fetch.timeout.ms: a follower starts an election after this long without a response from the
+   * leader. A leader resigns after 1.5 times this without fetches from a majority.
+   */
   readonly fetchTimeoutMs: number;
-  /** A leader parks a fetch so long when there is nothing new. Well below `fetchTimeoutMs`, as it is the heartbeat. */
+  /**
+   * How long a leader parks a fetch when there is no new data. Fetches are the heartbeat, so keep it well below
+   * `fetchTimeoutMs`.
+   */
   readonly fetchMaxWaitMs: number;
-  /** A request without an answer for so long is asked again: controller.quorum.request.timeout.ms */
+  /** controller.quorum.request.timeout.ms: a request without a response is retried after this long. */
   readonly requestTimeoutMs: number;
-  /** Wait before asking again: controller.quorum.retry.backoff.ms */
+  /** controller.quorum.retry.backoff.ms: the delay before a retry. */
   readonly retryBackoffMs: number;
-  /** A leader that hands over waits so long at most for what it has appended to be committed. */
+  /** How long a resigning leader waits at most for its appended records to be committed. */
   readonly resignWaitMsMax: number;
-  /** Bytes of one answer to a fetch, of log or snapshot; a single larger batch passes. */
+  /** Maximum size of a Fetch or FetchSnapshot response. A single larger batch is still sent. */
   readonly fetchBytesMax: number;
-  /** Bytes of proposals that are appended and not committed; more are refused (C25). */
+  /** Maximum bytes of uncommitted proposals. Further proposals are rejected. */
   readonly uncommittedBytesMax: number;
-  /** Replicas without a vote that a leader keeps in mind, and whose fetches it parks. */
+  /** Maximum number of observers whose progress a leader tracks and whose fetches it parks. */
   readonly observersMax: number;
 }
 
-/** What may be left out of a {@link RaftConfig}. */
+/** The defaults of {@link RaftConfig}. */
 export const RAFT_DEFAULTS = {
   endpoints: [],
   initialVoters: [],
@@ -54,25 +63,25 @@ export const RAFT_DEFAULTS = {
 
 export type RaftOptions = Pick<RaftConfig, 'clusterId' | 'self' | 'random'> & Partial<RaftConfig>;
 
-/** Fills in the defaults and checks. Throws ApiError INVALID_CONFIG in a sentence. */
+/** Applies the defaults and validates the result. Throws an ApiError with code INVALID_CONFIG. */
 export function raftConfig(options: RaftOptions): RaftConfig {
   const config: RaftConfig = Object.freeze({ ...RAFT_DEFAULTS, ...options });
-  const refuse = (why: string): never => {
-    throw new ApiError('INVALID_CONFIG', why);
+  const reject = (message: string): never => {
+    throw new ApiError('INVALID_CONFIG', message);
   };
-  if (config.clusterId === '') refuse('the cluster id is empty: format the directory first');
+  if (config.clusterId === '') reject('the cluster id is empty: format the directory first');
   for (const [name, value] of Object.entries(config)) {
-    if (typeof value === 'number' && !(value > 0)) refuse(`${name} is ${value}, and must be above 0`);
+    if (typeof value === 'number' && !(value > 0)) reject(`${name} must be greater than 0, got ${value}`);
   }
   if (config.fetchMaxWaitMs * 2 > config.fetchTimeoutMs) {
-    refuse(
+    reject(
       `fetchMaxWaitMs (${config.fetchMaxWaitMs}) must be at most half of fetchTimeoutMs (${config.fetchTimeoutMs})`,
     );
   }
   if (config.fetchMaxWaitMs >= config.requestTimeoutMs) {
-    refuse(`fetchMaxWaitMs (${config.fetchMaxWaitMs}) must be below requestTimeoutMs (${config.requestTimeoutMs})`);
+    reject(`fetchMaxWaitMs (${config.fetchMaxWaitMs}) must be below requestTimeoutMs (${config.requestTimeoutMs})`);
   }
   const ids = config.initialVoters.map(({ id }) => id);
-  if (new Set(ids).size < ids.length) refuse(`the initial voters name a node twice: ${ids.join(', ')}`);
+  if (new Set(ids).size < ids.length) reject(`the initial voters contain a duplicate node id: ${ids.join(', ')}`);
   return config;
 }

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../test/script.js';
 
 describe('a disk', () => {
-  it('that is slow delays what is said of it, and nothing else: a majority without it commits', () => {
+  it('that is slow on the leader does not delay the commit if a majority syncs without it', () => {
     expect(
       play(`
         voters 1 2 3
@@ -24,10 +24,10 @@ describe('a disk', () => {
        2 -> 1 fetch 3/e1
        3 appends 2:hello
        3 -> 1 fetch 3/e1
-       1 -> 2 nothing new, committed 3
-       1 -> 3 nothing new, committed 3
+       1 -> 2 no records, committed 3
+       1 -> 3 no records, committed 3
        1 commits up to 3
-       1 says of the proposal at 2: NONE
+       1 completes the proposal at 2: NONE
        2 -> 1 fetch 3/e1
        2 commits up to 3
        3 -> 1 fetch 3/e1
@@ -36,7 +36,7 @@ describe('a disk', () => {
     `);
   });
 
-  it('of a follower that is slow is waited for before the follower asks for more', () => {
+  it('that is slow on a follower delays its next fetch until the sync completes', () => {
     expect(
       play(`
         voters 1 2 3
@@ -62,15 +62,15 @@ describe('a disk', () => {
      > synced 3
        3 -> 1 fetch 3/e1
      > settle
-       1 -> 3 nothing new, committed 3
+       1 -> 3 no records, committed 3
        1 commits up to 3
-       1 says of the proposal at 2: NONE
+       1 completes the proposal at 2: NONE
        3 -> 1 fetch 3/e1
        3 commits up to 3"
     `);
   });
 
-  it('that is slow on every follower: the leader takes so much that is not committed, and no more (C25)', () => {
+  it('that is slow on every follower makes the leader reject proposals beyond the uncommitted limit', () => {
     expect(
       play(`
         uncommitted-bytes 10
@@ -99,7 +99,7 @@ describe('a disk', () => {
        1 -> 2 2:seven77, committed 2
        1 -> 3 2:seven77, committed 2
      > propose 1 four
-       1 says of the proposal: THROTTLING_QUOTA_EXCEEDED
+       1 completes the proposal: THROTTLING_QUOTA_EXCEEDED
      > propose 1 two
        1 appends 3:two
      > quietly settle
@@ -110,7 +110,7 @@ describe('a disk', () => {
        1 appends 4:larger-than-ten
        1 -> 2 4:larger-than-ten, committed 4
      > propose 1 x
-       1 says of the proposal: THROTTLING_QUOTA_EXCEEDED
+       1 completes the proposal: THROTTLING_QUOTA_EXCEEDED
      > quietly settle
      > propose 1 x
        1 appends 5:x
@@ -118,7 +118,7 @@ describe('a disk', () => {
     `);
   });
 
-  it('that stands still for seconds on every follower costs the leader nothing but time', () => {
+  it('that stalls for seconds on every follower delays commits but causes no election', () => {
     expect(
       play(`
         voters 1 2 3
@@ -143,10 +143,10 @@ describe('a disk', () => {
        1 -> 3 2:hello, committed 2
      > quietly settle
      > elapse 300
-       2 -> 1 i live, and have 2/e1
-       1 -> 2 nothing new, committed 2
-       3 -> 1 i live, and have 2/e1
-       1 -> 3 nothing new, committed 2
+       2 -> 1 keep-alive 2/e1
+       1 -> 2 no records, committed 2
+       3 -> 1 keep-alive 2/e1
+       1 -> 3 no records, committed 2
      > quietly elapse 5000
      > roles
        1: leader e1, committed 2
@@ -155,15 +155,15 @@ describe('a disk', () => {
      > synced 3
        3 -> 1 fetch 3/e1
      > settle
-       1 -> 3 nothing new, committed 3
+       1 -> 3 no records, committed 3
        1 commits up to 3
-       1 says of the proposal at 2: NONE
+       1 completes the proposal at 2: NONE
        3 -> 1 fetch 3/e1
        3 commits up to 3"
     `);
   });
 
-  it('that is blank and has the name of the one before helps nobody to forget what was committed', () => {
+  it('that was wiped and reuses its directory id cannot elect a leader that lacks committed records', () => {
     expect(
       play(`
         voters 1 2 3
@@ -199,8 +199,8 @@ describe('a disk', () => {
        2: prospective e1, committed 0
        3: prospective e1, committed 2
      > start 1
-       1 -> 2 i lead e1 no more, try 2 3
-       1 -> 3 i lead e1 no more, try 2 3
+       1 -> 2 end-epoch e1, successors 2 3
+       1 -> 3 end-epoch e1, successors 2 3
        1 is resigned e1
      > quietly elapse 3000
      > roles
@@ -214,7 +214,7 @@ describe('a disk', () => {
     `);
   });
 
-  it('that has lost what it acknowledged keeps its replica from voting until it has caught up', () => {
+  it('that has lost acknowledged records keeps its replica from voting until it has caught up', () => {
     expect(
       play(`
         voters 1 2 3
@@ -247,8 +247,8 @@ describe('a disk', () => {
        2: prospective e1, committed 3
        3: unattached e1, committed 0
      > start 1
-       1 -> 2 i lead e1 no more, try 2 3
-       1 -> 3 i lead e1 no more, try 2 3
+       1 -> 2 end-epoch e1, successors 2 3
+       1 -> 3 end-epoch e1, successors 2 3
        1 is resigned e1
      > quietly elapse 3000
      > roles
@@ -259,8 +259,8 @@ describe('a disk', () => {
   });
 });
 
-describe('a voter that is alone', () => {
-  it('leads at once, and commits what is on its disk', () => {
+describe('a single voter', () => {
+  it('leads immediately, and commits what it has synced', () => {
     expect(
       play(`
         voters 1
@@ -283,7 +283,7 @@ describe('a voter that is alone', () => {
        1 appends 2:hello
      > synced 1
        1 commits up to 3
-       1 says of the proposal at 2: NONE
+       1 completes the proposal at 2: NONE
      > crash 1
      > start 1
        1 persists e2 vote 1 leader 1
@@ -298,7 +298,7 @@ describe('a voter that is alone', () => {
     `);
   });
 
-  it('takes others in', () => {
+  it('can add other voters', () => {
     expect(
       play(`
         voters 1
@@ -319,7 +319,7 @@ describe('a voter that is alone', () => {
      > quietly elapse 400
      > add 1 2
      > settle
-       1 -> 2 FENCED_LEADER_EPOCH, 1 leads e1
+       1 -> 2 FENCED_LEADER_EPOCH, 1 is leader in e1
        2 persists e1 leader 1
        2 -> 1 fetch 0/e0
        2 is follower of 1 e1
@@ -331,8 +331,8 @@ describe('a voter that is alone', () => {
        1 -> 2 2:voters 1+2, committed 2
        2 appends 2:voters 1+2
        2 -> 1 fetch 3/e1
-       1 answers add voter 2: ok
-       1 -> 2 nothing new, committed 3
+       1 responds to add voter 2: ok
+       1 -> 2 no records, committed 3
        1 commits up to 3
        2 -> 1 fetch 3/e1
        2 commits up to 3

@@ -4,102 +4,111 @@ import type { LogBatch, SnapshotId } from './log-batch.js';
 import type { RaftErrorCode, RaftRequest, RaftResponse } from './messages.js';
 import type { Peer, Voter } from './voters.js';
 
-/** What a replica is at the moment. An observer has no vote: it follows, or looks for somebody to follow. */
+/** The current role of a replica. An observer has no vote, and is either a follower or unattached. */
 export type RoleKind = 'unattached' | 'prospective' | 'candidate' | 'leader' | 'follower' | 'resigned';
 
-/** A change of who leads, for whoever wants to know. */
+/** A replica's role and its view of the leader. */
 export interface Role {
   readonly kind: RoleKind;
   readonly epoch: Epoch;
   readonly leaderId: NodeId | undefined;
   /**
-   * This replica leads, and the first record of its reign is committed: all that was ever committed has been handed over
-   * before this, and decisions may rest on it (C4, C29). Only with `leader`.
+   * True if this replica is the leader and the first record of its epoch is committed. Every record that was ever
+   * committed has been passed to the listener by then, so decisions may rely on its state.
    */
   readonly isReady: boolean;
 }
 
-/** What must be on disk, and is said to be there by the input `stable`. It names an epoch twice for a reason: C6. */
+/**
+ * A log position to sync, which the `stable` input later confirms. It carries the replica's epoch as well as the
+ * record's, because a record can be truncated and appended again while a sync is in flight.
+ */
 export interface StableMark {
   readonly endOffset: Offset;
-  /** Of the last record before `endOffset`. */
+  /** The epoch of the last record before `endOffset`. */
   readonly lastEpoch: Epoch;
-  /** The replica's own when it was asked for. */
+  /** The replica's epoch when it requested the sync. */
   readonly epoch: Epoch;
 }
 
-/** A request to another node. Its answer comes back as an input with the same `correlation`, or `unanswered`. */
+/**
+ * A request to another node. The result comes back as a `response` or `unanswered` input with the same `correlation`.
+ */
 export interface Outgoing {
   readonly to: Peer;
   readonly correlation: number;
   readonly request: RaftRequest;
 }
 
-/** An answer to whoever brought the request with this ticket. */
+/** The response to the inbound request with this ticket. */
 export interface Answer {
   readonly ticket: number;
   readonly response: RaftResponse;
-  /** Put the records of this range into the FetchResponse: whole batches, at least one. */
+  /** The host adds the records of this range to the FetchResponse: complete batches, at least one. */
   readonly readLog?: { readonly from: Offset; readonly until: Offset; readonly bytesMax: number };
-  /** Put these bytes into the FetchSnapshotResponse. */
+  /** The host adds these bytes to the FetchSnapshotResponse. */
   readonly readSnapshot?: { readonly id: SnapshotId; readonly position: number; readonly bytesMax: number };
 }
 
-/** What became of a proposal. */
+/** The outcome of a proposal. */
 export interface Settled {
   readonly ticket: number;
   /**
-   * NONE: committed. NOT_LEADER_OR_FOLLOWER: not taken, or taken and then another leader came, so that it may be
-   * committed or not (`baseOffset` tells which of both). THROTTLING_QUOTA_EXCEEDED: too much is uncommitted already.
+   * NONE: committed. NOT_LEADER_OR_FOLLOWER: either not appended, or appended before a leader change, in which case it
+   * may still be committed; `baseOffset` tells the two apart. THROTTLING_QUOTA_EXCEEDED: too many bytes are
+   * uncommitted.
    */
   readonly errorCode: RaftErrorCode;
-  /** -1: not taken. */
+  /** -1 if the proposal was not appended. */
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
 }
 
-/** What a step wants done, in this order. Each line waits for the one before it. */
+/** The effects of a step. The host performs them in the numbered order, each after the previous one has completed. */
 export interface Effects {
-  /** 1. On disk first, synced. */
+  /** 1. Write and sync the hard state. */
   readonly persist?: HardState;
-  /** 2. Cut the log off here, durably. */
+  /** 2. Durably truncate the log to this offset. */
   readonly truncateTo?: Offset;
-  /** 2. Add to a snapshot that is being fetched. At position 0 it begins anew. */
+  /** 2. Append to the snapshot that is being fetched. Position 0 starts it again. */
   readonly snapshotChunk?: { readonly id: SnapshotId; readonly position: number; readonly bytes: Uint8Array };
   /**
-   * 2. It is whole. Check it, make it durable, and let the log begin, empty, at its end. The **next** input must be
-   * `snapshot-installed` or `snapshot-refused`.
+   * 2. The fetched snapshot is complete: verify it, make it durable and restart the log, empty, at its end offset. The
+   * **next** input must be `snapshot-installed` or `snapshot-refused`.
    */
   readonly installSnapshot?: SnapshotId;
-  /** 2. Append, so that it can be read. It may reach the disk later. */
+  /** 2. Append the batches so that they can be read. They may be synced later. */
   readonly append?: readonly LogBatch[];
-  /** 2. Let go of the log below the end of this snapshot, and of older snapshots. May be done at leisure. */
+  /** 2. Discard the log below this snapshot's end offset, and older snapshots. This may happen in the background. */
   readonly startAt?: SnapshotId;
-  /** 3. Only then these. Both may be lost. */
+  /** 3. Send the requests and responses. Either may be lost. */
   readonly send: readonly Outgoing[];
   readonly answers: readonly Answer[];
-  /** 4. All below it is committed, and may be replayed. */
+  /** 4. Every record below this offset is committed and may be applied. */
   readonly committedTo?: Offset;
   readonly settled: readonly Settled[];
-  /** 5. Tell who wants to know. */
+  /** 5. Report the new role to the listener. */
   readonly role?: Role;
-  /** 6. Beside all that, behind the append: sync the log, then say `stable` with this mark. A newer mark replaces it. */
+  /**
+   * 6. After the append, sync the log in the background, then pass in `stable` with this mark. A newer mark replaces
+   * it.
+   */
   readonly sync?: StableMark;
-  /** When a `tick` is due; Infinity when never. Milliseconds of the clock that `step` is given. */
+  /** When the next `tick` is due, on the clock that `step` is given. Infinity if none is. */
   readonly wakeAtMs: number;
 }
 
 export type Input =
   /** Time has passed. */
   | { readonly kind: 'tick' }
-  /** Somebody asks. The answer carries the ticket; it may come many steps later. */
+  /** An inbound request. Its response carries the same ticket and may come many steps later. */
   | { readonly kind: 'request'; readonly ticket: number; readonly request: RaftRequest }
   | { readonly kind: 'response'; readonly correlation: number; readonly response: RaftResponse }
-  /** No answer will come. `refused`: nobody listens there, so the process is gone and not merely silent. */
+  /** An outbound request failed. `refused` means the connection was refused, so the peer is down, not just slow. */
   | { readonly kind: 'unanswered'; readonly correlation: number; readonly refused: boolean }
   /**
-   * Append this in `epoch`, if this replica leads it (C23). Atomic: all of it is committed, or nothing. Its end is told
-   * as `settled`.
+   * Appends a batch if this replica is the leader of `epoch`. The batch is committed atomically. Its outcome is
+   * reported in `settled`.
    */
   | {
       readonly kind: 'propose';
@@ -108,14 +117,16 @@ export type Input =
       readonly count: number;
       readonly bytes: Uint8Array;
     }
-  /** The log is on disk up to a mark that was asked for. */
+  /** The log is synced up to a mark that an earlier step requested. */
   | ({ readonly kind: 'stable' } & StableMark)
   /** A snapshot of committed state is on disk: see {@link Raft.snapshotIdAt} and {@link Raft.votersAt}. */
   | { readonly kind: 'snapshot-taken'; readonly id: SnapshotId }
   | { readonly kind: 'snapshot-installed'; readonly id: SnapshotId; readonly voters: readonly Voter[] }
-  /** What was fetched is no sound snapshot: it is fetched again. */
+  /** The fetched snapshot is corrupt and must be fetched again. */
   | { readonly kind: 'snapshot-refused'; readonly id: SnapshotId }
-  /** Its log is empty because it never took part: see `RaftStatus.mayHaveForgotten`. */
+  /** Confirms that the log is empty because the replica is new. See `RaftStatus.mayHaveForgotten`. */
   | { readonly kind: 'is-new' }
-  /** Hand over the lead: take no more, let what is there be committed, and name a successor. Nothing when not leading. */
+  /**
+   * Hands over leadership: rejects new proposals, waits for pending ones and names successors. Ignored by non-leaders.
+   */
   | { readonly kind: 'resign' };

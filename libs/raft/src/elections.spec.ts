@@ -2,11 +2,11 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../test/script.js';
 
 /**
- * Stories. Each line behind `>` is what happens, the lines below it what the nodes make of it. Voters 1, 2, 3: the lower
- * the id, the sooner it stands. `quietly` leaves out what is told elsewhere.
+ * These tests are scripts with transcripts. A line that starts with `>` is a command, and the lines below it are what
+ * the nodes do in response. A voter with a lower id times out sooner. `quietly` omits the output of a command.
  */
 describe('three voters', () => {
-  it('elect the first that stands, and copy what it is given', () => {
+  it('elect the first candidate, and replicate its proposals', () => {
     expect(
       play(`
         voters 1 2 3
@@ -18,8 +18,8 @@ describe('three voters', () => {
     ).toMatchInlineSnapshot(`
      "> voters 1 2 3
      > elapse 400
-       1 -> 2 would you vote e0 log 0/e0
-       1 -> 3 would you vote e0 log 0/e0
+       1 -> 2 pre-vote e0 log 0/e0
+       1 -> 3 pre-vote e0 log 0/e0
        1 is prospective e0
        2 -> 1 yes
        3 -> 1 yes
@@ -34,8 +34,8 @@ describe('three voters', () => {
        3 -> 1 yes
        3 is unattached e1
        1 persists e1 vote 1 leader 1
-       1 -> 2 i lead e1
-       1 -> 3 i lead e1
+       1 -> 2 begin-epoch e1
+       1 -> 3 begin-epoch e1
        1 is leader e1
        2 persists e1 vote 1 leader 1
        2 -> 1 fetch 0/e0
@@ -52,10 +52,10 @@ describe('three voters', () => {
        2 -> 1 fetch 2/e1
        3 appends 0:leader 1 1:voters 1+2+3
        3 -> 1 fetch 2/e1
-       1 -> 2 nothing new, committed 2
+       1 -> 2 no records, committed 2
        1 commits up to 2
        1 is leader e1, ready
-       1 -> 3 nothing new, committed 2
+       1 -> 3 no records, committed 2
        2 -> 1 fetch 2/e1
        2 commits up to 2
        3 -> 1 fetch 2/e1
@@ -69,10 +69,10 @@ describe('three voters', () => {
        2 -> 1 fetch 3/e1
        3 appends 2:hello
        3 -> 1 fetch 3/e1
-       1 -> 2 nothing new, committed 3
+       1 -> 2 no records, committed 3
        1 commits up to 3
-       1 says of the proposal at 2: NONE
-       1 -> 3 nothing new, committed 3
+       1 completes the proposal at 2: NONE
+       1 -> 3 no records, committed 3
        2 -> 1 fetch 3/e1
        2 commits up to 3
        3 -> 1 fetch 3/e1
@@ -88,14 +88,14 @@ describe('three voters', () => {
     `);
   });
 
-  it('elect nobody in a split vote, and somebody in the next', () => {
+  it('elect no leader in a split vote, and one in the next election', () => {
     expect(
       play(`
         voters 1 2 3
         cut 1 3
         cut 2 3
-        stand 1
-        stand 2
+        timeout 1
+        timeout 2
         deliver
         deliver
         deliver
@@ -109,13 +109,13 @@ describe('three voters', () => {
      "> voters 1 2 3
      > cut 1 3
      > cut 2 3
-     > stand 1
-       1 -> 2 would you vote e0 log 0/e0
-       1 -> 3 would you vote e0 log 0/e0
+     > timeout 1
+       1 -> 2 pre-vote e0 log 0/e0
+       1 -> 3 pre-vote e0 log 0/e0
        1 is prospective e0
-     > stand 2
-       2 -> 1 would you vote e0 log 0/e0
-       2 -> 3 would you vote e0 log 0/e0
+     > timeout 2
+       2 -> 1 pre-vote e0 log 0/e0
+       2 -> 3 pre-vote e0 log 0/e0
        2 is prospective e0
      > deliver
        2 -> 1 yes
@@ -130,8 +130,8 @@ describe('three voters', () => {
        2 -> 3 vote e1 log 0/e0
        2 is candidate e1
      > deliver
-       2 -> 1 no, nobody leads e1
-       1 -> 2 no, nobody leads e1
+       2 -> 1 no, no leader in e1
+       1 -> 2 no, no leader in e1
      > deliver
      > quietly elapse 2000
      > roles
@@ -147,7 +147,7 @@ describe('three voters', () => {
     `);
   });
 
-  it('go on without their leader, and lose nothing that was committed', () => {
+  it('replace a crashed leader without losing committed records', () => {
     expect(
       play(`
         voters 1 2 3
@@ -171,12 +171,12 @@ describe('three voters', () => {
      > elapse 1400
        2 -> 1 fetch 3/e1
        3 -> 1 fetch 3/e1
-       2 -> 1 would you vote e1 log 3/e1
-       2 -> 3 would you vote e1 log 3/e1
+       2 -> 1 pre-vote e1 log 3/e1
+       2 -> 3 pre-vote e1 log 3/e1
        2 is prospective e1
-       3 -> 2 no, 1 leads e1
-       3 -> 1 would you vote e1 log 3/e1
-       3 -> 2 would you vote e1 log 3/e1
+       3 -> 2 no, 1 is leader in e1
+       3 -> 1 pre-vote e1 log 3/e1
+       3 -> 2 pre-vote e1 log 3/e1
        3 is prospective e1
        2 -> 3 yes
        3 persists e2 vote 3
@@ -188,8 +188,8 @@ describe('three voters', () => {
        2 is unattached e2
        3 persists e2 vote 3 leader 3
        3 appends 3:leader 3
-       3 -> 1 i lead e2
-       3 -> 2 i lead e2
+       3 -> 1 begin-epoch e2
+       3 -> 2 begin-epoch e2
        3 is leader e2
        2 persists e2 vote 3 leader 3
        2 -> 3 fetch 3/e1
@@ -198,20 +198,20 @@ describe('three voters', () => {
        3 -> 2 3:leader 3, committed -1
        2 appends 3:leader 3
        2 -> 3 fetch 4/e2
-       3 -> 2 nothing new, committed 4
+       3 -> 2 no records, committed 4
        3 commits up to 4
        3 is leader e2, ready
        2 -> 3 fetch 4/e2
        2 commits up to 4
-       3 -> 2 nothing new, committed 4
+       3 -> 2 no records, committed 4
        2 -> 3 fetch 4/e2
      > propose 3 more
        3 appends 4:more
        3 -> 2 4:more, committed 4
      > quietly settle
      > start 1
-       1 -> 2 i lead e1 no more, try 2 3
-       1 -> 3 i lead e1 no more, try 2 3
+       1 -> 2 end-epoch e1, successors 2 3
+       1 -> 3 end-epoch e1, successors 2 3
        1 is resigned e1
      > quietly elapse 500
      > logs
@@ -225,7 +225,7 @@ describe('three voters', () => {
     `);
   });
 
-  it('do not wait for a leader whose process is gone: nobody listens there', () => {
+  it('do not wait for the fetch timeout when the leader refuses connections', () => {
     expect(
       play(`
         voters 1 2 3
@@ -244,8 +244,8 @@ describe('three voters', () => {
        3 -> 1 fetch 2/e1
        2 -> 1 fetch 2/e1
        3 -> 1 fetch 2/e1
-       2 -> 1 would you vote e1 log 2/e1
-       2 -> 3 would you vote e1 log 2/e1
+       2 -> 1 pre-vote e1 log 2/e1
+       2 -> 3 pre-vote e1 log 2/e1
        2 is prospective e1
        3 -> 2 yes
        2 persists e2 vote 2
@@ -257,8 +257,8 @@ describe('three voters', () => {
        3 is unattached e2
        2 persists e2 vote 2 leader 2
        2 appends 2:leader 2
-       2 -> 1 i lead e2
-       2 -> 3 i lead e2
+       2 -> 1 begin-epoch e2
+       2 -> 3 begin-epoch e2
        2 is leader e2
        3 persists e2 vote 2 leader 2
        3 -> 2 fetch 2/e1
@@ -267,7 +267,7 @@ describe('three voters', () => {
        2 -> 3 2:leader 2, committed -1
        3 appends 2:leader 2
        3 -> 2 fetch 3/e2
-       2 -> 3 nothing new, committed 3
+       2 -> 3 no records, committed 3
        2 commits up to 3
        2 is leader e2, ready
        3 -> 2 fetch 3/e2
@@ -279,7 +279,7 @@ describe('three voters', () => {
     `);
   });
 
-  it('move the lead when the leader is asked to, at once and in order', () => {
+  it('elect a successor immediately when the leader resigns', () => {
     expect(
       play(`
         voters 1 2 3
@@ -292,14 +292,14 @@ describe('three voters', () => {
      "> voters 1 2 3
      > quietly elapse 400
      > resign 1
-       1 -> 2 i lead e1 no more, try 2 3
-       1 -> 3 i lead e1 no more, try 2 3
-       1 -> 2 NOT_LEADER_OR_FOLLOWER, nobody leads e1
-       1 -> 3 NOT_LEADER_OR_FOLLOWER, nobody leads e1
+       1 -> 2 end-epoch e1, successors 2 3
+       1 -> 3 end-epoch e1, successors 2 3
+       1 -> 2 NOT_LEADER_OR_FOLLOWER, no leader in e1
+       1 -> 3 NOT_LEADER_OR_FOLLOWER, no leader in e1
        1 is resigned e1
      > settle
-       2 -> 1 would you vote e1 log 2/e1
-       2 -> 3 would you vote e1 log 2/e1
+       2 -> 1 pre-vote e1 log 2/e1
+       2 -> 3 pre-vote e1 log 2/e1
        2 -> 1 ok
        2 is prospective e1
        3 -> 1 ok
@@ -318,8 +318,8 @@ describe('three voters', () => {
        3 is unattached e2
        2 persists e2 vote 2 leader 2
        2 appends 2:leader 2
-       2 -> 1 i lead e2
-       2 -> 3 i lead e2
+       2 -> 1 begin-epoch e2
+       2 -> 3 begin-epoch e2
        2 is leader e2
        1 persists e2 vote 2 leader 2
        1 -> 2 fetch 2/e1
@@ -335,10 +335,10 @@ describe('three voters', () => {
        1 -> 2 fetch 3/e2
        3 appends 2:leader 2
        3 -> 2 fetch 3/e2
-       2 -> 1 nothing new, committed 3
+       2 -> 1 no records, committed 3
        2 commits up to 3
        2 is leader e2, ready
-       2 -> 3 nothing new, committed 3
+       2 -> 3 no records, committed 3
        1 -> 2 fetch 3/e2
        1 commits up to 3
        3 -> 2 fetch 3/e2

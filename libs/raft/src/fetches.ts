@@ -1,6 +1,6 @@
 import { offset as toOffset, type Offset } from '@trunkline/kernel';
 import { NO_RECORDS, type FetchRequest, type FetchResponse, type RaftErrorCode } from './messages.js';
-import { nameOf, type ProgressTable } from './progress.js';
+import { keyOf, type ProgressTable } from './progress.js';
 import type { Replica } from './replica.js';
 
 interface Parked {
@@ -12,11 +12,11 @@ interface Parked {
 const UNKNOWN = toOffset(-1);
 
 /**
- * The fetches that a leader holds back until there is something to say: new records at once, not when they are
- * committed; a new high watermark at once, too, so that followers learn of commits without asking twice.
+ * The fetches that a leader parks until it has news. It responds as soon as records are appended, without waiting for
+ * their commit, and as soon as the high watermark advances, so that followers learn of commits without delay.
  */
 export class ParkedFetches {
-  /** One a replica: a newer one takes the place of an older (C22). */
+  /** At most one fetch per replica. A newer fetch replaces the older one, so a follower never has two in progress. */
   readonly #parked = new Map<string, Parked>();
 
   constructor(
@@ -31,64 +31,64 @@ export class ParkedFetches {
     return first;
   }
 
-  /** Takes a fetch of this epoch. True: the asker's offset counts. */
-  take(ticket: number, request: FetchRequest): void {
+  /** Handles a fetch from the current epoch. Its offset counts as an acknowledgement only if the logs match. */
+  handle(ticket: number, request: FetchRequest): void {
     const { outline, config, nowMs } = this.replica;
     const key = { id: request.replicaId, directoryId: request.replicaDirectoryId };
-    const name = nameOf(key);
-    const hasRoom = this.progress.heard(key);
-    // Its disk is slow. What it has acknowledged before stands, and so does a fetch that is parked.
-    if (request.maxBytes === NO_RECORDS) return this.replica.answer(ticket, this.#response('NONE'));
+    const name = keyOf(key);
+    const isTracked = this.progress.recordContact(key);
+    // A keep-alive from a follower with a slow disk. Its acknowledged offset and its parked fetch stay as they are.
+    if (request.maxBytes === NO_RECORDS) return this.replica.respond(ticket, this.#response('NONE'));
     const older = this.#parked.get(name);
-    if (older !== undefined) this.#answer(older);
+    if (older !== undefined) this.#respond(older);
     const fit = outline.fit(request.fetchOffset, request.lastFetchedEpoch);
     if (fit.kind === 'diverges') {
       const divergingEpoch = { epoch: fit.epoch, endOffset: fit.endOffset };
-      return this.replica.answer(ticket, { ...this.#response('NONE'), divergingEpoch });
+      return this.replica.respond(ticket, { ...this.#response('NONE'), divergingEpoch });
     }
     if (fit.kind === 'snapshot') {
-      return this.replica.answer(ticket, { ...this.#response('NONE'), snapshotId: fit.id });
+      return this.replica.respond(ticket, { ...this.#response('NONE'), snapshotId: fit.id });
     }
-    this.progress.fetched(key, request.fetchOffset);
-    const waitMs = hasRoom ? Math.min(request.maxWaitMs, config.fetchMaxWaitMs) : 0;
+    this.progress.recordFetch(key, request.fetchOffset);
+    const waitMs = isTracked ? Math.min(request.maxWaitMs, config.fetchMaxWaitMs) : 0;
     this.#parked.set(name, { ticket, request, untilMs: nowMs + waitMs });
   }
 
-  /** Answers those for whom there is something new, or whose time is up. At the end of a step, and no earlier. */
-  settle(): void {
+  /** Responds to the fetches that have new data or have timed out. Called only at the end of a step. */
+  afterStep(): void {
     const { nowMs, outline } = this.replica;
     for (const [name, parked] of this.#parked) {
       const { request, untilMs } = parked;
       const hasRecords = request.fetchOffset < outline.endOffset;
-      const hasCommitted = this.isReady() && this.#useful(request) > request.highWatermark;
+      const hasCommitted = this.isReady() && this.#highWatermarkFor(request) > request.highWatermark;
       if (!hasRecords && !hasCommitted && untilMs > nowMs) continue;
       this.#parked.delete(name);
-      this.#answer(parked);
+      this.#respond(parked);
     }
   }
 
-  /** Not a leader any more. */
+  /** Fails all parked fetches after the loss of leadership. */
   abandon(): void {
     for (const { ticket } of this.#parked.values()) {
-      this.replica.answer(ticket, this.#response('NOT_LEADER_OR_FOLLOWER'));
+      this.replica.respond(ticket, this.#response('NOT_LEADER_OR_FOLLOWER'));
     }
     this.#parked.clear();
   }
 
-  #useful({ fetchOffset }: FetchRequest): number {
+  #highWatermarkFor({ fetchOffset }: FetchRequest): number {
     return Math.min(this.replica.highWatermark, fetchOffset);
   }
 
-  #answer({ ticket, request }: Parked): void {
+  #respond({ ticket, request }: Parked): void {
     const { outline, config } = this.replica;
     const response = this.#response('NONE');
     const from = request.fetchOffset;
     const until = outline.endOffset;
-    if (from >= until) return this.replica.answer(ticket, response);
-    // The start may have moved past the asker while it was parked: it asks again, and hears of the snapshot.
-    if (from < outline.startOffset) return this.replica.answer(ticket, response);
+    if (from >= until) return this.replica.respond(ticket, response);
+    // The log start may have passed the fetch offset meanwhile. The follower's next fetch gets the snapshot id.
+    if (from < outline.startOffset) return this.replica.respond(ticket, response);
     const bytesMax = Math.min(request.maxBytes, config.fetchBytesMax);
-    this.replica.draft.answers.push({ ticket, response, readLog: { from, until, bytesMax } });
+    this.replica.effects.answers.push({ ticket, response, readLog: { from, until, bytesMax } });
   }
 
   #response(errorCode: RaftErrorCode): FetchResponse {
@@ -96,7 +96,7 @@ export class ParkedFetches {
   }
 }
 
-/** An answer to a fetch, without records. */
+/** Builds a fetch response without records. */
 export function fetchResponse(
   replica: Replica,
   errorCode: RaftErrorCode,

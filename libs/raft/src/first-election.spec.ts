@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { play } from '../test/script.js';
 
 describe('a new quorum', () => {
-  it('can elect its first leader again when that dies before anybody follows it, though a voter is away', () => {
+  it('re-elects its first leader if that crashes before it has a follower, even with one voter down', () => {
     expect(
       play(`
         voters 1 2 3
@@ -13,14 +13,14 @@ describe('a new quorum', () => {
         reformat 2
         quietly start 1
         quietly start 2
-        stand 1
+        timeout 1
         deliver
         deliver
         deliver
         deliver
         crash 1
         crash 2
-        lose
+        drop
         quietly start 1
         quietly start 2
         quietly elapse 2000
@@ -35,9 +35,9 @@ describe('a new quorum', () => {
      > reformat 2
      > quietly start 1
      > quietly start 2
-     > stand 1
-       1 -> 2 would you vote e0 log 0/e0
-       1 -> 3 would you vote e0 log 0/e0
+     > timeout 1
+       1 -> 2 pre-vote e0 log 0/e0
+       1 -> 3 pre-vote e0 log 0/e0
        1 is prospective e0
      > deliver
        2 -> 1 yes
@@ -52,12 +52,12 @@ describe('a new quorum', () => {
        2 is unattached e1
      > deliver
        1 persists e1 vote 1 leader 1
-       1 -> 2 i lead e1
-       1 -> 3 i lead e1
+       1 -> 2 begin-epoch e1
+       1 -> 3 begin-epoch e1
        1 is leader e1
      > crash 1
      > crash 2
-     > lose
+     > drop
      > quietly start 1
      > quietly start 2
      > quietly elapse 2000

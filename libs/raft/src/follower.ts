@@ -12,24 +12,25 @@ import { RoleState } from './role.js';
 import { fetchRequest } from './unattached.js';
 import { sameEndpoints, type Peer, type Voter } from './voters.js';
 
-/** Refusals in a row after which the leader's process is taken for gone. */
+/** The number of consecutive refused connections after which the leader is considered down. */
 const REFUSALS_MAX = 2;
 
 /**
- * Pulls the leader's log. One fetch at a time (C22), and the next only once what came is on disk: a fetch offset is the
- * acknowledgement of everything before it. While a disk is slow it says now and then that it lives, and takes nothing.
+ * Fetches the leader's log. Only one fetch is in flight, and the next is sent only once the received records are
+ * synced, because a fetch offset acknowledges everything before it. While its disk is slow, the follower sends
+ * keep-alives.
  */
 export class Follower extends RoleState {
   readonly kind = 'follower';
-  #standAtMs: number;
-  #askAtMs = Number.POSITIVE_INFINITY;
+  #electionAtMs: number;
+  #fetchAtMs = Number.POSITIVE_INFINITY;
   #hasFetched = false;
   #refusals = 0;
-  /** A fetch is on its way. */
-  #isAsking = false;
+  /** A fetch is in flight. */
+  #isFetching = false;
   #snapshot: { readonly id: SnapshotId; readonly position: number } | undefined;
   #isInstalling = false;
-  /** As the leader told it last; -1: it does not know yet. */
+  /** The high watermark from the leader's last response; -1 if the leader does not know it yet. */
   #leaderHighWatermark = -1;
   #updateAtMs = 0;
 
@@ -38,99 +39,103 @@ export class Follower extends RoleState {
     private readonly leader: Peer,
   ) {
     super(replica);
-    this.#standAtMs = this.#timeout();
+    this.#electionAtMs = this.#nextElectionAtMs();
   }
 
   override get wakeAtMs(): number {
-    return Math.min(this.#standAtMs, this.#askAtMs);
+    return Math.min(this.#electionAtMs, this.#fetchAtMs);
   }
 
   override start(): void {
-    this.#ask();
+    this.#fetch();
   }
 
   override tick(): void {
-    const { nowMs, transitions, epoch, mayStand, isAllOnDisk } = this.replica;
-    if (this.#standAtMs <= nowMs) return mayStand ? transitions.prospective() : transitions.unattached(epoch);
-    if (this.#askAtMs > nowMs) return;
-    if (isAllOnDisk) this.#ask();
-    else this.#greet();
+    const { nowMs, transitions, epoch, canStartElection, isSynced } = this.replica;
+    if (this.#electionAtMs <= nowMs)
+      return canStartElection ? transitions.prospective() : transitions.unattached(epoch);
+    if (this.#fetchAtMs > nowMs) return;
+    if (isSynced) this.#fetch();
+    else this.#sendKeepAlive();
   }
 
-  override excuse(untilMs: number): void {
-    this.#standAtMs = Math.max(this.#standAtMs, untilMs);
+  override extendTimeouts(untilMs: number): void {
+    this.#electionAtMs = Math.max(this.#electionAtMs, untilMs);
   }
 
-  /** A live leader is not to be disturbed; but when it asks itself, it lives and leads no more. */
-  override refusesPreVoteOf(asker: NodeId): boolean {
-    return this.#hasFetched && this.#refusals < REFUSALS_MAX && asker !== this.leader.id;
+  /** Rejects pre-votes while the leader is alive. A pre-vote from the leader itself shows that it no longer leads. */
+  override rejectsPreVoteFrom(candidate: NodeId): boolean {
+    return this.#hasFetched && this.#refusals < REFUSALS_MAX && candidate !== this.leader.id;
   }
 
   override stable(): void {
     this.#repairIfCaughtUp();
-    this.#ask();
+    this.#fetch();
   }
 
-  override answered({ request }: Sent, response: RaftResponse): void {
+  override onResponse({ request }: Sent, response: RaftResponse): void {
     if (response.api === 'update-raft-voter' || request.api === 'update-raft-voter') return;
-    const isGreeting = isGreetingOf(request);
-    if (!isGreeting) this.#isAsking = false;
-    if (response.errorCode === 'NOT_LEADER_OR_FOLLOWER') return this.#leaderless();
+    const isKeepAlive = isKeepAliveRequest(request);
+    if (!isKeepAlive) this.#isFetching = false;
+    if (response.errorCode === 'NOT_LEADER_OR_FOLLOWER') return this.#onLeaderResigned();
     if (response.errorCode !== 'NONE') {
-      if (isGreeting) return;
+      if (isKeepAlive) return;
       this.#snapshot = undefined;
-      return this.#askLater();
+      return this.#fetchLater();
     }
     this.#hasFetched = true;
     this.#refusals = 0;
-    this.#standAtMs = this.#timeout();
-    if (isGreeting) return;
-    if (response.api === 'fetch') this.#took(response);
-    else if (response.api === 'fetch-snapshot') this.#tookPiece(response);
-    this.#tellEndpoints();
+    this.#electionAtMs = this.#nextElectionAtMs();
+    if (isKeepAlive) return;
+    if (response.api === 'fetch') this.#onFetchResponse(response);
+    else if (response.api === 'fetch-snapshot') this.#onSnapshotChunk(response);
+    this.#updateEndpoints();
   }
 
-  override unanswered({ request }: Sent, refused: boolean): void {
+  override onNoResponse({ request }: Sent, refused: boolean): void {
     if (request.api !== 'fetch' && request.api !== 'fetch-snapshot') return;
-    const isGreeting = isGreetingOf(request);
-    if (!isGreeting) this.#isAsking = false;
+    const isKeepAlive = isKeepAliveRequest(request);
+    if (!isKeepAlive) this.#isFetching = false;
     this.#refusals = refused ? this.#refusals + 1 : 0;
     if (this.#refusals === REFUSALS_MAX) {
       const { nowMs, config } = this.replica;
-      // Nobody listens where the leader was: no need to wait until its time is up.
-      this.#standAtMs = Math.min(this.#standAtMs, nowMs + config.random.below(Math.ceil(config.electionTimeoutMs / 2)));
+      // The leader refuses connections, so there is no need to wait for the fetch timeout.
+      this.#electionAtMs = Math.min(
+        this.#electionAtMs,
+        nowMs + config.random.below(Math.ceil(config.electionTimeoutMs / 2)),
+      );
     }
-    if (!isGreeting) this.#askLater();
+    if (!isKeepAlive) this.#fetchLater();
   }
 
-  /** The snapshot that was fetched stands at the start of an empty log now. */
+  /** Continues after the fetched snapshot was installed and the log was reset to its end offset. */
   installed(id: SnapshotId, voters: readonly Voter[]): void {
     this.#isInstalling = false;
     this.replica.outline.reset(id, voters);
     this.replica.commitTo(id.endOffset);
-    this.#standAtMs = this.#timeout();
-    this.#ask();
+    this.#electionAtMs = this.#nextElectionAtMs();
+    this.#fetch();
   }
 
   snapshotRefused(): void {
     this.#isInstalling = false;
-    this.#askLater();
+    this.#fetchLater();
   }
 
-  #timeout(): number {
+  #nextElectionAtMs(): number {
     const { nowMs, config } = this.replica;
     return nowMs + config.fetchTimeoutMs + config.random.below(Math.ceil(config.electionTimeoutMs / 2));
   }
 
-  #ask(): void {
-    const { config, nowMs, isAllOnDisk } = this.replica;
-    this.#askAtMs = Number.POSITIVE_INFINITY;
-    if (this.#isAsking || this.#isInstalling) return;
-    if (!isAllOnDisk) {
-      this.#askAtMs = nowMs + config.fetchMaxWaitMs;
+  #fetch(): void {
+    const { config, nowMs, isSynced } = this.replica;
+    this.#fetchAtMs = Number.POSITIVE_INFINITY;
+    if (this.#isFetching || this.#isInstalling) return;
+    if (!isSynced) {
+      this.#fetchAtMs = nowMs + config.fetchMaxWaitMs;
       return;
     }
-    this.#isAsking = true;
+    this.#isFetching = true;
     if (this.#snapshot === undefined) {
       return this.replica.send(this.leader, fetchRequest(this.replica, config.fetchMaxWaitMs));
     }
@@ -147,45 +152,45 @@ export class Follower extends RoleState {
   }
 
   /**
-   * Its disk is slow, and it lives: without a word for so long the leader would count it out (C8), and it the leader. It
-   * says no more than what is synced, and what comes back is not taken.
+   * Sends a fetch for no bytes while a sync is slow. Without it the leader's check-quorum would count this follower as
+   * lost, and the follower would time out too. It acknowledges only synced records, and its response carries none.
    */
-  #greet(): void {
-    this.#askAtMs = this.replica.nowMs + this.replica.config.fetchMaxWaitMs;
+  #sendKeepAlive(): void {
+    this.#fetchAtMs = this.replica.nowMs + this.replica.config.fetchMaxWaitMs;
     this.replica.send(this.leader, { ...fetchRequest(this.replica, 0), maxBytes: NO_RECORDS });
   }
 
-  #askLater(): void {
-    this.#askAtMs = this.replica.nowMs + this.replica.config.retryBackoffMs;
+  #fetchLater(): void {
+    this.#fetchAtMs = this.replica.nowMs + this.replica.config.retryBackoffMs;
   }
 
-  /** The leader of this epoch says that it does not lead. So nobody does. */
-  #leaderless(): void {
+  /** Handles a response in which the leader of this epoch says that it no longer leads. */
+  #onLeaderResigned(): void {
     this.replica.endedEpoch = this.replica.epoch;
     this.replica.transitions.unattached(this.replica.epoch);
   }
 
-  #took(response: FetchResponse): void {
+  #onFetchResponse(response: FetchResponse): void {
     const { divergingEpoch, snapshotId, records } = response;
     if (divergingEpoch !== undefined) {
-      if (!this.#truncate(divergingEpoch)) return this.#askLater();
+      if (!this.#truncate(divergingEpoch)) return this.#fetchLater();
     } else if (snapshotId !== undefined) {
-      if (snapshotId.endOffset <= this.replica.highWatermark) return this.#askLater();
+      if (snapshotId.endOffset <= this.replica.highWatermark) return this.#fetchLater();
       this.#snapshot = { id: snapshotId, position: 0 };
     } else {
-      if (!this.#follows(records)) return this.#askLater();
+      if (!this.#continuesLog(records)) return this.#fetchLater();
       for (const batch of records) {
         this.replica.outline.append(batch);
-        this.replica.draft.append.push(batch);
+        this.replica.effects.append.push(batch);
       }
       this.#commitTo(response.highWatermark);
       this.#repairIfCaughtUp();
     }
-    this.#ask();
+    this.#fetch();
   }
 
-  /** Batches one behind the other, of reigns up to this one: anything else is not taken. */
-  #follows(records: readonly LogBatch[]): boolean {
+  /** Whether the batches continue the log without gaps, with non-decreasing epochs up to the current one. */
+  #continuesLog(records: readonly LogBatch[]): boolean {
     let { endOffset, lastEpoch } = this.replica.outline;
     for (const batch of records) {
       if (batch.baseOffset !== endOffset || batch.epoch < lastEpoch || batch.epoch > this.replica.epoch) return false;
@@ -202,52 +207,52 @@ export class Follower extends RoleState {
     this.replica.commitTo(highWatermark < endOffset ? highWatermark : endOffset);
   }
 
-  /** It has again what it once acknowledged: all that is committed. So it may vote again (C19). */
+  /** Clears `needsRepair` once every committed record is synced again, after which the replica may vote. */
   #repairIfCaughtUp(): void {
     const { hard, outline } = this.replica;
     if (!hard.needsRepair || this.#leaderHighWatermark < 0) return;
     if (outline.stableEnd >= this.#leaderHighWatermark) this.replica.persist({ needsRepair: false });
   }
 
-  /** Goes back to where both logs were one, at most to the end of the epoch that both know (KIP-101, KIP-595). */
+  /** Truncates the log to the end of the last epoch that both logs share (KIP-101, KIP-595). Returns whether it did. */
   #truncate(diverging: NonNullable<FetchResponse['divergingEpoch']>): boolean {
     const { outline } = this.replica;
     const own = outline.endOffsetFor(diverging.epoch);
-    const isBoth = own.epoch === diverging.epoch && diverging.endOffset < own.endOffset;
-    const target = isBoth ? diverging.endOffset : own.endOffset;
+    const leaderEndsEarlier = own.epoch === diverging.epoch && diverging.endOffset < own.endOffset;
+    const target = leaderEndsEarlier ? diverging.endOffset : own.endOffset;
     if (target >= outline.endOffset) return false;
     this.replica.truncateTo(target);
     return true;
   }
 
-  #tookPiece(response: FetchSnapshotResponse): void {
-    const wanted = this.#snapshot;
-    const isWanted =
-      wanted !== undefined &&
-      wanted.id.endOffset === response.snapshotId.endOffset &&
-      wanted.id.epoch === response.snapshotId.epoch &&
-      wanted.position === response.position;
-    if (!isWanted) return this.#askLater();
-    const { id, position } = wanted;
+  #onSnapshotChunk(response: FetchSnapshotResponse): void {
+    const expected = this.#snapshot;
+    const isExpected =
+      expected !== undefined &&
+      expected.id.endOffset === response.snapshotId.endOffset &&
+      expected.id.epoch === response.snapshotId.epoch &&
+      expected.position === response.position;
+    if (!isExpected) return this.#fetchLater();
+    const { id, position } = expected;
     const bytes = response.unalignedRecords;
     const end = position + bytes.byteLength;
-    if (end < response.size && bytes.byteLength === 0) return this.#askLater();
-    this.replica.draft.snapshotChunk = { id, position, bytes };
+    if (end < response.size && bytes.byteLength === 0) return this.#fetchLater();
+    this.replica.effects.snapshotChunk = { id, position, bytes };
     if (end < response.size) {
       this.#snapshot = { id, position: end };
-      return this.#ask();
+      return this.#fetch();
     }
     this.#snapshot = undefined;
     this.#isInstalling = true;
-    this.replica.draft.installSnapshot = id;
+    this.replica.effects.installSnapshot = id;
   }
 
-  /** A voter that listens elsewhere than the voters say has that put right (KIP-853). */
-  #tellEndpoints(): void {
+  /** Sends UpdateRaftVoter if this voter's endpoints differ from those in the voter set (KIP-853). */
+  #updateEndpoints(): void {
     const { config, nowMs, outline, self, epoch } = this.replica;
-    const mine = outline.voters.byId(self.id);
-    if (mine === undefined || !outline.voters.has(self) || nowMs < this.#updateAtMs) return;
-    if (config.endpoints.length === 0 || sameEndpoints(mine.endpoints, config.endpoints)) return;
+    const ownVoter = outline.voters.byId(self.id);
+    if (ownVoter === undefined || !outline.voters.has(self) || nowMs < this.#updateAtMs) return;
+    if (config.endpoints.length === 0 || sameEndpoints(ownVoter.endpoints, config.endpoints)) return;
     this.#updateAtMs = nowMs + config.fetchTimeoutMs;
     this.replica.send(this.leader, {
       api: 'update-raft-voter',
@@ -260,6 +265,6 @@ export class Follower extends RoleState {
   }
 }
 
-function isGreetingOf(request: RaftRequest): boolean {
+function isKeepAliveRequest(request: RaftRequest): boolean {
   return request.api === 'fetch' && request.maxBytes === NO_RECORDS;
 }

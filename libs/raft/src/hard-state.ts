@@ -1,26 +1,26 @@
 import type { Epoch, NodeId } from '@trunkline/kernel';
 import type { ReplicaKey } from './voters.js';
 
-/** What a replica must not forget: on disk before anybody hears of it (C1). Kafka's `quorum-state`. */
+/** A replica's durable election state, Kafka's `quorum-state`. It is synced before any message that depends on it. */
 export interface HardState {
   readonly epoch: Epoch;
-  /** Who has this replica's vote in `epoch`. */
+  /** The replica that this one voted for in `epoch`. */
   readonly votedFor: ReplicaKey | undefined;
-  /** Who was elected in `epoch`, once that is known; it may lead no more. */
+  /** The leader that was elected in `epoch`, if known. It may have resigned since. */
   readonly leaderId: NodeId | undefined;
   /**
-   * The log has lost what it had acknowledged: a write error, damage that was cut off. Such a replica neither votes nor
-   * leads until it has caught up (C19). Whoever opens the log sets it; the core takes it back.
+   * The log has lost acknowledged records, through a write error or truncated corruption. The replica neither votes nor
+   * leads until it has caught up. The storage sets the flag, and the core clears it.
    */
   readonly needsRepair: boolean;
   /**
-   * Nobody knows yet whether another disk had this replica's name before: see `Replica.mayHaveForgotten`. It ends with
-   * the first leader that is followed.
+   * It is not yet known whether an earlier disk used this directory id; see `Replica.mayHaveForgotten`. Cleared when
+   * the replica first leads or follows, or is confirmed as new.
    */
   readonly mayHaveForgotten: boolean;
 }
 
-/** Of a replica that was never asked anything. */
+/** The hard state of a replica that has never stored one. */
 export const INITIAL_HARD_STATE: HardState = {
   epoch: 0 as Epoch,
   votedFor: undefined,

@@ -1,6 +1,6 @@
 import {
   ApiError,
-  Lane,
+  SerialQueue,
   asError,
   invariant,
   type Clock,
@@ -28,11 +28,11 @@ export interface RaftHostOptions {
   readonly listener: RaftListener;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Requests and proposals that may wait for the lane; one more is refused. Default 10,000. */
+  /** Maximum number of queued requests and proposals. Further ones are rejected. Default: 10,000. */
   readonly waitingMax?: number;
 }
 
-/** Where a proposal stands in the log. */
+/** The offsets of a committed proposal. */
 export interface Proposed {
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
@@ -44,22 +44,22 @@ interface Waiting<T> {
 }
 
 const WAITING_MAX = 10_000;
-/** Inputs of the host's own that may wait beside: answers, a tick, a mark. They are as many as its requests. */
+/** Extra queue capacity for the host's own inputs: responses, ticks and sync confirmations. */
 const OWN_WAITING_MAX = 10_000;
 
 /**
- * Performs what a {@link Raft} wants done: one lane, one input after the other, each one's effects in their order. It
- * decides nothing.
+ * Drives a {@link Raft}: passes it one input at a time, and performs the effects of each in order. It makes no
+ * decisions of its own.
  *
- * A disk that fails, or a rule of ours that is broken, ends it for good: `onFailed` hears of it once, and everybody who
- * waits is told KAFKA_STORAGE_ERROR.
+ * A disk failure or a broken invariant stops the host permanently. `onFailed` is called once, and all pending calls
+ * reject with KAFKA_STORAGE_ERROR.
  */
 export class RaftHost {
-  readonly #lane: Lane;
+  readonly #queue: SerialQueue;
   readonly #waitingMax: number;
   readonly #syncer: Syncer;
   readonly #applier: Applier;
-  readonly #answers = new Map<number, Waiting<RaftResponse>>();
+  readonly #requests = new Map<number, Waiting<RaftResponse>>();
   readonly #proposals = new Map<number, Waiting<Proposed>>();
   #ticket = 0;
   #timer: Timer | undefined;
@@ -72,15 +72,15 @@ export class RaftHost {
     private readonly raft: Raft,
   ) {
     this.#waitingMax = options.waitingMax ?? WAITING_MAX;
-    this.#lane = new Lane('raft', this.#waitingMax + OWN_WAITING_MAX);
+    this.#queue = new SerialQueue('raft', this.#waitingMax + OWN_WAITING_MAX);
     const fail = (reason: unknown): void => this.#fail(reason);
     this.#syncer = new Syncer(options.storage, (mark) => this.#input({ kind: 'stable', ...mark }), fail);
     const { storage, listener } = options;
     const first = raft.status();
-    this.#applier = new Applier({ storage, listener, lane: this.#lane, fail, snapshot: first.snapshots.at(-1) });
+    this.#applier = new Applier({ storage, listener, queue: this.#queue, fail, snapshot: first.snapshots.at(-1) });
   }
 
-  /** Opens the storage, and begins. Rejects as the storage does. */
+  /** Opens the storage and starts the replica. Rejects if the storage cannot be opened. */
   static async open(options: RaftHostOptions): Promise<RaftHost> {
     const { hardState, log } = await options.storage.open();
     const raft = new Raft(options.config, hardState ?? INITIAL_HARD_STATE, log);
@@ -90,7 +90,7 @@ export class RaftHost {
     return host;
   }
 
-  /** Called once, when this replica can go on no more; at once when that has happened already. */
+  /** Called once when the replica fails permanently, or immediately if it already has. */
   set onFailed(listener: (reason: Error) => void) {
     this.#onFailed = listener;
     if (this.#failed !== undefined) listener(this.#failed);
@@ -100,49 +100,55 @@ export class RaftHost {
     return this.raft.status();
   }
 
-  /** Answers another node, perhaps much later. Rejects with the error that ended the host, or THROTTLING_QUOTA_EXCEEDED. */
+  /**
+   * Handles a request from another node; the response may be parked. Rejects with the error that stopped the host, or
+   * with THROTTLING_QUOTA_EXCEEDED.
+   */
   handle(request: RaftRequest): Promise<RaftResponse> {
     const ticket = ++this.#ticket;
-    return this.#wait(this.#answers, ticket, { kind: 'request', ticket, request });
+    return this.#wait(this.#requests, ticket, { kind: 'request', ticket, request });
   }
 
   /**
-   * Appends a batch of `count` records as the leader of `epoch`. Resolves when it is committed and the listener has taken
-   * it in. Rejects with NOT_CONTROLLER when this node does not lead (`detail` says whether the batch may be committed all
-   * the same), THROTTLING_QUOTA_EXCEEDED when too much is uncommitted, KAFKA_STORAGE_ERROR when the host has ended.
+   * Appends a batch of `count` records as the leader of `epoch`. Resolves once it is committed and the listener has
+   * applied it.
+   *
+   * @throws {ApiError} NOT_CONTROLLER if this node is not the leader (`detail` says whether the batch may still be
+   * committed); THROTTLING_QUOTA_EXCEEDED if too many bytes are uncommitted; KAFKA_STORAGE_ERROR if the host has
+   * failed.
    */
   propose(epoch: Epoch, count: number, bytes: Uint8Array): Promise<Proposed> {
     const ticket = ++this.#ticket;
     return this.#wait(this.#proposals, ticket, { kind: 'propose', ticket, epoch, count, bytes });
   }
 
-  /** The id and the voters of a snapshot that ends at `endOffset`, up to which everything was handed to the listener. */
+  /** Returns the id and voters for a snapshot at `endOffset`. The listener must have applied all records below it. */
   snapshotAt(endOffset: Offset): { readonly id: SnapshotId; readonly voters: readonly Voter[] } {
     return { id: this.raft.snapshotIdAt(endOffset), voters: this.raft.votersAt(endOffset) };
   }
 
-  /** The storage holds this snapshot now, durably. What lies below an older one goes. */
+  /** Reports that the storage durably holds this snapshot. The log below the previous snapshot is then discarded. */
   snapshotTaken(id: SnapshotId): void {
     this.#input({ kind: 'snapshot-taken', id });
   }
 
-  /** The quorum has never heard of this replica's disk, so it has forgotten nothing: see `RaftStatus.mayHaveForgotten`. */
+  /** Confirms that the quorum has never seen this replica's directory. See `RaftStatus.mayHaveForgotten`. */
   confirmNew(): void {
     this.#input({ kind: 'is-new' });
   }
 
-  /** Hands over the lead, if this node has it. See `status`, or the listener, for when it is done. */
+  /** Hands over leadership, if this node has it. `status` and the listener show when that is complete. */
   resign(): void {
     this.#input({ kind: 'resign' });
   }
 
-  /** Stops. What waits is told NOT_CONTROLLER; what was promised stays on disk. */
+  /** Stops the replica. Pending calls reject with NOT_CONTROLLER. Acknowledged records and votes stay on disk. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer?.cancel();
-    this.#refuseAll(new ApiError('NOT_CONTROLLER', 'this node is shutting down'));
-    await this.#lane.idle();
+    this.#rejectAll(new ApiError('NOT_CONTROLLER', 'this node is shutting down'));
+    await this.#queue.idle();
     await this.#syncer.idle();
     await this.#applier.close();
     await this.options.storage.close();
@@ -151,13 +157,15 @@ export class RaftHost {
   #wait<T>(waiting: Map<number, Waiting<T>>, ticket: number, input: Input): Promise<T> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
     if (this.#isClosed) return Promise.reject(new ApiError('NOT_CONTROLLER', 'this node is shutting down'));
-    if (this.#lane.waiting >= this.#waitingMax) {
-      return Promise.reject(new ApiError('THROTTLING_QUOTA_EXCEEDED', `${this.#lane.waiting} inputs wait already`));
+    if (this.#queue.waiting >= this.#waitingMax) {
+      return Promise.reject(
+        new ApiError('THROTTLING_QUOTA_EXCEEDED', `${this.#queue.waiting} Raft inputs are already queued`),
+      );
     }
     return new Promise<T>((resolve, reject) => {
       waiting.set(ticket, { resolve, reject });
-      this.#lane
-        .run(() => this.#take(input))
+      this.#queue
+        .run(() => this.#process(input))
         .catch((reason: unknown) => {
           waiting.delete(ticket);
           reject(asError(reason));
@@ -165,13 +173,13 @@ export class RaftHost {
     });
   }
 
-  /** For inputs that nobody waits for. */
+  /** Queues an input that no caller waits for. */
   #input(input: Input): void {
     if (this.#isClosed || this.#failed !== undefined) return;
-    this.#lane.run(() => this.#take(input)).catch((reason: unknown) => this.#fail(reason));
+    this.#queue.run(() => this.#process(input)).catch((reason: unknown) => this.#fail(reason));
   }
 
-  async #take(input: Input): Promise<void> {
+  async #process(input: Input): Promise<void> {
     if (this.#isClosed || this.#failed !== undefined) return;
     try {
       let next: Input | undefined = input;
@@ -181,7 +189,9 @@ export class RaftHost {
     }
   }
 
-  /** In the order of {@link Effects}. Gives the input that must come next, if there is one. */
+  /**
+   * Performs the effects in the order that {@link Effects} specifies. Returns the input that must come next, if any.
+   */
   async #perform(effects: Effects): Promise<Input | undefined> {
     const { storage } = this.options;
     const { persist, truncateTo, snapshotChunk, installSnapshot, append, startAt, committedTo, role, sync } = effects;
@@ -192,11 +202,11 @@ export class RaftHost {
     }
     const installed = installSnapshot === undefined ? undefined : await this.#install(installSnapshot);
     if (append !== undefined) await storage.append(append);
-    if (sync !== undefined) this.#syncer.want(sync);
+    if (sync !== undefined) this.#syncer.request(sync);
     if (startAt !== undefined) storage.startAt(startAt).catch((reason: unknown) => this.#fail(reason));
     for (const outgoing of effects.send) this.#send(outgoing);
-    for (const answer of effects.answers) await this.#answer(answer);
-    this.#applier.take(committedTo, effects.settled, role, (settled) => this.#settle(settled));
+    for (const answer of effects.answers) await this.#respond(answer);
+    this.#applier.enqueue(committedTo, effects.settled, role, (settled) => this.#settle(settled));
     this.#wakeAt(effects.wakeAtMs);
     return installed;
   }
@@ -219,22 +229,22 @@ export class RaftHost {
     );
   }
 
-  async #answer({ ticket, response, readLog, readSnapshot }: Answer): Promise<void> {
-    const waiting = this.#answers.get(ticket);
+  async #respond({ ticket, response, readLog, readSnapshot }: Answer): Promise<void> {
+    const waiting = this.#requests.get(ticket);
     if (waiting === undefined) return;
-    this.#answers.delete(ticket);
+    this.#requests.delete(ticket);
     if (readLog !== undefined) {
-      invariant(response.api === 'fetch', 'records are for who fetches');
+      invariant(response.api === 'fetch', 'only a fetch response carries records');
       const records = await this.options.storage.read(readLog.from, readLog.until, readLog.bytesMax);
       return waiting.resolve({ ...response, records });
     }
     if (readSnapshot === undefined) return waiting.resolve(response);
-    invariant(response.api === 'fetch-snapshot', 'a piece of a snapshot is for who fetches it');
+    invariant(response.api === 'fetch-snapshot', 'only a fetch-snapshot response carries a snapshot chunk');
     const { id, position, bytesMax } = readSnapshot;
     this.options.storage.readSnapshot(id, position, bytesMax).then(
-      (piece) => {
-        if (piece === undefined) waiting.resolve({ ...response, errorCode: 'SNAPSHOT_NOT_FOUND' });
-        else waiting.resolve({ ...response, size: piece.size, unalignedRecords: piece.bytes });
+      (chunk) => {
+        if (chunk === undefined) waiting.resolve({ ...response, errorCode: 'SNAPSHOT_NOT_FOUND' });
+        else waiting.resolve({ ...response, size: chunk.size, unalignedRecords: chunk.bytes });
       },
       (reason: unknown) => this.#fail(reason),
     );
@@ -246,11 +256,13 @@ export class RaftHost {
     this.#proposals.delete(ticket);
     if (errorCode === 'NONE') return waiting.resolve({ baseOffset, lastOffset });
     if (errorCode === 'THROTTLING_QUOTA_EXCEEDED') {
-      return waiting.reject(new ApiError(errorCode, 'too much is appended and not committed; try again later'));
+      return waiting.reject(new ApiError(errorCode, 'too many records are uncommitted; retry later'));
     }
-    const why =
-      baseOffset < 0 ? 'this node does not lead; nothing was appended' : 'another leader came; it may be committed';
-    waiting.reject(new ApiError('NOT_CONTROLLER', why));
+    const message =
+      baseOffset < 0
+        ? 'this node is not the leader; nothing was appended'
+        : 'the leader changed; the batch may still be committed';
+    waiting.reject(new ApiError('NOT_CONTROLLER', message));
   }
 
   #wakeAt(atMs: number): void {
@@ -264,15 +276,15 @@ export class RaftHost {
   #fail(reason: unknown): void {
     if (this.#failed !== undefined || this.#isClosed) return;
     const cause = asError(reason);
-    this.#failed = new ApiError('KAFKA_STORAGE_ERROR', `this replica has ended: ${cause.message}`, { cause });
+    this.#failed = new ApiError('KAFKA_STORAGE_ERROR', `the Raft replica has stopped: ${cause.message}`, { cause });
     this.#timer?.cancel();
-    this.options.logger.error('the replica of the metadata quorum has ended', { reason: cause.message });
-    this.#refuseAll(this.#failed);
+    this.options.logger.error('the metadata quorum replica has stopped after a failure', { reason: cause.message });
+    this.#rejectAll(this.#failed);
     this.#onFailed?.(this.#failed);
   }
 
-  #refuseAll(reason: Error): void {
-    for (const waiting of [this.#answers, this.#proposals]) {
+  #rejectAll(reason: Error): void {
+    for (const waiting of [this.#requests, this.#proposals]) {
       for (const { reject } of waiting.values()) reject(reason);
       waiting.clear();
     }

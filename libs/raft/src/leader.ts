@@ -6,7 +6,7 @@ import type { FetchRequest, FetchSnapshotRequest, MembershipRequest, RaftErrorCo
 import { ProgressTable } from './progress.js';
 import type { Replica, Sent } from './replica.js';
 import { RoleState } from './role.js';
-import { Successions } from './successions.js';
+import { EpochAnnouncer } from './epoch-announcer.js';
 import type { ReplicaKey } from './voters.js';
 
 interface Proposal {
@@ -16,13 +16,13 @@ interface Proposal {
   readonly sizeBytes: number;
 }
 
-/** A leader goes when it has not heard a majority for so many fetch timeouts; as in Kafka. */
+/** A leader resigns after this many fetch timeouts without fetches from a majority, as in Kafka. */
 const CHECK_QUORUM_FACTOR = 1.5;
-const NOT_TAKEN = toOffset(-1);
+const NOT_APPENDED = toOffset(-1);
 
 /**
- * Leads. Appends at once, answers parked fetches at once, and counts: what a majority has on disk, in its own epoch, is
- * committed.
+ * The leader role. It appends proposals and responds to parked fetches immediately. A record of its own epoch is
+ * committed once a majority has synced it.
  */
 export class Leader extends RoleState {
   readonly kind = 'leader';
@@ -30,14 +30,14 @@ export class Leader extends RoleState {
   readonly #progress: ProgressTable;
   readonly #fetches: ParkedFetches;
   readonly #membership: Membership;
-  readonly #successions: Successions;
+  readonly #announcer: EpochAnnouncer;
   #proposals: Proposal[] = [];
   #uncommittedBytes = 0;
-  /** Its first record is written. */
-  #hasBegun = false;
+  /** Whether the first record of this epoch has been appended. */
+  #hasAppended = false;
   #isReady = false;
-  #excusedUntilMs = 0;
-  /** It hands over, at the latest then. */
+  #graceUntilMs = 0;
+  /** The deadline of a requested resignation. */
   #resignsAtMs = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -50,7 +50,7 @@ export class Leader extends RoleState {
     this.#progress = new ProgressTable(replica, replica.nowMs);
     this.#fetches = new ParkedFetches(replica, this.#progress, isReady);
     this.#membership = new Membership(replica, this.#progress, isReady);
-    this.#successions = new Successions(replica, this.#progress);
+    this.#announcer = new EpochAnnouncer(replica, this.#progress);
   }
 
   get isReady(): boolean {
@@ -69,25 +69,25 @@ export class Leader extends RoleState {
     return Math.min(
       this.#fetches.wakeAtMs,
       this.#membership.wakeAtMs,
-      this.#successions.wakeAtMs,
-      this.#goesAtMs(),
+      this.#announcer.wakeAtMs,
+      this.#checkQuorumDeadlineMs(),
       this.#resignsAtMs,
     );
   }
 
   override start(): void {
-    this.#beginIfKnown();
-    this.#successions.tick();
+    this.#appendLeaderChangeIfDue();
+    this.#announcer.tick();
   }
 
   /**
-   * The first leader of all writes nothing until a majority follows it: whoever was elected by empty logs and goes before
-   * that has an empty log itself, and may be elected again by voters that do not know yet whether they are new
-   * (`Replica.mayHaveForgotten`). Later reigns begin at once.
+   * Appends the first records of the epoch. The very first leader of a quorum waits until a majority follows it. If it
+   * crashes before that, its log is still empty, so voters that do not yet know whether they are new
+   * (`Replica.mayHaveForgotten`) can elect it again. Later leaders append immediately.
    */
-  #beginIfKnown(): void {
-    if (this.#hasBegun || (this.#startOffset === 0 && this.#progress.majorityEnd() < 0)) return;
-    this.#hasBegun = true;
+  #appendLeaderChangeIfDue(): void {
+    if (this.#hasAppended || (this.#startOffset === 0 && this.#progress.majorityEnd() < 0)) return;
+    this.#hasAppended = true;
     const { outline, self } = this.replica;
     const voters = outline.voters.toArray();
     this.replica.appendControl({
@@ -96,46 +96,46 @@ export class Leader extends RoleState {
       voters: voters.map(({ id, directoryId }) => ({ id, directoryId })),
       grantingVoters: this.grantingVoters,
     });
-    // The first voters come from configurations. From here on they stand in the log, and nobody need be told.
+    // The initial voters come from configuration. From here on the log is the only source of the voter set.
     if (outline.votersOffset < 0) this.replica.appendControl({ kind: 'voters', voters });
   }
 
   override tick(): void {
     const { nowMs, transitions } = this.replica;
-    if (this.#goesAtMs() <= nowMs || this.#resignsAtMs <= nowMs) {
+    if (this.#checkQuorumDeadlineMs() <= nowMs || this.#resignsAtMs <= nowMs) {
       return transitions.resigned(this.#progress.successors());
     }
-    this.#successions.tick();
+    this.#announcer.tick();
   }
 
-  override excuse(untilMs: number): void {
-    this.#excusedUntilMs = untilMs;
+  override extendTimeouts(untilMs: number): void {
+    this.#graceUntilMs = untilMs;
   }
 
-  override refusesPreVoteOf(): boolean {
+  override rejectsPreVoteFrom(): boolean {
     return true;
   }
 
-  override answered(sent: Sent, response: RaftResponse): void {
-    this.#successions.answered(sent, response);
+  override onResponse(sent: Sent, response: RaftResponse): void {
+    this.#announcer.onResponse(sent, response);
   }
 
-  override unanswered(sent: Sent, _refused: boolean): void {
-    this.#successions.unanswered(sent);
+  override onNoResponse(sent: Sent, _refused: boolean): void {
+    this.#announcer.onNoResponse(sent);
   }
 
   fetch(ticket: number, request: FetchRequest): void {
-    this.#fetches.take(ticket, request);
+    this.#fetches.handle(ticket, request);
   }
 
   fetchSnapshot(ticket: number, request: FetchSnapshotRequest): void {
     const { outline, config } = this.replica;
     const { snapshotId, position, maxBytes } = request;
-    this.#progress.heard({ id: request.replicaId, directoryId: request.replicaDirectoryId });
+    this.#progress.recordContact({ id: request.replicaId, directoryId: request.replicaDirectoryId });
     const isKnown = outline.snapshots.some(
       ({ endOffset, epoch }) => endOffset === snapshotId.endOffset && epoch === snapshotId.epoch,
     );
-    const answer = (errorCode: RaftErrorCode): RaftResponse => ({
+    const responseWith = (errorCode: RaftErrorCode): RaftResponse => ({
       api: 'fetch-snapshot',
       ...this.replica.leadership(errorCode),
       snapshotId,
@@ -143,45 +143,45 @@ export class Leader extends RoleState {
       position,
       unalignedRecords: new Uint8Array(0),
     });
-    if (!isKnown) return this.replica.answer(ticket, answer('SNAPSHOT_NOT_FOUND'));
-    if (position < 0) return this.replica.answer(ticket, answer('POSITION_OUT_OF_RANGE'));
+    if (!isKnown) return this.replica.respond(ticket, responseWith('SNAPSHOT_NOT_FOUND'));
+    if (position < 0) return this.replica.respond(ticket, responseWith('POSITION_OUT_OF_RANGE'));
     const readSnapshot = { id: snapshotId, position, bytesMax: Math.min(maxBytes, config.fetchBytesMax) };
-    this.replica.draft.answers.push({ ticket, response: answer('NONE'), readSnapshot });
+    this.replica.effects.answers.push({ ticket, response: responseWith('NONE'), readSnapshot });
   }
 
   changeVoters(ticket: number, request: MembershipRequest): void {
-    this.#membership.take(ticket, request);
+    this.#membership.handle(ticket, request);
   }
 
   propose(ticket: number, epoch: number, count: number, bytes: Uint8Array): void {
-    if (epoch !== this.replica.epoch || !this.#hasBegun || Number.isFinite(this.#resignsAtMs)) {
+    if (epoch !== this.replica.epoch || !this.#hasAppended || Number.isFinite(this.#resignsAtMs)) {
       return this.#settled(ticket, 'NOT_LEADER_OR_FOLLOWER');
     }
-    const isTooMuch = this.#uncommittedBytes + bytes.byteLength > this.replica.config.uncommittedBytesMax;
-    if (isTooMuch && this.#uncommittedBytes > 0) return this.#settled(ticket, 'THROTTLING_QUOTA_EXCEEDED');
+    const exceedsLimit = this.#uncommittedBytes + bytes.byteLength > this.replica.config.uncommittedBytesMax;
+    if (exceedsLimit && this.#uncommittedBytes > 0) return this.#settled(ticket, 'THROTTLING_QUOTA_EXCEEDED');
     const batch = this.replica.append(count, bytes);
     const { baseOffset } = batch;
     this.#proposals.push({ ticket, baseOffset, endOffset: endOf(batch), sizeBytes: bytes.byteLength });
     this.#uncommittedBytes += bytes.byteLength;
   }
 
-  /** Hands over once everything is committed, or after a while. A sole voter has nobody to hand over to. */
+  /** Resigns once all records are committed, or after `resignWaitMsMax`. A single voter has no successor and stays. */
   resign(): void {
     const { nowMs, config } = this.replica;
     if (this.replica.otherVoters().length === 0 || Number.isFinite(this.#resignsAtMs)) return;
     this.#resignsAtMs = nowMs + config.resignWaitMsMax;
   }
 
-  override settle(): void {
-    this.#beginIfKnown();
+  override afterStep(): void {
+    this.#appendLeaderChangeIfDue();
     this.#commit();
-    this.#membership.settle();
-    this.#commit(); // A smaller set of voters may have what a larger had not.
-    this.#fetches.settle();
+    this.#membership.afterStep();
+    this.#commit(); // A smaller voter set may have a majority that the larger one lacked.
+    this.#fetches.afterStep();
     const { outline, highWatermark, transitions, isVoter } = this.replica;
-    const isOut = !isVoter && highWatermark > outline.votersOffset;
+    const isRemoved = !isVoter && highWatermark > outline.votersOffset;
     const isDone = Number.isFinite(this.#resignsAtMs) && highWatermark === outline.endOffset;
-    if (isOut || isDone) transitions.resigned(this.#progress.successors());
+    if (isRemoved || isDone) transitions.resigned(this.#progress.successors());
   }
 
   override leave(): void {
@@ -194,14 +194,15 @@ export class Leader extends RoleState {
     this.#uncommittedBytes = 0;
   }
 
-  #goesAtMs(): number {
+  #checkQuorumDeadlineMs(): number {
     const { config } = this.replica;
     const limitMs = config.fetchTimeoutMs * CHECK_QUORUM_FACTOR;
-    return Math.max(this.#progress.majorityHeardAtMs() + limitMs, this.#excusedUntilMs);
+    return Math.max(this.#progress.majorityContactAtMs() + limitMs, this.#graceUntilMs);
   }
 
   /**
-   * Records of earlier reigns are never committed by counting them, only by counting one of this reign behind them (C3).
+   * Advances the high watermark. Records of earlier epochs are never committed by counting their replicas, only
+   * indirectly through a later record of this epoch.
    */
   #commit(): void {
     const end = this.#progress.majorityEnd();
@@ -217,7 +218,7 @@ export class Leader extends RoleState {
     this.#membership.updateSelf();
   }
 
-  #settled(ticket: number, errorCode: RaftErrorCode, baseOffset = NOT_TAKEN, lastOffset = NOT_TAKEN): void {
-    this.replica.draft.settled.push({ ticket, errorCode, baseOffset, lastOffset });
+  #settled(ticket: number, errorCode: RaftErrorCode, baseOffset = NOT_APPENDED, lastOffset = NOT_APPENDED): void {
+    this.replica.effects.settled.push({ ticket, errorCode, baseOffset, lastOffset });
   }
 }

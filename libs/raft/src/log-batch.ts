@@ -1,7 +1,7 @@
 import type { Epoch, NodeId, Offset } from '@trunkline/kernel';
 import type { ReplicaKey, Voter } from './voters.js';
 
-/** The first record of a reign: once it is committed, everything before it is too (C3, C4). */
+/** The first record of a leader epoch. Once it is committed, so is everything before it. */
 export interface LeaderChange {
   readonly kind: 'leader-change';
   readonly leaderId: NodeId;
@@ -9,7 +9,7 @@ export interface LeaderChange {
   readonly grantingVoters: readonly ReplicaKey[];
 }
 
-/** From here on, committed or not, these are the voters (C12). */
+/** A new voter set. It applies from the moment it is appended, whether or not it is committed. */
 export interface VotersChange {
   readonly kind: 'voters';
   readonly voters: readonly Voter[];
@@ -18,25 +18,25 @@ export interface VotersChange {
 /** The quorum's own records: Kafka's LeaderChangeMessage and VotersRecord. */
 export type ControlRecord = LeaderChange | VotersChange;
 
-/** A batch of the log. It is written, sent and committed as a whole. */
+/** A batch of the log. It is written, sent and committed atomically. */
 export interface LogBatch {
-  /** Of its first record. */
+  /** The offset of its first record. */
   readonly baseOffset: Offset;
-  /** Of the leader that appended it. */
+  /** The epoch of the leader that appended it. */
   readonly epoch: Epoch;
-  /** Records, at least 1. */
+  /** The number of records, at least 1. */
   readonly count: number;
   /**
-   * Opaque here. A batch of data that comes from its proposer carries no true base offset and epoch in its bytes yet,
-   * and a control batch that comes from the leader's own core has no bytes at all: whoever stores it sets the ones and
-   * makes the others. What came from the leader by Fetch is stored as it is.
+   * Opaque to Raft. A proposed batch does not yet have its real base offset and epoch in these bytes, and a control
+   * batch from the leader's own core has no bytes at all. The storage sets the former and encodes the latter. A fetched
+   * batch is stored unchanged.
    */
   readonly bytes: Uint8Array;
-  /** What a control batch says. */
+  /** The content of a control batch. */
   readonly control?: ControlRecord;
 }
 
-/** A snapshot: the state that all records below `endOffset` make, the last of which has `epoch`. */
+/** Identifies a snapshot of all records below `endOffset`. `epoch` is the epoch of the last of them. */
 export interface SnapshotId {
   readonly endOffset: Offset;
   readonly epoch: Epoch;
@@ -48,26 +48,26 @@ export interface EpochStart {
   readonly startOffset: Offset;
 }
 
-/** The voters as of a record. `offset` -1: by configuration, before the log. */
+/** The voter set as of a record. Offset -1 stands for the configured initial voters. */
 export interface VotersAt {
   readonly offset: Offset;
   readonly voters: readonly Voter[];
 }
 
-/** What a log on disk is like, without its records. */
+/** A description of the log on disk, without its records. */
 export interface LogShape {
-  /** Of the first record that is there: 0, or the end of `snapshots[0]`. */
+  /** The offset of the first record: 0, or the end offset of `snapshots[0]`. */
   readonly startOffset: Offset;
   readonly endOffset: Offset;
-  /** Of the records that are there, ascending in both. */
+  /** The epochs of the records in the log, in ascending order. */
   readonly epochs: readonly EpochStart[];
-  /** Ascending. When the log does not begin at 0, the first stands at its start (C20). */
+  /** In ascending order. If the log does not start at 0, the first snapshot ends exactly at the log start. */
   readonly snapshots: readonly SnapshotId[];
-  /** Ascending: of the snapshot at the start (with the offset before its end), then of each VotersRecord in the log. */
+  /** In ascending order: the voters of the first snapshot (at its end offset - 1), then those of each VotersRecord. */
   readonly voters: readonly VotersAt[];
 }
 
-/** The offset behind a batch. */
+/** Returns the offset after a batch's last record. */
 export function endOf({ baseOffset, count }: LogBatch): Offset {
   return (baseOffset + count) as Offset;
 }

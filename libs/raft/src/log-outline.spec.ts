@@ -17,8 +17,8 @@ function outline(): LogOutline {
   return log;
 }
 
-describe('an outline', () => {
-  it('tells where the largest epoch up to another ends', () => {
+describe('LogOutline', () => {
+  it('returns the end offset of the largest epoch up to a given one', () => {
     const log = outline();
     expect([0, 1, 2, 3, 4, 5, 9].map((epoch) => log.endOffsetFor(epoch as Epoch))).toEqual([
       { epoch: 0, endOffset: 0 },
@@ -39,11 +39,11 @@ describe('an outline', () => {
     [5, 4, 'diverges'],
     [6, 5, 'fits'],
     [7, 5, 'diverges'],
-  ])('says of a log that ends at %d with epoch %d that it %s', (endOffset, epoch, kind) => {
+  ])('classifies a log that ends at %d with epoch %d as "%s"', (endOffset, epoch, kind) => {
     expect(outline().fit(endOffset as Offset, epoch as Epoch).kind).toBe(kind);
   });
 
-  it('sends whoever is behind its start, or beside it, to a snapshot', () => {
+  it('returns a snapshot for a log that ends or diverges before the log start', () => {
     const log = outline();
     expect(log.addSnapshot(log.snapshotIdAt(2 as Offset))).toBeUndefined();
     expect(log.addSnapshot(log.snapshotIdAt(5 as Offset))).toEqual({ endOffset: 2, epoch: 1 });
@@ -56,7 +56,7 @@ describe('an outline', () => {
     expect(log.lastEpoch).toBe(5);
   });
 
-  it('does not take the sync of a record that was cut off for that of its twin (C6)', () => {
+  it('ignores the sync of a record that was truncated and appended again', () => {
     const log = outline();
     const mark = log.mark(5 as Epoch)!;
     log.truncateTo(5 as Offset);
@@ -66,7 +66,7 @@ describe('an outline', () => {
     expect(log.stableEnd).toBe(6);
   });
 
-  it('does not take a sync for done that spoke of another record at the same place', () => {
+  it('ignores the sync of a different record at the same offset', () => {
     const log = outline();
     const mark = log.mark(6 as Epoch)!;
     log.truncateTo(5 as Offset);
@@ -74,7 +74,7 @@ describe('an outline', () => {
     expect(log.confirm(mark, 6 as Epoch)).toBe(false);
   });
 
-  it('goes back to the voters before a change that is cut off (C14)', () => {
+  it('restores the previous voters when a voter change is truncated', () => {
     const voters = [{ id: 1 as never, directoryId: 'd' as Uuid, endpoints: [] }];
     const log = outline();
     log.append(batch(6, 5, { kind: 'voters', voters }));
@@ -84,7 +84,7 @@ describe('an outline', () => {
     expect(log.voters.size).toBe(0);
   });
 
-  it('is the same when it is opened again', () => {
+  it('is the same after it is rebuilt from the stored shape', () => {
     const log = outline();
     log.addSnapshot(log.snapshotIdAt(2 as Offset));
     log.addSnapshot(log.snapshotIdAt(4 as Offset));

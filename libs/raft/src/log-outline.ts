@@ -12,25 +12,25 @@ export type Fit =
 const NO_EPOCH = 0 as Epoch;
 
 /**
- * The log without its records: where it begins and ends, which epoch wrote what, who voted when, how much is on disk.
- * All that Raft needs to know of it.
+ * Everything that Raft needs to know about the log, without its records: start and end offsets, epoch boundaries, voter
+ * sets and the synced end offset.
  */
 export class LogOutline {
   #startOffset: Offset;
-  /** Of the record before the start: of the snapshot that stands there. */
+  /** The epoch of the record before the start offset, taken from the snapshot that ends there. */
   #startEpoch: Epoch;
   #endOffset: Offset;
   #stableEnd: Offset;
-  /** Ascending in both. */
+  /** In ascending order. */
   #epochs: EpochStart[];
   #snapshots: SnapshotId[];
-  /** Ascending; the first is what counts before any record of the log. */
+  /** In ascending order. The first set applies before any record of the log. */
   #voters: { readonly offset: number; readonly set: VoterSet }[];
 
   constructor(shape: LogShape, initialVoters: readonly Voter[]) {
     this.#startOffset = shape.startOffset;
     this.#endOffset = shape.endOffset;
-    this.#stableEnd = shape.endOffset; // What a start finds is on disk: the storage has seen to it.
+    this.#stableEnd = shape.endOffset; // The storage syncs the log when it opens it.
     this.#epochs = [...shape.epochs];
     this.#snapshots = [...shape.snapshots];
     this.#voters = shape.voters.map(({ offset, voters }) => ({ offset, set: new VoterSet(voters) }));
@@ -38,9 +38,9 @@ export class LogOutline {
     if (!hasFirst) this.#voters.unshift({ offset: -1, set: new VoterSet(initialVoters) });
     const first = this.#snapshots[0];
     const isAligned = shape.startOffset === 0 || first?.endOffset === shape.startOffset;
-    invariant(isAligned, 'a snapshot stands at the start of the log (C20)');
+    invariant(isAligned, 'a snapshot ends at the log start offset');
     this.#startEpoch = shape.startOffset === 0 ? NO_EPOCH : (first?.epoch ?? NO_EPOCH);
-    invariant(shape.startOffset <= shape.endOffset, 'a log begins before it ends');
+    invariant(shape.startOffset <= shape.endOffset, 'the log start offset is not after the end offset');
   }
 
   get startOffset(): Offset {
@@ -51,7 +51,7 @@ export class LogOutline {
     return this.#endOffset;
   }
 
-  /** All before it is on disk. */
+  /** Every record below this offset is synced. */
   get stableEnd(): Offset {
     return this.#stableEnd;
   }
@@ -60,52 +60,52 @@ export class LogOutline {
     return this.#snapshots;
   }
 
-  /** Of the last record; 0 when there never was one. */
+  /** The epoch of the last record, or 0 if there never was one. */
   get lastEpoch(): Epoch {
     return this.#epochs.at(-1)?.epoch ?? this.#startEpoch;
   }
 
-  /** The newest, committed or not (C12). */
+  /** The latest voter set, whether or not it is committed. */
   get voters(): VoterSet {
     return this.#voters.at(-1)!.set;
   }
 
-  /** Those before the newest, when the log still says. */
+  /** The voter set before the latest one, if the log still has it. */
   get earlierVoters(): VoterSet | undefined {
     return this.#voters.at(-2)?.set;
   }
 
-  /** Of the record that made the newest; -1 or the like when it was not one of this log. */
+  /** The offset of the record that set the latest voters. It is below the log start if they came from elsewhere. */
   get votersOffset(): number {
     return this.#voters.at(-1)!.offset;
   }
 
-  /** As of all records before `endOffset` (C14). */
+  /** Returns the voter set as of the records below `endOffset`. */
   votersAt(endOffset: Offset): VoterSet {
     const found = this.#voters.findLast(({ offset }) => offset < endOffset);
     invariant(found !== undefined, 'the voters are known from the start of the log on');
     return found.set;
   }
 
-  /** Of the record at this offset, which is in the log or the last of its first snapshot. */
+  /** Returns the epoch of a record that is in the log or is the last one of its first snapshot. */
   epochAt(offset: number): Epoch {
     const found = this.#epochs.findLast(({ startOffset }) => startOffset <= offset);
     return found?.epoch ?? this.#startEpoch;
   }
 
   snapshotIdAt(endOffset: Offset): SnapshotId {
-    invariant(endOffset > 0 && endOffset <= this.#endOffset, 'a snapshot ends behind a record');
+    invariant(endOffset > 0 && endOffset <= this.#endOffset, 'a snapshot ends after a record of the log');
     return { endOffset, epoch: this.epochAt(endOffset - 1) };
   }
 
-  /** The largest epoch up to `epoch` that the log knows, and where it ends (KIP-101, KIP-279). */
+  /** Returns the largest epoch in the log that is at most `epoch`, and its end offset (KIP-101, KIP-279). */
   endOffsetFor(epoch: Epoch): { readonly epoch: Epoch; readonly endOffset: Offset } {
     const at = this.#epochs.findLastIndex((known) => known.epoch <= epoch);
     if (at < 0) return { epoch: this.#startEpoch, endOffset: this.#startOffset };
     return { epoch: this.#epochs[at]!.epoch, endOffset: this.#epochs[at + 1]?.startOffset ?? this.#endOffset };
   }
 
-  /** Whether a log that ends at `endOffset` with a record of `lastEpoch` is a beginning of this one. */
+  /** Checks whether a log that ends at `endOffset`, with a record of `lastEpoch`, is a prefix of this one. */
   fit(endOffset: Offset, lastEpoch: Epoch): Fit {
     if (this.#startOffset === 0 && endOffset === 0 && lastEpoch === 0) return { kind: 'fits' };
     if (this.#startOffset > 0) {
@@ -118,15 +118,17 @@ export class LogOutline {
     return { kind: 'fits' };
   }
 
-  /** Whether a log that ends so has at least what this one has: the rule of votes. */
+  /**
+   * Raft's election restriction: whether a log with this end offset and last epoch is at least as recent as this one.
+   */
   isUpToDate(endOffset: Offset, lastEpoch: Epoch): boolean {
     return lastEpoch > this.lastEpoch || (lastEpoch === this.lastEpoch && endOffset >= this.#endOffset);
   }
 
   append(batch: LogBatch): void {
-    invariant(batch.baseOffset === this.#endOffset, 'a batch begins where the log ends');
+    invariant(batch.baseOffset === this.#endOffset, 'a batch starts at the log end offset');
     invariant(batch.count > 0, 'a batch has records');
-    invariant(batch.epoch >= this.lastEpoch, 'epochs of a log never go back');
+    invariant(batch.epoch >= this.lastEpoch, 'the epochs of a log never decrease');
     if (batch.epoch > (this.#epochs.at(-1)?.epoch ?? -1)) {
       this.#epochs.push({ epoch: batch.epoch, startOffset: batch.baseOffset });
     }
@@ -136,24 +138,24 @@ export class LogOutline {
     this.#endOffset = endOf(batch);
   }
 
-  /** What is behind goes, and the voters become again who they were (C14). */
+  /** Removes the records from `endOffset` on, which also undoes their voter changes. */
   truncateTo(endOffset: Offset): void {
-    invariant(endOffset >= this.#startOffset, 'nothing below the start is cut off');
+    invariant(endOffset >= this.#startOffset, 'the log is not truncated below its start offset');
     this.#endOffset = endOffset;
     if (this.#stableEnd > endOffset) this.#stableEnd = endOffset;
     this.#epochs = this.#epochs.filter(({ startOffset }) => startOffset < endOffset);
     this.#voters = this.#voters.filter(({ offset }, at) => at === 0 || offset < endOffset);
   }
 
-  /** What must be on disk for the whole log to be there; undefined when it is. */
+  /** Returns the mark for syncing the entire log, or undefined if it is already synced. */
   mark(epoch: Epoch): StableMark | undefined {
     if (this.#stableEnd === this.#endOffset) return undefined;
     return { endOffset: this.#endOffset, lastEpoch: this.epochAt(this.#endOffset - 1), epoch };
   }
 
   /**
-   * Takes a mark for done; false when it speaks of a log that is no more. Offset and epoch of the record do not
-   * suffice: a record may have been cut off and have come back (C6).
+   * Accepts a completed sync. Returns false if the mark is stale. The record's offset and epoch are not enough to tell,
+   * because a record may have been truncated and appended again under a later leader.
    */
   confirm(mark: StableMark, epoch: Epoch): boolean {
     if (mark.epoch !== epoch || mark.endOffset > this.#endOffset || mark.endOffset <= this.#stableEnd) return false;
@@ -162,16 +164,19 @@ export class LogOutline {
     return true;
   }
 
-  /** Takes in a new snapshot, and begins at the one before it: who lags a little needs none. Tells the start, if it moves. */
+  /**
+   * Adds a snapshot and moves the log start to the previous one, so that a slightly lagging follower needs no snapshot.
+   * Returns the snapshot at the new start if the start moved.
+   */
   addSnapshot(id: SnapshotId): SnapshotId | undefined {
     const last = this.#snapshots.at(-1);
     if (last !== undefined && id.endOffset <= last.endOffset) return undefined;
-    invariant(id.epoch === this.epochAt(id.endOffset - 1), 'a snapshot is of this log');
+    invariant(id.epoch === this.epochAt(id.endOffset - 1), 'a snapshot matches the epochs of this log');
     this.#snapshots.push(id);
     return last === undefined ? undefined : this.#startAt(last);
   }
 
-  /** Begins anew with a snapshot that came from the leader. */
+  /** Resets the log to a snapshot that was fetched from the leader. */
   reset(id: SnapshotId, voters: readonly Voter[]): void {
     this.#startOffset = id.endOffset;
     this.#startEpoch = id.epoch;

@@ -15,17 +15,18 @@ interface Pending {
   readonly ticket: number;
   readonly request: MembershipRequest;
   readonly untilMs: number;
-  /** Of its VotersRecord; undefined while the new voter catches up. */
+  /** The offset of its VotersRecord. Undefined while the new voter catches up. */
   offset: number | undefined;
 }
 
-/** A change that is not committed after so many fetch timeouts is answered; it may be committed later. */
+/** A change that is not committed after this many fetch timeouts gets a timeout response. It may be committed later. */
 const COMMIT_FETCH_TIMEOUTS_MAX = 10;
 
 /**
- * Changes of the voters, one at a time (C13), each by one voter, so that majorities before and after overlap. A change
- * counts from the moment it is appended (C12), and the next begins when it is committed. None before the leader's own
- * first record is: an older change might still be undone (Ongaro's erratum of 2015).
+ * Handles voter changes. They run one at a time and affect one voter each, so that the old and new majorities overlap.
+ * A change applies from the moment it is appended, and the next can start once it is committed. No change starts before
+ * the first record of the leader's epoch is committed, because an older change could still be undone (Ongaro's erratum
+ * of 2015).
  */
 export class Membership {
   #pending: Pending | undefined;
@@ -40,9 +41,9 @@ export class Membership {
     return this.#pending?.untilMs ?? Number.POSITIVE_INFINITY;
   }
 
-  take(ticket: number, request: MembershipRequest): void {
-    const why = this.#busy();
-    if (why !== undefined) return this.#answer(ticket, request, 'REQUEST_TIMED_OUT', why);
+  handle(ticket: number, request: MembershipRequest): void {
+    const message = this.#busyReason();
+    if (message !== undefined) return this.#respond(ticket, request, 'REQUEST_TIMED_OUT', message);
     switch (request.api) {
       case 'add-raft-voter':
         return this.#add(ticket, request);
@@ -53,59 +54,67 @@ export class Membership {
     }
   }
 
-  /** A voter that leads under a new address says so itself. */
+  /** Updates the leader's own endpoints in the voter set if they have changed. */
   updateSelf(): void {
     const { config, outline, self } = this.replica;
-    const mine = outline.voters.byId(self.id);
-    if (mine === undefined || config.endpoints.length === 0 || this.#busy() !== undefined) return;
-    if (!outline.voters.has(self) || sameEndpoints(mine.endpoints, config.endpoints)) return;
-    this.#append(outline.voters.with({ ...mine, endpoints: config.endpoints }));
+    const ownVoter = outline.voters.byId(self.id);
+    if (ownVoter === undefined || config.endpoints.length === 0 || this.#busyReason() !== undefined) return;
+    if (!outline.voters.has(self) || sameEndpoints(ownVoter.endpoints, config.endpoints)) return;
+    this.#append(outline.voters.with({ ...ownVoter, endpoints: config.endpoints }));
   }
 
-  /** Somebody got further, something was committed, or time has passed. */
-  settle(): void {
+  /** Advances the pending change after a fetch, a commit or a tick. */
+  afterStep(): void {
     const pending = this.#pending;
     if (pending === undefined) return;
     const { ticket, request, untilMs, offset } = pending;
     if (offset === undefined && this.#hasCaughtUp(request)) return this.#admit(pending);
     if (offset !== undefined && this.replica.highWatermark > offset) {
       this.#pending = undefined;
-      return this.#answer(ticket, request, 'NONE');
+      return this.#respond(ticket, request, 'NONE');
     }
     if (untilMs > this.replica.nowMs) return;
     this.#pending = undefined;
-    const why = offset === undefined ? 'the new voter did not catch up in time' : 'it is not committed yet, but may be';
-    this.#answer(ticket, request, 'REQUEST_TIMED_OUT', why);
+    const message =
+      offset === undefined
+        ? 'the new voter did not catch up in time'
+        : 'the change is not committed yet, but may be committed later';
+    this.#respond(ticket, request, 'REQUEST_TIMED_OUT', message);
   }
 
-  /** Not a leader any more. */
+  /** Fails the pending change after the loss of leadership. */
   abandon(): void {
     if (this.#pending === undefined) return;
     const { ticket, request } = this.#pending;
     this.#pending = undefined;
-    this.#answer(ticket, request, 'NOT_LEADER_OR_FOLLOWER', 'another leader came; the change may be in force or not');
+    this.#respond(
+      ticket,
+      request,
+      'NOT_LEADER_OR_FOLLOWER',
+      'the leader changed; the voter change may still take effect',
+    );
   }
 
-  #busy(): string | undefined {
+  #busyReason(): string | undefined {
     if (!this.isReady()) return 'the leader has not committed anything yet';
-    if (this.#pending !== undefined) return 'another change of the voters is under way';
+    if (this.#pending !== undefined) return 'another voter change is in progress';
     const { outline, highWatermark } = this.replica;
-    return outline.votersOffset >= highWatermark ? 'the last change of the voters is not committed yet' : undefined;
+    return outline.votersOffset >= highWatermark ? 'the last voter change is not committed yet' : undefined;
   }
 
   #add(ticket: number, request: AddRaftVoterRequest): void {
     const { voters } = this.replica.outline;
     const known = voters.byId(request.voterId);
     if (known !== undefined) {
-      const why = `node ${known.id} votes already, with directory ${known.directoryId}; remove that voter first`;
-      return this.#answer(ticket, request, 'DUPLICATE_VOTER', why);
+      const message = `node ${known.id} is already a voter, with directory ${known.directoryId}; remove that voter first`;
+      return this.#respond(ticket, request, 'DUPLICATE_VOTER', message);
     }
     this.#pending = { ticket, request, untilMs: this.replica.nowMs + request.timeoutMs, offset: undefined };
   }
 
   #admit(pending: Pending): void {
     const { ticket, request } = pending;
-    invariant(request.api === 'add-raft-voter', 'only who is added catches up first');
+    invariant(request.api === 'add-raft-voter', 'only a voter that is being added has to catch up first');
     const { voterId: id, voterDirectoryId: directoryId, listeners: endpoints } = request;
     const offset = this.#append(this.replica.outline.voters.with({ id, directoryId, endpoints }));
     if (request.ackWhenCommitted) {
@@ -113,17 +122,17 @@ export class Membership {
       return;
     }
     this.#pending = undefined;
-    this.#answer(ticket, request, 'NONE');
+    this.#respond(ticket, request, 'NONE');
   }
 
   #remove(ticket: number, request: RemoveRaftVoterRequest): void {
     const { voters } = this.replica.outline;
     const key = { id: request.voterId, directoryId: request.voterDirectoryId };
     if (!voters.has(key)) {
-      const why = `node ${key.id} with directory ${key.directoryId} does not vote`;
-      return this.#answer(ticket, request, 'VOTER_NOT_FOUND', why);
+      const message = `node ${key.id} with directory ${key.directoryId} is not a voter`;
+      return this.#respond(ticket, request, 'VOTER_NOT_FOUND', message);
     }
-    if (voters.size === 1) return this.#answer(ticket, request, 'INVALID_REQUEST', 'the last voter cannot be removed');
+    if (voters.size === 1) return this.#respond(ticket, request, 'INVALID_REQUEST', 'the last voter cannot be removed');
     this.#begin(ticket, request, voters.without(key));
   }
 
@@ -132,9 +141,14 @@ export class Membership {
     const { voterId: id, voterDirectoryId: directoryId, listeners: endpoints } = request;
     const known = voters.byId(id);
     if (known === undefined || !voters.has({ id, directoryId })) {
-      return this.#answer(ticket, request, 'VOTER_NOT_FOUND', `node ${id} with directory ${directoryId} does not vote`);
+      return this.#respond(
+        ticket,
+        request,
+        'VOTER_NOT_FOUND',
+        `node ${id} with directory ${directoryId} is not a voter`,
+      );
     }
-    if (sameEndpoints(known.endpoints, endpoints)) return this.#answer(ticket, request, 'NONE');
+    if (sameEndpoints(known.endpoints, endpoints)) return this.#respond(ticket, request, 'NONE');
     this.#begin(ticket, request, voters.with({ id, directoryId, endpoints }));
   }
 
@@ -148,19 +162,19 @@ export class Membership {
     return this.replica.appendControl({ kind: 'voters', voters: voters.toArray() }).baseOffset;
   }
 
-  /** It was at the end of the log lately, so the change will not wait for it. */
+  /** Whether the replica was recently at the log end, so that it will not delay the commit of the change. */
   #hasCaughtUp(request: MembershipRequest): boolean {
     const { nowMs, config } = this.replica;
     const progress = this.progress.of({ id: request.voterId, directoryId: request.voterDirectoryId });
     return (progress?.caughtUpAtMs ?? Number.NEGATIVE_INFINITY) > nowMs - config.fetchTimeoutMs;
   }
 
-  #answer(ticket: number, request: MembershipRequest, errorCode: RaftErrorCode, errorMessage?: string): void {
-    this.replica.answer(ticket, voterChangeResponse(this.replica, request, errorCode, errorMessage));
+  #respond(ticket: number, request: MembershipRequest, errorCode: RaftErrorCode, errorMessage?: string): void {
+    this.replica.respond(ticket, voterChangeResponse(this.replica, request, errorCode, errorMessage));
   }
 }
 
-/** An answer to a change of the voters. */
+/** Builds the response to a voter change. */
 export function voterChangeResponse(
   replica: Replica,
   { api }: MembershipRequest,

@@ -3,11 +3,11 @@ import type { LogBatch, SnapshotId } from './log-batch.js';
 import type { Endpoint, Peer } from './voters.js';
 
 /**
- * The quorum's requests and answers: Kafka's, of one topic and one partition, with Kafka's names. Whoever puts them on
- * the wire adds `__cluster_metadata`, partition 0, and the arrays around them.
+ * Kafka's quorum requests and responses, with Kafka's names, reduced to one topic and partition. The transport adds
+ * `__cluster_metadata`, partition 0 and the enclosing arrays.
  */
 
-/** By the names of Kafka's error codes. */
+/** The Kafka error codes that the quorum uses. */
 export type RaftErrorCode =
   | 'NONE'
   | 'REQUEST_TIMED_OUT'
@@ -24,33 +24,33 @@ export type RaftErrorCode =
   | 'VOTER_NOT_FOUND'
   | 'BROKER_NOT_AVAILABLE';
 
-/** -1: nobody, or not known. */
+/** The leader id that stands for no leader, or an unknown one. */
 export const NO_LEADER = -1 as NodeId;
 
-interface OfCluster {
-  /** Of the asker. A null on the wire is undefined here, and accepted. */
+interface ClusterScoped {
+  /** The sender's cluster id. A null on the wire is undefined here, and is accepted. */
   readonly clusterId: string | undefined;
 }
 
-/** Every answer of the quorum says who leads, as far as the answerer knows, and where. */
+/** Every quorum response names the leader that the responder knows, and its endpoints. */
 export interface Leadership {
   readonly errorCode: RaftErrorCode;
   readonly leaderId: NodeId;
   readonly leaderEpoch: Epoch;
-  /** Of the leader, when it is known. */
+  /** The leader's endpoints, if known. */
   readonly nodeEndpoints: readonly Peer[];
 }
 
-export interface VoteRequest extends OfCluster {
+export interface VoteRequest extends ClusterScoped {
   readonly api: 'vote';
-  /** Whose vote is asked for. */
+  /** The voter whose vote is requested. */
   readonly voterId: NodeId;
   readonly voterDirectoryId: Uuid;
   readonly replicaEpoch: Epoch;
-  /** Who asks. */
+  /** The candidate. */
   readonly replicaId: NodeId;
   readonly replicaDirectoryId: Uuid;
-  /** Of the asker's last record, and the offset behind it. */
+  /** The epoch of the candidate's last record. `lastOffset` is its log end offset. */
   readonly lastOffsetEpoch: Epoch;
   readonly lastOffset: Offset;
   readonly preVote: boolean;
@@ -61,7 +61,7 @@ export interface VoteResponse extends Leadership {
   readonly voteGranted: boolean;
 }
 
-export interface BeginQuorumEpochRequest extends OfCluster {
+export interface BeginQuorumEpochRequest extends ClusterScoped {
   readonly api: 'begin-quorum-epoch';
   readonly voterId: NodeId;
   readonly voterDirectoryId: Uuid;
@@ -79,11 +79,11 @@ export interface PreferredCandidate {
   readonly candidateDirectoryId: Uuid;
 }
 
-export interface EndQuorumEpochRequest extends OfCluster {
+export interface EndQuorumEpochRequest extends ClusterScoped {
   readonly api: 'end-quorum-epoch';
   readonly leaderId: NodeId;
   readonly leaderEpoch: Epoch;
-  /** The most advanced first. */
+  /** The most up-to-date voter comes first. */
   readonly preferredCandidates: readonly PreferredCandidate[];
   readonly leaderEndpoints: readonly Endpoint[];
 }
@@ -92,39 +92,39 @@ export interface EndQuorumEpochResponse extends Leadership {
   readonly api: 'end-quorum-epoch';
 }
 
-export interface FetchRequest extends OfCluster {
+export interface FetchRequest extends ClusterScoped {
   readonly api: 'fetch';
   readonly replicaId: NodeId;
   readonly replicaDirectoryId: Uuid;
   readonly currentLeaderEpoch: Epoch;
-  /** The offset behind the asker's last record; all before it is on the asker's disk. */
+  /** The sender's synced log end offset. Every record before it is on the sender's disk. */
   readonly fetchOffset: Offset;
-  /** Of the asker's last record, 0 when it has none. */
+  /** The epoch of the sender's last record, or 0 if it has none. */
   readonly lastFetchedEpoch: Epoch;
-  /** What the asker knows of it: when the leader knows more, it answers at once (KIP-1166). */
+  /** The sender's high watermark. If the leader's is higher, it responds immediately (KIP-1166). */
   readonly highWatermark: Offset;
-  /** How long the leader may wait for something new. */
+  /** How long the leader may park the fetch. */
   readonly maxWaitMs: number;
-  /** {@link NO_RECORDS}: the asker only says that it lives. */
+  /** {@link NO_RECORDS} marks a keep-alive. */
   readonly maxBytes: number;
 }
 
-/** As `maxBytes` of a fetch: answered at once, and without records. */
+/** The `maxBytes` of a keep-alive fetch, which gets an immediate response without records. */
 export const NO_RECORDS = 0;
 
 export interface FetchResponse extends Leadership {
   readonly api: 'fetch';
-  /** -1: the leader does not know yet. */
+  /** -1 if the leader does not know it yet. */
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
-  /** The asker's last epoch ended here at the leader, or an earlier one did: cut off, and ask again. */
+  /** Set if the logs diverge: where this epoch ends on the leader. The follower truncates and fetches again. */
   readonly divergingEpoch?: { readonly epoch: Epoch; readonly endOffset: Offset };
-  /** What the asker needs is in this snapshot only. */
+  /** Set if the records that the follower needs are only available in this snapshot. */
   readonly snapshotId?: SnapshotId;
   readonly records: readonly LogBatch[];
 }
 
-export interface FetchSnapshotRequest extends OfCluster {
+export interface FetchSnapshotRequest extends ClusterScoped {
   readonly api: 'fetch-snapshot';
   readonly replicaId: NodeId;
   readonly replicaDirectoryId: Uuid;
@@ -138,13 +138,13 @@ export interface FetchSnapshotRequest extends OfCluster {
 export interface FetchSnapshotResponse extends Leadership {
   readonly api: 'fetch-snapshot';
   readonly snapshotId: SnapshotId;
-  /** Of the whole snapshot, in bytes. */
+  /** The size of the entire snapshot, in bytes. */
   readonly size: number;
   readonly position: number;
   readonly unalignedRecords: Uint8Array;
 }
 
-export interface AddRaftVoterRequest extends OfCluster {
+export interface AddRaftVoterRequest extends ClusterScoped {
   readonly api: 'add-raft-voter';
   /** How long the new voter may take to catch up. */
   readonly timeoutMs: number;
@@ -154,13 +154,13 @@ export interface AddRaftVoterRequest extends OfCluster {
   readonly ackWhenCommitted: boolean;
 }
 
-export interface RemoveRaftVoterRequest extends OfCluster {
+export interface RemoveRaftVoterRequest extends ClusterScoped {
   readonly api: 'remove-raft-voter';
   readonly voterId: NodeId;
   readonly voterDirectoryId: Uuid;
 }
 
-export interface UpdateRaftVoterRequest extends OfCluster {
+export interface UpdateRaftVoterRequest extends ClusterScoped {
   readonly api: 'update-raft-voter';
   readonly currentLeaderEpoch: Epoch;
   readonly voterId: NodeId;
@@ -168,7 +168,7 @@ export interface UpdateRaftVoterRequest extends OfCluster {
   readonly listeners: readonly Endpoint[];
 }
 
-/** Of AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter. */
+/** The response to AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter. */
 export interface VoterChangeResponse extends Leadership {
   readonly api: 'add-raft-voter' | 'remove-raft-voter' | 'update-raft-voter';
   readonly errorMessage: string | undefined;

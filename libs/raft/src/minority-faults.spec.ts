@@ -8,7 +8,7 @@ const { SEED, RUNS = '60' } = process.env;
 const first = Number(SEED ?? 1);
 const runs = SEED === undefined ? Number(RUNS) : 1;
 const FAULTS = 5;
-/** A majority whose nodes hear each other commits again within so long, whatever the others do. */
+/** A connected majority must commit again within this time, whatever the other nodes do. */
 const LIMIT_MS = 5000;
 const SETTLE_MS = 1000;
 const SYNC_MS = 2;
@@ -18,8 +18,8 @@ interface Event {
   readonly run: () => void;
 }
 
-/** Nodes in virtual time. Each way between two has a delay of its own, and can be cut by itself: nobody is told. */
-class World {
+/** Nodes in virtual time. Each direction of each link has its own delay, and can be cut silently and independently. */
+class Simulation {
   nowMs = 0;
   readonly nodes = new Map<number, ScriptNode>();
   readonly cut = new Set<string>();
@@ -46,7 +46,7 @@ class World {
     }
   }
 
-  /** The highest that a node of these knows to be committed. */
+  /** Returns the highest high watermark among these nodes. */
   committed(ids: readonly number[]): number {
     return Math.max(...ids.map((id) => this.nodes.get(id)!.raft.status().highWatermark));
   }
@@ -76,12 +76,12 @@ class World {
     const { send, answers, sync } = node.step(input, this.nowMs);
     if (sync !== undefined) this.#later(SYNC_MS, () => this.step(node, { kind: 'stable', ...sync }));
     for (const { to, correlation, request } of send) {
-      this.#way(node.id, to.id, () => {
+      this.#transmit(node.id, to.id, () => {
         const ticket = ++this.#ticket;
         this.#tickets.set(ticket, ({ response, readLog }, at) => {
           const isRead = response.api === 'fetch' && readLog !== undefined;
           const full = isRead ? { ...response, records: at.read(readLog.from, readLog.until) } : response;
-          this.#way(to.id, node.id, () => this.step(node, { kind: 'response', correlation, response: full }));
+          this.#transmit(to.id, node.id, () => this.step(node, { kind: 'response', correlation, response: full }));
         });
         this.step(this.nodes.get(to.id)!, { kind: 'request', ticket, request });
       });
@@ -92,7 +92,7 @@ class World {
     }
   }
 
-  #way(from: NodeId, to: NodeId, arrive: () => void): void {
+  #transmit(from: NodeId, to: NodeId, arrive: () => void): void {
     this.#later(this.#delays.get(`${from} ${to}`)!, () => {
       if (!this.cut.has(`${from} ${to}`)) arrive();
     });
@@ -100,62 +100,62 @@ class World {
 
   #later(ms: number, run: () => void): void {
     const atMs = this.nowMs + ms;
-    const place = this.#events.findIndex((other) => other.atMs > atMs);
-    this.#events.splice(place < 0 ? this.#events.length : place, 0, { atMs, run });
+    const index = this.#events.findIndex((other) => other.atMs > atMs);
+    this.#events.splice(index < 0 ? this.#events.length : index, 0, { atMs, run });
   }
 }
 
-/** The leader more often than others is among those who are not well. */
-function someMajority(world: World): readonly number[] {
-  const { random } = world;
-  const ids = [...world.nodes.keys()];
-  const away = new Set<number>();
-  const leader = ids.find((id) => world.nodes.get(id)!.raft.status().isReady);
-  if (leader !== undefined && random.chance(75)) away.add(leader);
-  while (away.size * 2 + 1 < ids.length && random.chance(80)) away.add(ids[random.below(ids.length)]!);
-  return ids.filter((id) => !away.has(id));
+/** Picks the majority that stays healthy. The leader is left out more often than other nodes. */
+function someMajority(simulation: Simulation): readonly number[] {
+  const { random } = simulation;
+  const ids = [...simulation.nodes.keys()];
+  const faulty = new Set<number>();
+  const leader = ids.find((id) => simulation.nodes.get(id)!.raft.status().isReady);
+  if (leader !== undefined && random.chance(75)) faulty.add(leader);
+  while (faulty.size * 2 + 1 < ids.length && random.chance(80)) faulty.add(ids[random.below(ids.length)]!);
+  return ids.filter((id) => !faulty.has(id));
 }
 
-/** Ways to, from and between those who are not well are cut, some or all; the wells' own never are. */
-function cutAround(world: World, well: readonly number[]): void {
-  const percent = [20, 50, 80, 100][world.random.below(4)]!;
-  for (const from of world.nodes.keys()) {
-    for (const to of world.nodes.keys()) {
-      const isOwn = well.includes(from) && well.includes(to);
-      if (from !== to && !isOwn && world.random.chance(percent)) world.cut.add(`${from} ${to}`);
+/** Cuts some or all links that involve a faulty node. Links between healthy nodes are never cut. */
+function cutAround(simulation: Simulation, healthy: readonly number[]): void {
+  const percent = [20, 50, 80, 100][simulation.random.below(4)]!;
+  for (const from of simulation.nodes.keys()) {
+    for (const to of simulation.nodes.keys()) {
+      const isOwn = healthy.includes(from) && healthy.includes(to);
+      if (from !== to && !isOwn && simulation.random.chance(percent)) simulation.cut.add(`${from} ${to}`);
     }
   }
 }
 
 function play(seed: number): string | undefined {
   const random = new SimRandom(seed);
-  const world = new World(random, random.chance(50) ? 3 : 5);
-  world.run(3000);
+  const simulation = new Simulation(random, random.chance(50) ? 3 : 5);
+  simulation.run(3000);
   for (let fault = 0; fault < FAULTS; fault++) {
-    const well = someMajority(world);
-    cutAround(world, well);
-    // What was committed before the cut may still be told for a while.
-    world.run(world.nowMs + SETTLE_MS);
-    const before = world.committed(well);
-    const untilMs = world.nowMs + LIMIT_MS;
-    while (world.nowMs < untilMs && world.committed(well) === before) {
-      world.propose();
-      world.run(world.nowMs + 100);
+    const healthy = someMajority(simulation);
+    cutAround(simulation, healthy);
+    // Commits from before the partition may still propagate for a while.
+    simulation.run(simulation.nowMs + SETTLE_MS);
+    const before = simulation.committed(healthy);
+    const untilMs = simulation.nowMs + LIMIT_MS;
+    while (simulation.nowMs < untilMs && simulation.committed(healthy) === before) {
+      simulation.propose();
+      simulation.run(simulation.nowMs + 100);
     }
-    if (world.committed(well) === before) {
-      const roles = [...world.nodes.values()].map(
+    if (simulation.committed(healthy) === before) {
+      const roles = [...simulation.nodes.values()].map(
         ({ id, raft }) => `${id} ${raft.status().role} e${raft.status().epoch}`,
       );
-      return `SEED=${seed}: fault ${fault}: ${well.join(' ')} do not get on; cut: ${[...world.cut].join(', ')}; ${roles.join(', ')}`;
+      return `SEED=${seed}: fault ${fault}: ${healthy.join(' ')} make no progress; cut: ${[...simulation.cut].join(', ')}; ${roles.join(', ')}`;
     }
-    world.cut.clear();
-    world.run(world.nowMs + random.below(4000));
+    simulation.cut.clear();
+    simulation.run(simulation.nowMs + random.below(4000));
   }
   return undefined;
 }
 
-describe('a majority that hears each other', () => {
-  it('elects and commits while the others are cut off, half cut off, or heard and deaf', () => {
+describe('a connected majority', () => {
+  it('elects a leader and commits while the other nodes are fully, partly or asymmetrically partitioned', () => {
     const stuck = Array.from({ length: runs }, (_, at) => play(first + at)).filter((each) => each !== undefined);
     expect(stuck).toEqual([]);
   });

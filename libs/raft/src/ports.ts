@@ -5,70 +5,72 @@ import type { LogBatch, LogShape, SnapshotId } from './log-batch.js';
 import type { RaftRequest, RaftResponse } from './messages.js';
 import type { Peer, Voter } from './voters.js';
 
-/** What a storage finds when it is opened. */
+/** The state that a storage loads when it is opened. */
 export interface StoredRaft {
-  /** Undefined: this replica was never asked anything. */
+  /** Undefined if this replica has never stored one. */
   readonly hardState: HardState | undefined;
   readonly log: LogShape;
 }
 
-/** A piece of a snapshot. */
+/** A chunk of a snapshot. */
 export interface SnapshotPiece {
-  /** Of the whole snapshot, in bytes. */
+  /** The size of the entire snapshot, in bytes. */
   readonly size: number;
   readonly bytes: Uint8Array;
 }
 
 /**
- * The disk of one replica. Called by one lane, one call after the other, but for `sync`, `readSnapshot` and `startAt`,
- * which may run beside the others. A rejection is final: the host takes nothing more (C56).
+ * The storage of one replica. The host makes one call at a time, except that `sync`, `readSnapshot` and `startAt` may
+ * overlap with other calls. Any rejection stops the host permanently; it is never retried.
  */
 export interface RaftStorage {
-  /** Once, before all else. Recovers; refuses damage with KAFKA_STORAGE_ERROR in a sentence (C20, C57). */
+  /** Called once, first. Recovers from a crash, and rejects with KAFKA_STORAGE_ERROR on corruption. */
   open(): Promise<StoredRaft>;
   /** Durable when it resolves. */
   writeHardState(state: HardState): Promise<void>;
-  /** Durable when it resolves. Never below a snapshot. */
+  /** Durable when it resolves. The offset is never below a snapshot's end. */
   truncateTo(endOffset: Offset): Promise<void>;
-  /** Can be read when it resolves, and is durable after a `sync` that began later. */
+  /** The batches are readable when it resolves, and durable after a `sync` that starts later. */
   append(batches: readonly LogBatch[]): Promise<void>;
   /** Everything that was appended before the call is durable when it resolves. */
   sync(): Promise<void>;
-  /** Whole batches with their bytes, from the one that holds `from` up to `until` or `bytesMax`; at least one. */
+  /** Reads complete batches, from the one that contains `from` up to `until` or `bytesMax`. Returns at least one. */
   read(from: Offset, until: Offset, bytesMax: number): Promise<readonly LogBatch[]>;
-  /** Lets go of the log below the snapshot's end, and of older snapshots. Whole segments may stay. */
+  /** Discards the log below the snapshot's end offset, and older snapshots. It may keep partly needed segments. */
   startAt(snapshot: SnapshotId): Promise<void>;
   /** Undefined when there is no such snapshot, or the position lies beyond its end. */
   readSnapshot(id: SnapshotId, position: number, bytesMax: number): Promise<SnapshotPiece | undefined>;
-  /** Adds to a snapshot that is being fetched; position 0 begins anew, also that of another id. */
+  /** Appends to the snapshot that is being fetched. Position 0 starts again, possibly with another id. */
   writeSnapshotChunk(id: SnapshotId, position: number, bytes: Uint8Array): Promise<void>;
   /**
-   * Checks the fetched snapshot, makes it durable, and only then begins the log, empty, at its end. Resolves with its
-   * voters, or with undefined when it is not sound: then nothing has changed.
+   * Verifies the fetched snapshot, makes it durable, and only then restarts the log, empty, at its end offset. Resolves
+   * with its voters. If the snapshot is corrupt, it changes nothing and resolves with undefined.
    */
   installSnapshot(id: SnapshotId): Promise<readonly Voter[] | undefined>;
   close(): Promise<void>;
 }
 
-/** No answer came. */
+/** A request got no response. */
 export interface Unanswered {
   readonly api: 'unanswered';
-  /** Nobody listens there: the process is gone, and not merely silent. */
+  /** The connection was refused, so the peer is down, not just slow. */
   readonly refused: boolean;
 }
 
-/** The way to the other replicas. Requests and answers may be lost, late, or arrive twice. */
+/** Sends requests to other replicas. Requests and responses may be lost, delayed or duplicated. */
 export interface RaftTransport {
-  /** Never rejects. Need not have a deadline of its own. */
+  /** Never rejects. It needs no timeout of its own. */
   send(to: Peer, request: RaftRequest): Promise<RaftResponse | Unanswered>;
 }
 
-/** The state machine above the log. Called one after the other; must not reject: that ends the host. */
+/** The state machine on top of the log. Calls never overlap. A rejection stops the host. */
 export interface RaftListener {
-  /** The state begins anew with this snapshot of the storage: at the start when there is one, or when one was fetched. */
+  /** Replaces the state with this stored snapshot. Called at start-up if there is one, and after one was fetched. */
   snapshot(id: SnapshotId): Promise<void>;
-  /** Committed batches, in order, each once since the last snapshot or the start. Control batches, too. */
+  /**
+   * Receives committed batches, including control batches, in order and once each since the last snapshot or start-up.
+   */
   committed(batches: readonly LogBatch[]): Promise<void>;
-  /** After everything that was committed before it was handed over. */
+  /** Called after every record that was committed before the change has been passed to `committed`. */
   roleChanged(role: Role): Promise<void> | void;
 }

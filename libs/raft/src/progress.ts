@@ -4,7 +4,7 @@ import type { Replica } from './replica.js';
 import type { ReplicaProgress } from './status.js';
 import { isSame, type ReplicaKey } from './voters.js';
 
-/** An observer that has been silent for so long is forgotten. */
+/** An observer that has not fetched for this long may be evicted. */
 const OBSERVER_SESSION_MS = 5 * 60_000;
 
 interface Progress {
@@ -12,11 +12,11 @@ interface Progress {
   endOffset: Offset | undefined;
   lastFetchAtMs: number | undefined;
   caughtUpAtMs: number | undefined;
-  /** The log's end when it fetched last. */
+  /** The leader's log end offset at the replica's last fetch. */
   endAtLastFetch: number;
 }
 
-/** How far each replica is, by what it fetched in this reign. Kept by node **and** disk (C16). */
+/** The leader's record of each replica's fetches in this epoch, keyed by node id **and** directory id. */
 export class ProgressTable {
   readonly #byKey = new Map<string, Progress>();
 
@@ -26,29 +26,29 @@ export class ProgressTable {
   ) {}
 
   of(key: ReplicaKey): Progress | undefined {
-    return this.#byKey.get(nameOf(key));
+    return this.#byKey.get(keyOf(key));
   }
 
-  /** Somebody spoke in this epoch. False: no room for one more observer. */
-  heard(key: ReplicaKey): boolean {
+  /** Records a request from a replica. Returns false if it is a new observer and the table is full. */
+  recordContact(key: ReplicaKey): boolean {
     const { nowMs } = this.replica;
     const known = this.of(key);
     if (known !== undefined) {
       known.lastFetchAtMs = nowMs;
       return true;
     }
-    if (!this.replica.outline.voters.has(key) && !this.#hasRoom()) return false;
+    if (!this.replica.outline.voters.has(key) && !this.#hasCapacity()) return false;
     const progress = { key, endOffset: undefined, caughtUpAtMs: undefined, endAtLastFetch: -1, lastFetchAtMs: nowMs };
-    this.#byKey.set(nameOf(key), progress);
+    this.#byKey.set(keyOf(key), progress);
     return true;
   }
 
-  /** It has all of this log up to `endOffset`, on its disk. */
-  fetched(key: ReplicaKey, endOffset: Offset): void {
+  /** Records that the replica has synced this log up to `endOffset`. */
+  recordFetch(key: ReplicaKey, endOffset: Offset): void {
     const progress = this.of(key);
     if (progress === undefined) return;
     const { nowMs, outline } = this.replica;
-    // At the end now; or where the end was when it asked before, so that it keeps up with a log that grows.
+    // A replica is caught up if it is at the log end, or has reached the end as of its previous fetch.
     if (endOffset >= outline.endOffset) progress.caughtUpAtMs = nowMs;
     else if (endOffset >= progress.endAtLastFetch && progress.endOffset !== undefined) progress.caughtUpAtMs = nowMs;
     progress.endOffset = endOffset;
@@ -56,8 +56,8 @@ export class ProgressTable {
   }
 
   /**
-   * What a majority of the newest voters has on disk (C3, C5, C12). The leader counts itself with what is on its own,
-   * and not at all when it is no voter any more (C17).
+   * Returns the offset up to which a majority of the latest voter set has synced. The leader counts only its own synced
+   * end, and does not count itself once it is no longer a voter.
    */
   majorityEnd(): number {
     const { outline, self } = this.replica;
@@ -68,17 +68,17 @@ export class ProgressTable {
     return ends[outline.voters.majority - 1] ?? -1;
   }
 
-  /** The latest time since which a majority has spoken (C8). */
-  majorityHeardAtMs(): number {
+  /** Returns the latest time since which a majority has fetched, for check-quorum. */
+  majorityContactAtMs(): number {
     const { outline, self, nowMs } = this.replica;
-    const heard = outline.voters
+    const recordContact = outline.voters
       .toArray()
       .map((voter) => (isSame(voter, self) ? nowMs : (this.of(voter)?.lastFetchAtMs ?? this.startedAtMs)));
-    heard.sort((left, right) => right - left);
-    return heard[outline.voters.majority - 1] ?? nowMs;
+    recordContact.sort((left, right) => right - left);
+    return recordContact[outline.voters.majority - 1] ?? nowMs;
   }
 
-  /** Other voters, the most advanced first. */
+  /** Returns the other voters, most up-to-date first. */
   successors(): readonly ReplicaKey[] {
     const others = this.replica.otherVoters();
     return others.toSorted((left, right) => (this.of(right)?.endOffset ?? -1) - (this.of(left)?.endOffset ?? -1));
@@ -88,17 +88,19 @@ export class ProgressTable {
     const { outline, self, nowMs } = this.replica;
     return outline.voters
       .toArray()
-      .map((voter) => (isSame(voter, self) ? leading(self, outline, nowMs) : told(voter, this.of(voter))));
+      .map((voter) =>
+        isSame(voter, self) ? leaderProgress(self, outline, nowMs) : describeProgress(voter, this.of(voter)),
+      );
   }
 
   observers(): readonly ReplicaProgress[] {
     const { voters } = this.replica.outline;
     return [...this.#byKey.values()]
       .filter(({ key }) => !voters.has(key))
-      .map((progress) => told(progress.key, progress));
+      .map((progress) => describeProgress(progress.key, progress));
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     const { nowMs, config, outline } = this.replica;
     if (this.#byKey.size < config.observersMax) return true;
     for (const [name, { key, lastFetchAtMs = 0 }] of this.#byKey) {
@@ -108,12 +110,12 @@ export class ProgressTable {
   }
 }
 
-/** One text for a replica, to look it up by. */
-export function nameOf({ id, directoryId }: ReplicaKey): string {
+/** Returns the map key of a replica. */
+export function keyOf({ id, directoryId }: ReplicaKey): string {
   return `${id} ${directoryId}`;
 }
 
-function told({ id, directoryId }: ReplicaKey, progress: Progress | undefined): ReplicaProgress {
+function describeProgress({ id, directoryId }: ReplicaKey, progress: Progress | undefined): ReplicaProgress {
   return {
     id,
     directoryId,
@@ -123,6 +125,6 @@ function told({ id, directoryId }: ReplicaKey, progress: Progress | undefined): 
   };
 }
 
-function leading({ id, directoryId }: ReplicaKey, outline: LogOutline, nowMs: number): ReplicaProgress {
+function leaderProgress({ id, directoryId }: ReplicaKey, outline: LogOutline, nowMs: number): ReplicaProgress {
   return { id, directoryId, logEndOffset: outline.endOffset, lastFetchAtMs: nowMs, lastCaughtUpAtMs: nowMs };
 }

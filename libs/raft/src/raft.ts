@@ -1,7 +1,7 @@
 import { invariant, type Epoch, type NodeId, type Offset } from '@trunkline/kernel';
-import { Candidate, placeAmong } from './candidate.js';
+import { Candidate, successorRank } from './candidate.js';
 import type { RaftConfig } from './config.js';
-import { Draft } from './draft.js';
+import { EffectsBuilder } from './effects-builder.js';
 import type { Effects, Input, Role, StableMark } from './effects.js';
 import { Follower } from './follower.js';
 import type { HardState } from './hard-state.js';
@@ -17,29 +17,30 @@ import { Unattached } from './unattached.js';
 import { isSame, type Peer, type ReplicaKey, type Voter } from './voters.js';
 
 /**
- * One replica of a replicated log: Raft after Kafka's KRaft (KIP-595, 630, 853, 996, 1166). Followers pull.
+ * One replica of a replicated log. It implements Kafka's KRaft variant of Raft (KIP-595, 630, 853, 996, 1166), in which
+ * followers pull.
  *
- * Synchronous and pure: no clock, no dice but those it was given, no disk, no network. `step` takes one input and says
- * what to do, in order; see {@link Effects}. Give it the first `tick` to begin.
+ * The class is synchronous and pure: it has no clock, disk or network, and uses only the configured random source.
+ * `step` takes one input and returns the {@link Effects} to perform. Start it with a `tick`.
  *
- * Not promised: anything, when effects are performed out of order, or `stable` is said of what is not on disk.
- * Not done: reads that are linearizable without an append (C24).
+ * Its guarantees hold only if effects are performed in order and `stable` is reported only for synced records. It does
+ * not offer linearizable reads without an append.
  */
 export class Raft {
   readonly #replica: Replica;
   readonly #requests: Requests;
   #role: RoleState;
-  #told: Role;
-  #marked: StableMark | undefined;
+  #reportedRole: Role;
+  #requestedMark: StableMark | undefined;
   #wakeAtMs = 0;
-  /** The last tick came late, and others were given time for it. */
+  /** The last tick was late, and peers were given a grace period for it. */
   #wasLate = false;
-  /** The next input is what became of a snapshot. */
+  /** While set, the next input must be the outcome of installing this snapshot. */
   #installing: SnapshotId | undefined;
-  /** Who leads, while this replica may not follow: it may have forgotten something. */
-  #withheld: { readonly leader: Peer; readonly epoch: Epoch } | undefined;
+  /** A known leader that this replica may not follow yet, because it may have lost state. */
+  #pendingLeader: { readonly leader: Peer; readonly epoch: Epoch } | undefined;
 
-  /** `restored` and `log` as the storage found them; see `raftConfig` for `config`. */
+  /** `restored` and `log` come from the storage. Build `config` with `raftConfig`. */
   constructor(config: RaftConfig, restored: HardState, log: LogShape) {
     this.#replica = new Replica(config, restored, log);
     this.#replica.transitions = {
@@ -51,43 +52,43 @@ export class Raft {
       resigned: (preferred) => this.#resigned(preferred),
     };
     this.#requests = new Requests(this.#replica, () => this.#role, {
-      begun: (request) => this.#begun(request),
-      ended: (request) => this.#ended(request),
+      onBeginEpoch: (request) => this.#onBeginEpoch(request),
+      onEndEpoch: (request) => this.#onEndEpoch(request),
     });
-    this.#role = new Asleep(this.#replica);
-    this.#told = this.#roleNow();
+    this.#role = new NotStarted(this.#replica);
+    this.#reportedRole = this.#currentRole();
   }
 
   /**
-   * Takes one input. `nowMs`: of a clock that never goes back. Throws InvariantViolated when our own rules are broken:
-   * the replica must end then.
+   * Processes one input. `nowMs` must be monotonic. Throws InvariantViolated on an internal error, after which the
+   * replica must be stopped.
    */
   step(input: Input, nowMs: number): Effects {
     const replica = this.#replica;
-    invariant(nowMs >= replica.nowMs, 'time does not go back');
+    invariant(nowMs >= replica.nowMs, 'time never goes backwards');
     const isOutcome = input.kind === 'snapshot-installed' || input.kind === 'snapshot-refused';
     invariant((this.#installing !== undefined) === isOutcome, 'a snapshot is installed before anything else happens');
     replica.nowMs = nowMs;
-    replica.draft = new Draft();
-    if (this.#role instanceof Asleep) this.#wake();
-    this.#take(input);
-    this.#role.settle();
-    this.#installing = replica.draft.installSnapshot;
-    this.#mark();
-    this.#tellRole();
+    replica.effects = new EffectsBuilder();
+    if (this.#role instanceof NotStarted) this.#initialise();
+    this.#dispatch(input);
+    this.#role.afterStep();
+    this.#installing = replica.effects.installSnapshot;
+    this.#requestSync();
+    this.#reportRole();
     this.#wakeAtMs = this.#nextWakeMs();
-    return replica.draft.effects(this.#wakeAtMs);
+    return replica.effects.build(this.#wakeAtMs);
   }
 
-  /** The voters as of all records before `endOffset`, which is committed: for a snapshot that ends there (C14). */
+  /** Returns the voters for a snapshot that ends at `endOffset`, which must be committed. */
   votersAt(endOffset: Offset): readonly Voter[] {
-    invariant(endOffset <= this.#replica.highWatermark, 'a snapshot holds what is committed');
+    invariant(endOffset <= this.#replica.highWatermark, 'a snapshot contains only committed records');
     return this.#replica.outline.votersAt(endOffset).toArray();
   }
 
-  /** The id of a snapshot of all records before `endOffset`, which is committed. */
+  /** Returns the id of a snapshot that ends at `endOffset`, which must be committed. */
   snapshotIdAt(endOffset: Offset): SnapshotId {
-    invariant(endOffset <= this.#replica.highWatermark, 'a snapshot holds what is committed');
+    invariant(endOffset <= this.#replica.highWatermark, 'a snapshot contains only committed records');
     return this.#replica.outline.snapshotIdAt(endOffset);
   }
 
@@ -116,29 +117,29 @@ export class Raft {
     };
   }
 
-  #take(input: Input): void {
+  #dispatch(input: Input): void {
     const replica = this.#replica;
     switch (input.kind) {
       case 'tick':
         return this.#tick();
       case 'request':
-        return this.#requests.take(input.ticket, input.request);
+        return this.#requests.handle(input.ticket, input.request);
       case 'response':
-        return this.#answered(input.correlation, input.response);
+        return this.#onResponse(input.correlation, input.response);
       case 'unanswered':
-        return this.#unanswered(input.correlation, input.refused);
+        return this.#onNoResponse(input.correlation, input.refused);
       case 'propose':
         if (this.#role instanceof Leader) {
           return this.#role.propose(input.ticket, input.epoch, input.count, input.bytes);
         }
-        replica.draft.settled.push({ ticket: input.ticket, errorCode: 'NOT_LEADER_OR_FOLLOWER', ...NOT_TAKEN });
+        replica.effects.settled.push({ ticket: input.ticket, errorCode: 'NOT_LEADER_OR_FOLLOWER', ...NOT_APPENDED });
         return;
       case 'stable':
         if (replica.outline.confirm(input, replica.epoch)) this.#role.stable();
         return;
       case 'snapshot-taken':
-        invariant(input.id.endOffset <= replica.highWatermark, 'a snapshot holds what is committed');
-        replica.draft.startAt = replica.outline.addSnapshot(input.id);
+        invariant(input.id.endOffset <= replica.highWatermark, 'a snapshot contains only committed records');
+        replica.effects.startAt = replica.outline.addSnapshot(input.id);
         return;
       case 'snapshot-installed':
         invariant(this.#role instanceof Follower, 'only a follower loads a snapshot');
@@ -147,7 +148,7 @@ export class Raft {
         invariant(this.#role instanceof Follower, 'only a follower loads a snapshot');
         return this.#role.snapshotRefused();
       case 'is-new':
-        return this.#isNew();
+        return this.#confirmNew();
       case 'resign':
         if (this.#role instanceof Leader) this.#role.resign();
         return;
@@ -155,19 +156,19 @@ export class Raft {
   }
 
   /**
-   * A tick that comes much too late means that this process slept, not that others were silent: what they said
-   * meanwhile waits to be read. They get some time, once.
+   * A very late tick means that this process was stalled, not that its peers were silent: their messages may be waiting
+   * to be read. They get one grace period.
    */
   #tick(): void {
     const { nowMs, config } = this.#replica;
     const graceMs = config.fetchTimeoutMs / 4;
     const isLate = nowMs - this.#wakeAtMs > graceMs;
-    if (isLate && !this.#wasLate) this.#role.excuse(nowMs + graceMs);
+    if (isLate && !this.#wasLate) this.#role.extendTimeouts(nowMs + graceMs);
     this.#wasLate = isLate;
     for (const [correlation, sent] of this.#replica.sent) {
       if (sent.deadlineMs > nowMs) continue;
       this.#replica.sent.delete(correlation);
-      this.#role.unanswered(sent, false);
+      this.#role.onNoResponse(sent, false);
     }
     this.#role.tick();
   }
@@ -178,8 +179,10 @@ export class Raft {
     return first;
   }
 
-  /** The first step. Who led or stood when it ended can do so no more in that epoch. */
-  #wake(): void {
+  /**
+   * Chooses the initial role. A replica that was leader or candidate before a restart cannot be so again in that epoch.
+   */
+  #initialise(): void {
     const { hard, self, isVoter, outline } = this.#replica;
     this.#wakeAtMs = this.#replica.nowMs;
     if (isVoter && outline.voters.size === 1) return this.#unattached(hard.epoch, 0);
@@ -188,34 +191,36 @@ export class Raft {
     this.#unattached(hard.epoch);
   }
 
-  #answered(correlation: number, response: RaftResponse): void {
+  #onResponse(correlation: number, response: RaftResponse): void {
     const replica = this.#replica;
     const sent = replica.sent.get(correlation);
     if (sent === undefined) return;
     replica.sent.delete(correlation);
     for (const peer of response.nodeEndpoints) replica.learn(peer);
-    if (response.errorCode === 'INCONSISTENT_CLUSTER_ID') return this.#role.unanswered(sent, false);
-    if (this.#learned(sent, response)) return;
-    this.#role.answered(sent, response);
+    if (response.errorCode === 'INCONSISTENT_CLUSTER_ID') return this.#role.onNoResponse(sent, false);
+    if (this.#learnLeader(sent, response)) return;
+    this.#role.onResponse(sent, response);
   }
 
   /**
-   * Whether an answer says something new about who leads. Not when somebody names the leader that a node that stands has
-   * just lost: others may hear it still, or grant their vote and name it all the same; whoever went back to it each time
-   * would never be elected (KAFKA-17641). Only that leader's own answer shows that the way to it is open again.
+   * Changes role if a response reveals a new leader or epoch, and returns whether it did.
+   *
+   * A candidate ignores reports of the leader that it has just lost. Other voters may still reach that leader, or name
+   * it while granting a vote, and a candidate that returned to it each time would never be elected (KAFKA-17641). Only
+   * a response from the leader itself shows that it is reachable again.
    */
-  #learned({ to }: Sent, response: RaftResponse): boolean {
+  #learnLeader({ to }: Sent, response: RaftResponse): boolean {
     const { leaderId, leaderEpoch } = response;
     const { epoch, leader, self, endedEpoch } = this.#replica;
     if (response.api === 'vote' && response.voteGranted && leaderEpoch === epoch) return false;
     if (leaderEpoch === epoch && this.#hasLost(leaderId) && to.id !== leaderId) return false;
-    const isSomebody = leaderId !== NO_LEADER && leaderId !== self.id;
+    const hasLeader = leaderId !== NO_LEADER && leaderId !== self.id;
     if (leaderEpoch > epoch) {
-      if (isSomebody) this.#follow(this.#replica.peerOf(leaderId), leaderEpoch);
+      if (hasLeader) this.#follow(this.#replica.peerOf(leaderId), leaderEpoch);
       else this.#unattached(leaderEpoch);
       return true;
     }
-    const isNews = isSomebody && leaderEpoch === epoch && leader === undefined && endedEpoch !== epoch;
+    const isNews = hasLeader && leaderEpoch === epoch && leader === undefined && endedEpoch !== epoch;
     if (isNews && !(this.#role instanceof Resigned)) {
       this.#follow(this.#replica.peerOf(leaderId), leaderEpoch);
       return true;
@@ -223,35 +228,35 @@ export class Raft {
     return false;
   }
 
-  /** It stands because it did not hear from this leader of the epoch. */
+  /** Whether this replica started its election because this leader of the current epoch timed out. */
   #hasLost(leaderId: NodeId): boolean {
     return this.#role instanceof Candidate && this.#replica.hard.leaderId === leaderId;
   }
 
-  #unanswered(correlation: number, refused: boolean): void {
+  #onNoResponse(correlation: number, refused: boolean): void {
     const sent = this.#replica.sent.get(correlation);
     if (sent === undefined) return;
     this.#replica.sent.delete(correlation);
-    this.#role.unanswered(sent, refused);
+    this.#role.onNoResponse(sent, refused);
   }
 
-  #begun({ leaderId, leaderEpoch, leaderEndpoints }: BeginQuorumEpochRequest): void {
+  #onBeginEpoch({ leaderId, leaderEpoch, leaderEndpoints }: BeginQuorumEpochRequest): void {
     this.#replica.learn({ id: leaderId, endpoints: leaderEndpoints });
     const { epoch, leader } = this.#replica;
     if (leaderEpoch === epoch && (leader?.id === leaderId || this.#hasLost(leaderId))) return;
     this.#follow(this.#replica.peerOf(leaderId), leaderEpoch);
   }
 
-  /** The leader goes: who it named first stands at once, the others one after the other, so that they do not meet. */
-  #ended({ leaderEpoch, preferredCandidates }: EndQuorumEpochRequest): void {
+  /** Handles a resignation. The first preferred successor starts an election immediately, the others at intervals. */
+  #onEndEpoch({ leaderEpoch, preferredCandidates }: EndQuorumEpochRequest): void {
     const { config, self } = this.#replica;
     this.#replica.endedEpoch = Math.max(this.#replica.endedEpoch, leaderEpoch);
     const preferred = preferredCandidates.map(({ candidateId, candidateDirectoryId }) => ({
       id: candidateId,
       directoryId: candidateDirectoryId,
     }));
-    const place = placeAmong(preferred, self);
-    this.#unattached(leaderEpoch, place < 0 ? undefined : place * config.electionTimeoutMs);
+    const rank = successorRank(preferred, self);
+    this.#unattached(leaderEpoch, rank < 0 ? undefined : rank * config.electionTimeoutMs);
   }
 
   #unattached(epoch: Epoch, electionInMs?: number): void {
@@ -277,10 +282,10 @@ export class Raft {
     const isChosen = epoch === hard.epoch && (hard.leaderId ?? hard.votedFor?.id) === leader.id;
     if (mayHaveForgotten && !isChosen) {
       if (epoch > hard.epoch) this.#unattached(epoch);
-      this.#withheld = { leader, epoch };
+      this.#pendingLeader = { leader, epoch };
       return;
     }
-    invariant(leader.id !== self.id, 'nobody follows itself');
+    invariant(leader.id !== self.id, 'a replica does not follow itself');
     invariant(!(this.#role instanceof Leader) || epoch > this.#replica.epoch, 'an epoch has one leader');
     const isKnown = epoch === hard.epoch && hard.leaderId !== undefined;
     invariant(!isKnown || hard.leaderId === leader.id, 'an epoch has one leader');
@@ -290,12 +295,12 @@ export class Raft {
     this.#enter(new Follower(this.#replica, leader), leader);
   }
 
-  /** Now it may follow whom it has heard of. */
-  #isNew(): void {
+  /** Handles the confirmation that the replica is new, after which it may follow a known leader. */
+  #confirmNew(): void {
     const { epoch, endedEpoch, leader, hard } = this.#replica;
     if (hard.mayHaveForgotten) this.#replica.persist({ mayHaveForgotten: false });
-    const found = this.#withheld;
-    this.#withheld = undefined;
+    const found = this.#pendingLeader;
+    this.#pendingLeader = undefined;
     if (found?.epoch === epoch && endedEpoch !== epoch && leader === undefined) this.#follow(found.leader, epoch);
   }
 
@@ -313,36 +318,36 @@ export class Raft {
     role.start();
   }
 
-  /** What is not on disk yet is asked for with each new epoch, too: a mark of an older one confirms nothing (C6). */
-  #mark(): void {
+  /** Requests a sync of the unsynced records. It does so again in each new epoch, because older marks are ignored. */
+  #requestSync(): void {
     const mark = this.#replica.outline.mark(this.#replica.epoch);
-    const before = this.#marked;
-    this.#marked = mark;
+    const before = this.#requestedMark;
+    this.#requestedMark = mark;
     if (mark === undefined) return;
     const isSameMark =
       before?.endOffset === mark.endOffset && before.lastEpoch === mark.lastEpoch && before.epoch === mark.epoch;
-    if (!isSameMark || this.#replica.draft.append.length > 0) this.#replica.draft.sync = mark;
+    if (!isSameMark || this.#replica.effects.append.length > 0) this.#replica.effects.sync = mark;
   }
 
-  #roleNow(): Role {
+  #currentRole(): Role {
     const role = this.#role;
     const { epoch, leader } = this.#replica;
     return { kind: role.kind, epoch, leaderId: leader?.id, isReady: role instanceof Leader && role.isReady };
   }
 
-  #tellRole(): void {
-    const now = this.#roleNow();
-    const { kind, epoch, leaderId, isReady } = this.#told;
+  #reportRole(): void {
+    const now = this.#currentRole();
+    const { kind, epoch, leaderId, isReady } = this.#reportedRole;
     if (now.kind === kind && now.epoch === epoch && now.leaderId === leaderId && now.isReady === isReady) return;
-    this.#told = now;
-    this.#replica.draft.role = now;
+    this.#reportedRole = now;
+    this.#replica.effects.role = now;
   }
 }
 
-const NOT_TAKEN = { baseOffset: -1 as Offset, lastOffset: -1 as Offset };
+const NOT_APPENDED = { baseOffset: -1 as Offset, lastOffset: -1 as Offset };
 
-/** Before the first step. */
-class Asleep extends Unattached {
+/** The role before the first step. */
+class NotStarted extends Unattached {
   constructor(replica: Replica) {
     super(replica, Number.POSITIVE_INFINITY);
   }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { play } from '../test/script.js';
 
-describe('a voter that was removed while it was cut off', () => {
-  it('finds the leader, though the voters that it knows are others and do not name it', () => {
+describe('a voter that was removed while it was partitioned', () => {
+  it('finds the leader although its own outdated voter set does not include it', () => {
     expect(
       play(`
         voters 1 2 3 4 5
@@ -13,7 +13,7 @@ describe('a voter that was removed while it was cut off', () => {
         remove 1 4
         deliver
         kill 1
-        lose
+        drop
         isolate 3
         quietly elapse 3000
         roles
@@ -43,7 +43,7 @@ describe('a voter that was removed while it was cut off', () => {
        3 appends 2:voters 1+2+3+5
        3 -> 1 fetch 3/e1
      > kill 1
-     > lose
+     > drop
      > isolate 3
      > quietly elapse 3000
      > roles

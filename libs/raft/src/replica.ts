@@ -7,23 +7,23 @@ import {
   type Offset,
 } from '@trunkline/kernel';
 import type { RaftConfig } from './config.js';
-import { Draft } from './draft.js';
+import { EffectsBuilder } from './effects-builder.js';
 import type { HardState } from './hard-state.js';
 import type { ControlRecord, LogBatch, LogShape } from './log-batch.js';
 import { LogOutline } from './log-outline.js';
 import { NO_LEADER, type Leadership, type RaftErrorCode, type RaftRequest, type RaftResponse } from './messages.js';
 import type { Peer, ReplicaKey } from './voters.js';
 
-/** A request that waits for its answer. */
+/** An outbound request that has no response yet. */
 export interface Sent {
   readonly to: Peer;
   readonly request: RaftRequest;
   readonly deadlineMs: number;
 }
 
-/** The ways from one role to another. Whoever calls one is no longer in charge when it returns. */
+/** The role transitions. The calling role is no longer current when a transition returns. */
 export interface Transitions {
-  /** `electionInMs`: when a voter stands; by default after the election timeout. */
+  /** @param electionInMs When a voter starts an election. Default: after the election timeout. */
   unattached(epoch: Epoch, electionInMs?: number): void;
   prospective(): void;
   candidate(): void;
@@ -33,23 +33,25 @@ export interface Transitions {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** Of the time that an election may take: up to eight times as long. */
+/** The election timeout doubles at most this often. */
 const DOUBLINGS_MAX = 3;
 
-/** What all roles of a replica share: its memory, its log's outline, what it knows to be committed, and the pen. */
+/**
+ * The state that all roles of a replica share: hard state, log outline, high watermark and the current step's effects.
+ */
 export class Replica {
   nowMs = 0;
-  draft = new Draft();
-  /** Whom this replica takes for the leader now: not the same as the one of the hard state, who may have gone. */
+  effects = new EffectsBuilder();
+  /** The leader that this replica currently recognises. The one in the hard state may have resigned or timed out. */
   leader: Peer | undefined;
-  /** The leader of this epoch has said that it leads no more: what others say of it is old. */
+  /** The latest epoch whose leader has resigned. Later reports of that leader are stale. */
   endedEpoch = -1;
-  /** Elections since the last leader: those in which this replica stood, and those of which it heard. */
+  /** The number of elections since the last leader, both its own and those that it observed. */
   attempts = 0;
   transitions!: Transitions;
   readonly outline: LogOutline;
   readonly sent = new Map<number, Sent>();
-  readonly #learned = new Map<NodeId, Peer>();
+  readonly #knownPeers = new Map<NodeId, Peer>();
   #hard: HardState;
   #highWatermark: Offset;
   #correlation = 0;
@@ -83,8 +85,8 @@ export class Replica {
     return this.#highWatermark;
   }
 
-  /** Nothing that was appended waits for the disk. */
-  get isAllOnDisk(): boolean {
+  /** Whether every appended record is synced. */
+  get isSynced(): boolean {
     return this.outline.stableEnd === this.outline.endOffset;
   }
 
@@ -93,9 +95,9 @@ export class Replica {
   }
 
   /**
-   * A first voter with an empty log: this is its first start, or its disk was wiped and given its old name again. Then
-   * what it promised is forgotten (C16), and neither its vote nor its acknowledgement may count. It takes part in a first
-   * election, among logs as empty as its own, and in nothing else until somebody says that it is new.
+   * True for an initial voter with an empty log. Either this is its first start, or its disk was wiped and given the
+   * same directory id again. In the second case it has lost its votes and acknowledged records, so neither may count.
+   * Until it is confirmed as new, it only takes part in a first election among equally empty logs.
    */
   get mayHaveForgotten(): boolean {
     const { voters, endOffset } = this.outline;
@@ -103,10 +105,10 @@ export class Replica {
   }
 
   /**
-   * May stand for election: it votes, and has what it promised (C19). So may who is about to be removed, as long as that
-   * is not known to be committed: it may be the one that is needed to commit it (Ongaro's thesis, 4.2.2).
+   * Whether the replica may start an election: it is a voter and needs no repair. A voter whose removal is not known to
+   * be committed may too, because it may be needed to commit that removal (Ongaro's thesis, 4.2.2).
    */
-  get mayStand(): boolean {
+  get canStartElection(): boolean {
     if (this.#hard.needsRepair) return false;
     const { outline } = this;
     return (
@@ -117,11 +119,11 @@ export class Replica {
   persist(change: Partial<HardState>): void {
     const before = this.#hard;
     this.#hard = { ...before, ...change };
-    invariant(this.#hard.epoch >= before.epoch, 'an epoch never goes back');
-    this.draft.persist = this.#hard;
+    invariant(this.#hard.epoch >= before.epoch, 'the epoch never decreases');
+    this.effects.persist = this.#hard;
   }
 
-  /** Enters an epoch in which nobody is known and no vote was given. */
+  /** Moves to a later epoch, with no leader and no vote. */
   enterEpoch(epoch: Epoch): void {
     if (epoch <= this.epoch) return;
     this.attempts += 1;
@@ -131,14 +133,14 @@ export class Replica {
   send(to: Peer, request: RaftRequest): void {
     const correlation = ++this.#correlation;
     this.sent.set(correlation, { to, request, deadlineMs: this.nowMs + this.config.requestTimeoutMs });
-    this.draft.send.push({ to, correlation, request });
+    this.effects.send.push({ to, correlation, request });
   }
 
-  answer(ticket: number, response: RaftResponse): void {
-    this.draft.answers.push({ ticket, response });
+  respond(ticket: number, response: RaftResponse): void {
+    this.effects.answers.push({ ticket, response });
   }
 
-  /** What every answer says of the leader. */
+  /** Returns the leader information that every response carries. */
   leadership(errorCode: RaftErrorCode): Leadership {
     const { leader } = this;
     const nodeEndpoints = leader !== undefined && leader.endpoints.length > 0 ? [leader] : [];
@@ -155,7 +157,7 @@ export class Replica {
       ...(control !== undefined && { control }),
     };
     this.outline.append(batch);
-    this.draft.append.push(batch);
+    this.effects.append.push(batch);
     return batch;
   }
 
@@ -163,46 +165,46 @@ export class Replica {
     return this.append(1, NO_BYTES, control);
   }
 
-  /** It never goes back, whoever says so. */
+  /** Advances the high watermark and returns whether it moved. A lower value is ignored. */
   commitTo(highWatermark: Offset): boolean {
     if (highWatermark <= this.#highWatermark) return false;
-    invariant(highWatermark <= this.outline.endOffset, 'what is committed is in the log');
+    invariant(highWatermark <= this.outline.endOffset, 'the high watermark is not beyond the log end');
     this.#highWatermark = highWatermark;
-    this.draft.committedTo = highWatermark;
+    this.effects.committedTo = highWatermark;
     return true;
   }
 
-  /** Cuts off what the leader does not have. What is committed never goes (C7). */
+  /** Truncates records that the leader does not have. The log is never truncated below the high watermark. */
   truncateTo(endOffset: Offset): void {
-    invariant(endOffset >= this.#highWatermark, 'nothing committed is cut off');
+    invariant(endOffset >= this.#highWatermark, 'committed records are never truncated');
     this.outline.truncateTo(endOffset);
-    this.draft.truncateTo = endOffset;
+    this.effects.truncateTo = endOffset;
   }
 
   learn(peer: Peer): void {
-    if (peer.endpoints.length > 0) this.#learned.set(peer.id, peer);
+    if (peer.endpoints.length > 0) this.#knownPeers.set(peer.id, peer);
   }
 
-  /** Where a node is, as far as anybody said: the newest word first. */
+  /** Returns a node's endpoints. Those learned from messages take precedence over those in the voter set. */
   peerOf(id: NodeId): Peer {
-    return this.#learned.get(id) ?? { id, endpoints: this.outline.voters.byId(id)?.endpoints ?? [] };
+    return this.#knownPeers.get(id) ?? { id, endpoints: this.outline.voters.byId(id)?.endpoints ?? [] };
   }
 
-  /** Voters but this node. */
+  /** Returns the voters other than this node. */
   otherVoters(): readonly ReplicaKey[] {
     return this.outline.voters.toArray().filter(({ id }) => id !== this.self.id);
   }
 
-  /** From `ms` to twice as long, by the dice. */
+  /** Returns a random duration between `ms` and twice that. */
   jittered(ms: number): number {
     return ms + this.config.random.below(Math.max(1, Math.ceil(ms)));
   }
 
   /**
-   * How long to wait for an election to end. Twice as long after each that elected nobody: where a vote takes longer
-   * than an election, on a disk or a machine that is overloaded, everybody would give up on everybody for ever.
+   * Returns how long to wait for an election. It doubles after each failed one: on an overloaded disk or machine a vote
+   * can take longer than the timeout, and no election would ever complete.
    */
-  patienceMs(): number {
+  electionWaitMs(): number {
     return this.jittered(this.config.electionTimeoutMs * 2 ** Math.min(this.attempts, DOUBLINGS_MAX));
   }
 

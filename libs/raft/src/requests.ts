@@ -13,16 +13,16 @@ import type {
 } from './messages.js';
 import type { Replica } from './replica.js';
 import type { RoleState } from './role.js';
-import { answerVote } from './votes.js';
+import { handleVote } from './votes.js';
 import { isSame } from './voters.js';
 
-/** What a leader tells of itself. */
+/** Receives a leader's BeginQuorumEpoch and EndQuorumEpoch requests once they are validated. */
 export interface Announcements {
-  begun(request: BeginQuorumEpochRequest): void;
-  ended(request: EndQuorumEpochRequest): void;
+  onBeginEpoch(request: BeginQuorumEpochRequest): void;
+  onEndEpoch(request: EndQuorumEpochRequest): void;
 }
 
-/** What others ask: checked, and given to whoever can answer. */
+/** Validates inbound requests and dispatches them. */
 export class Requests {
   constructor(
     private readonly replica: Replica,
@@ -30,19 +30,19 @@ export class Requests {
     private readonly announcements: Announcements,
   ) {}
 
-  take(ticket: number, request: RaftRequest): void {
+  handle(ticket: number, request: RaftRequest): void {
     const { clusterId } = this.replica.config;
-    // Another cluster's node, a copy of a directory: it must not be heard at all (C18).
+    // A request from another cluster must have no effect on this replica.
     if (request.clusterId !== undefined && request.clusterId !== clusterId) {
-      return this.replica.answer(ticket, this.#refusal(request, 'INCONSISTENT_CLUSTER_ID'));
+      return this.replica.respond(ticket, this.#emptyResponse(request, 'INCONSISTENT_CLUSTER_ID'));
     }
     switch (request.api) {
       case 'vote':
-        return this.replica.answer(ticket, answerVote(this.replica, this.role, request));
+        return this.replica.respond(ticket, handleVote(this.replica, this.role, request));
       case 'begin-quorum-epoch':
-        return this.replica.answer(ticket, this.#begin(request));
+        return this.replica.respond(ticket, this.#begin(request));
       case 'end-quorum-epoch':
-        return this.replica.answer(ticket, this.#end(request));
+        return this.replica.respond(ticket, this.#end(request));
       case 'fetch':
       case 'fetch-snapshot':
         return this.#fetch(ticket, request);
@@ -56,37 +56,38 @@ export class Requests {
   #begin(request: BeginQuorumEpochRequest): RaftResponse {
     const { epoch, self, hard } = this.replica;
     const { leaderId, leaderEpoch } = request;
-    if (leaderEpoch < epoch) return this.#refusal(request, 'FENCED_LEADER_EPOCH');
+    if (leaderEpoch < epoch) return this.#emptyResponse(request, 'FENCED_LEADER_EPOCH');
     const isOther = leaderEpoch === epoch && hard.leaderId !== undefined && hard.leaderId !== leaderId;
-    if (leaderId === self.id || leaderId < 0 || isOther) return this.#refusal(request, 'INVALID_REQUEST');
+    if (leaderId === self.id || leaderId < 0 || isOther) return this.#emptyResponse(request, 'INVALID_REQUEST');
     const hasEnded = this.replica.endedEpoch === leaderEpoch;
-    if (!hasEnded) this.announcements.begun(request);
+    if (!hasEnded) this.announcements.onBeginEpoch(request);
     const isMine = isSame(self, { id: request.voterId, directoryId: request.voterDirectoryId });
-    return this.#refusal(request, isMine ? 'NONE' : 'INVALID_VOTER_KEY');
+    return this.#emptyResponse(request, isMine ? 'NONE' : 'INVALID_VOTER_KEY');
   }
 
   #end(request: EndQuorumEpochRequest): RaftResponse {
     const { epoch, self, hard, leader } = this.replica;
     const { leaderId, leaderEpoch } = request;
-    if (leaderEpoch < epoch) return this.#refusal(request, 'FENCED_LEADER_EPOCH');
+    if (leaderEpoch < epoch) return this.#emptyResponse(request, 'FENCED_LEADER_EPOCH');
     const isOther = leaderEpoch === epoch && hard.leaderId !== undefined && hard.leaderId !== leaderId;
-    if (leaderId === self.id || isOther) return this.#refusal(request, 'INVALID_REQUEST');
-    // A parked fetch may have brought the news before; but not who should stand.
+    if (leaderId === self.id || isOther) return this.#emptyResponse(request, 'INVALID_REQUEST');
+    // A parked fetch may already have reported the resignation, but not the preferred successors.
     const isWaiting = leader === undefined && this.role().kind === 'unattached';
     const isNews = leaderEpoch > epoch || leader?.id === leaderId || isWaiting;
-    if (isNews) this.announcements.ended(request);
+    if (isNews) this.announcements.onEndEpoch(request);
     else this.replica.endedEpoch = Math.max(this.replica.endedEpoch, leaderEpoch);
-    return this.#refusal(request, 'NONE');
+    return this.#emptyResponse(request, 'NONE');
   }
 
   #fetch(ticket: number, request: FetchRequest | FetchSnapshotRequest): void {
     const { epoch, self } = this.replica;
     const role = this.role();
-    const refuse = (errorCode: RaftErrorCode): void => this.replica.answer(ticket, this.#refusal(request, errorCode));
-    if (request.currentLeaderEpoch < epoch) return refuse('FENCED_LEADER_EPOCH');
-    if (request.currentLeaderEpoch > epoch) return refuse('UNKNOWN_LEADER_EPOCH');
-    if (!(role instanceof Leader)) return refuse('NOT_LEADER_OR_FOLLOWER');
-    if (request.replicaId === self.id || request.replicaId < 0) return refuse('INVALID_REQUEST');
+    const reject = (errorCode: RaftErrorCode): void =>
+      this.replica.respond(ticket, this.#emptyResponse(request, errorCode));
+    if (request.currentLeaderEpoch < epoch) return reject('FENCED_LEADER_EPOCH');
+    if (request.currentLeaderEpoch > epoch) return reject('UNKNOWN_LEADER_EPOCH');
+    if (!(role instanceof Leader)) return reject('NOT_LEADER_OR_FOLLOWER');
+    if (request.replicaId === self.id || request.replicaId < 0) return reject('INVALID_REQUEST');
     if (request.api === 'fetch') role.fetch(ticket, request);
     else role.fetchSnapshot(ticket, request);
   }
@@ -94,18 +95,18 @@ export class Requests {
   #changeVoters(ticket: number, request: MembershipRequest): void {
     const role = this.role();
     if (!(role instanceof Leader)) {
-      return this.replica.answer(ticket, this.#refusal(request, 'NOT_LEADER_OR_FOLLOWER'));
+      return this.replica.respond(ticket, this.#emptyResponse(request, 'NOT_LEADER_OR_FOLLOWER'));
     }
     const { epoch } = this.replica;
     if (request.api === 'update-raft-voter' && request.currentLeaderEpoch !== epoch) {
       const code = request.currentLeaderEpoch < epoch ? 'FENCED_LEADER_EPOCH' : 'UNKNOWN_LEADER_EPOCH';
-      return this.replica.answer(ticket, this.#refusal(request, code));
+      return this.replica.respond(ticket, this.#emptyResponse(request, code));
     }
     role.changeVoters(ticket, request);
   }
 
-  /** An answer that holds nothing but a code and who leads. */
-  #refusal(request: RaftRequest, errorCode: RaftErrorCode): RaftResponse {
+  /** Builds a response that contains only an error code and the leader information. */
+  #emptyResponse(request: RaftRequest, errorCode: RaftErrorCode): RaftResponse {
     const leadership = this.replica.leadership(errorCode);
     switch (request.api) {
       case 'vote':
@@ -117,8 +118,8 @@ export class Requests {
         return fetchResponse(this.replica, errorCode);
       case 'fetch-snapshot': {
         const { snapshotId, position } = request;
-        const nothing = new Uint8Array(0);
-        return { api: 'fetch-snapshot', ...leadership, snapshotId, size: 0, position, unalignedRecords: nothing };
+        const empty = new Uint8Array(0);
+        return { api: 'fetch-snapshot', ...leadership, snapshotId, size: 0, position, unalignedRecords: empty };
       }
       case 'add-raft-voter':
       case 'remove-raft-voter':

@@ -5,17 +5,18 @@ import { RoleState } from './role.js';
 import type { ReplicaKey } from './voters.js';
 
 /**
- * Led in this epoch, and never will again in it: it handed over, heard no majority, left the voters, or was restarted
- * (what it appended last may be gone). It tells the voters until each has heard, or time is up.
+ * A replica that led this epoch and never will again. It resigned on request, lost its majority, left the voter set, or
+ * restarted and may have lost its last appends. It sends EndQuorumEpoch to each voter until that responds or the
+ * election timeout passes.
  */
 export class Resigned extends RoleState {
   readonly kind = 'resigned';
-  readonly #askAtMs = new Map<NodeId, number>();
+  readonly #retryAtMs = new Map<NodeId, number>();
   readonly #endsAtMs: number;
 
   constructor(
     replica: Replica,
-    /** Who should stand, the most advanced first. */
+    /** The preferred successors, most up-to-date first. */
     private readonly preferred: readonly ReplicaKey[],
   ) {
     super(replica);
@@ -23,30 +24,30 @@ export class Resigned extends RoleState {
   }
 
   override get wakeAtMs(): number {
-    return Math.min(this.#endsAtMs, ...this.#askAtMs.values());
+    return Math.min(this.#endsAtMs, ...this.#retryAtMs.values());
   }
 
   override start(): void {
-    for (const voter of this.replica.otherVoters()) this.#tell(voter);
+    for (const voter of this.replica.otherVoters()) this.#sendEndEpoch(voter);
   }
 
   override tick(): void {
     const { nowMs, transitions, epoch } = this.replica;
     if (this.#endsAtMs <= nowMs) return transitions.unattached(epoch, 0);
     for (const voter of this.replica.otherVoters()) {
-      if ((this.#askAtMs.get(voter.id) ?? Number.POSITIVE_INFINITY) <= nowMs) this.#tell(voter);
+      if ((this.#retryAtMs.get(voter.id) ?? Number.POSITIVE_INFINITY) <= nowMs) this.#sendEndEpoch(voter);
     }
   }
 
-  override answered(_sent: Sent, _response: RaftResponse): void {}
+  override onResponse(_sent: Sent, _response: RaftResponse): void {}
 
-  override unanswered({ to }: Sent, _refused: boolean): void {
-    this.#askAtMs.set(to.id, this.replica.nowMs + this.replica.config.retryBackoffMs);
+  override onNoResponse({ to }: Sent, _refused: boolean): void {
+    this.#retryAtMs.set(to.id, this.replica.nowMs + this.replica.config.retryBackoffMs);
   }
 
-  #tell(voter: ReplicaKey): void {
+  #sendEndEpoch(voter: ReplicaKey): void {
     const { config, self, epoch } = this.replica;
-    this.#askAtMs.delete(voter.id);
+    this.#retryAtMs.delete(voter.id);
     const request: EndQuorumEpochRequest = {
       api: 'end-quorum-epoch',
       clusterId: config.clusterId,

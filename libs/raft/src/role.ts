@@ -3,7 +3,7 @@ import type { RoleKind } from './effects.js';
 import type { RaftResponse } from './messages.js';
 import type { Replica, Sent } from './replica.js';
 
-/** How a replica behaves at the moment. By default it does nothing, waits for nothing, and refuses no vote before the vote. */
+/** The behaviour of a replica in one role. By default it does nothing, sets no timer and rejects no pre-vote. */
 export abstract class RoleState {
   abstract readonly kind: RoleKind;
 
@@ -14,29 +14,29 @@ export abstract class RoleState {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Called once, when the replica has taken on this role. */
+  /** Called once, when the replica enters this role. */
   start(): void {}
 
   tick(): void {}
 
-  /** The answer is of this epoch, and says nothing new about who leads. */
-  answered(_sent: Sent, _response: RaftResponse): void {}
+  /** Handles a response that reveals no new leader or epoch. */
+  onResponse(_sent: Sent, _response: RaftResponse): void {}
 
-  unanswered(_sent: Sent, _refused: boolean): void {}
+  onNoResponse(_sent: Sent, _refused: boolean): void {}
 
-  /** More of the log is on disk. */
+  /** Called when the synced end offset has advanced. */
   stable(): void {}
 
   /** Called at the end of each step. */
-  settle(): void {}
+  afterStep(): void {}
 
   /** Called once, when the replica has left this role. */
   leave(): void {}
 
-  /** This process slept: its own timers say nothing about others before `untilMs`. */
-  excuse(_untilMs: number): void {}
+  /** Extends the role's timeouts to `untilMs`, because this process was stalled and its peers are not to blame. */
+  extendTimeouts(_untilMs: number): void {}
 
-  refusesPreVoteOf(_asker: NodeId): boolean {
+  rejectsPreVoteFrom(_asker: NodeId): boolean {
     return false;
   }
 }

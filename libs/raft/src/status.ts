@@ -3,14 +3,14 @@ import type { RoleKind } from './effects.js';
 import type { SnapshotId } from './log-batch.js';
 import type { ReplicaKey, Voter } from './voters.js';
 
-/** How far a replica is, as its leader sees it. Times of the clock that `step` is given; undefined: never. */
+/** A replica's progress as its leader sees it. Times are on the clock that `step` is given; undefined means never. */
 export interface ReplicaProgress extends ReplicaKey {
   readonly logEndOffset: Offset | undefined;
   readonly lastFetchAtMs: number | undefined;
   readonly lastCaughtUpAtMs: number | undefined;
 }
 
-/** A replica, for people, metrics and DescribeQuorum. Nothing uncommitted is in it but the voters (C28). */
+/** The state of a replica, for operators, metrics and DescribeQuorum. Only the voter set may be uncommitted. */
 export interface RaftStatus {
   readonly self: ReplicaKey;
   readonly role: RoleKind;
@@ -22,16 +22,16 @@ export interface RaftStatus {
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
-  /** On this replica's own disk. */
+  /** The end offset of the records that this replica has synced. */
   readonly stableEndOffset: Offset;
   readonly snapshots: readonly SnapshotId[];
   readonly voters: readonly Voter[];
   readonly needsRepair: boolean;
-  /** It waits for `confirmNew`, or for the first election; see `Replica.mayHaveForgotten`. */
+  /** The replica waits for `confirmNew` or for the first election. See `Replica.mayHaveForgotten`. */
   readonly mayHaveForgotten: boolean;
   /** Bytes of proposals that are not committed yet; 0 when not leading. */
   readonly uncommittedBytes: number;
-  /** What a leader knows of the voters, itself included, and of observers; empty when not leading. */
+  /** The leader's view of all voters, including itself. Like `observerProgress`, it is empty on other replicas. */
   readonly voterProgress: readonly ReplicaProgress[];
   readonly observerProgress: readonly ReplicaProgress[];
 }

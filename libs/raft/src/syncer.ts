@@ -1,9 +1,9 @@
 import type { StableMark } from './effects.js';
 import type { RaftStorage } from './ports.js';
 
-/** Syncs the log beside the lane: one sync at a time, and what was appended meanwhile shares the next. */
+/** Syncs the log outside the host's queue. One sync runs at a time, and records appended meanwhile share the next. */
 export class Syncer {
-  #wanted: StableMark | undefined;
+  #requested: StableMark | undefined;
   #running: Promise<void> | undefined;
 
   constructor(
@@ -12,8 +12,8 @@ export class Syncer {
     private readonly fail: (reason: unknown) => void,
   ) {}
 
-  want(mark: StableMark): void {
-    this.#wanted = mark;
+  request(mark: StableMark): void {
+    this.#requested = mark;
     this.#running ??= this.#run();
   }
 
@@ -24,14 +24,14 @@ export class Syncer {
 
   async #run(): Promise<void> {
     try {
-      for (let mark = this.#wanted; mark !== undefined; mark = this.#wanted) {
-        this.#wanted = undefined;
+      for (let mark = this.#requested; mark !== undefined; mark = this.#requested) {
+        this.#requested = undefined;
         await this.storage.sync();
         this.done(mark);
       }
       this.#running = undefined;
     } catch (reason) {
-      this.fail(reason); // It stays running: nothing is synced again (C56).
+      this.fail(reason); // `#running` stays set, so a failed sync is never retried.
     }
   }
 }

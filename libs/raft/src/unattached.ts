@@ -3,29 +3,29 @@ import type { Replica, Sent } from './replica.js';
 import { RoleState } from './role.js';
 import type { Peer } from './voters.js';
 
-/** A node that may not stand asks for a leader so many times more slowly than a follower repeats itself. */
+/** Leader discovery by a non-voter uses this multiple of the retry backoff. */
 const DISCOVERY_BACKOFF_FACTOR = 5;
 
 /**
- * Knows no leader. A voter waits for one, or for its own time to stand; everybody else asks around (voters and bootstrap
- * peers, in turn from any of them on): the answer to any fetch says who leads.
+ * A replica that knows no leader. A voter waits for one, or for its election timeout. Any other replica sends fetches
+ * to the voters and bootstrap peers, round-robin from a random start, because every fetch response names the leader.
  */
 export class Unattached extends RoleState {
   readonly kind = 'unattached';
-  #standAtMs = Number.POSITIVE_INFINITY;
-  #askAtMs = Number.POSITIVE_INFINITY;
-  /** Whose turn it is to be asked. */
-  #turn: number | undefined;
+  #electionAtMs = Number.POSITIVE_INFINITY;
+  #fetchAtMs = Number.POSITIVE_INFINITY;
+  /** The round-robin position of the next peer. */
+  #nextPeer: number | undefined;
 
   constructor(replica: Replica, electionInMs: number | undefined) {
     super(replica);
-    const { mayStand, nowMs } = replica;
-    if (mayStand) this.#standAtMs = nowMs + (electionInMs ?? replica.patienceMs());
-    else this.#askAtMs = nowMs;
+    const { canStartElection, nowMs } = replica;
+    if (canStartElection) this.#electionAtMs = nowMs + (electionInMs ?? replica.electionWaitMs());
+    else this.#fetchAtMs = nowMs;
   }
 
   override get wakeAtMs(): number {
-    return Math.min(this.#standAtMs, this.#askAtMs);
+    return Math.min(this.#electionAtMs, this.#fetchAtMs);
   }
 
   override start(): void {
@@ -34,43 +34,43 @@ export class Unattached extends RoleState {
 
   override tick(): void {
     const { nowMs, transitions } = this.replica;
-    if (this.#standAtMs <= nowMs) transitions.prospective();
-    else if (this.#askAtMs <= nowMs) this.#ask();
+    if (this.#electionAtMs <= nowMs) transitions.prospective();
+    else if (this.#fetchAtMs <= nowMs) this.#fetch();
   }
 
-  override answered(): void {
-    this.#askLater();
+  override onResponse(): void {
+    this.#fetchLater();
   }
 
-  override unanswered(_sent: Sent, _refused: boolean): void {
-    this.#askLater();
+  override onNoResponse(_sent: Sent, _refused: boolean): void {
+    this.#fetchLater();
   }
 
-  /** Somebody else stands: let it try. */
+  /** Postpones this replica's election, because another one has started. */
   defer(): void {
-    if (!Number.isFinite(this.#standAtMs)) return;
-    this.#standAtMs = Math.max(this.#standAtMs, this.replica.nowMs + this.replica.patienceMs());
+    if (!Number.isFinite(this.#electionAtMs)) return;
+    this.#electionAtMs = Math.max(this.#electionAtMs, this.replica.nowMs + this.replica.electionWaitMs());
   }
 
-  #askLater(): void {
+  #fetchLater(): void {
     const { nowMs, config } = this.replica;
-    this.#askAtMs = nowMs + this.replica.jittered(config.retryBackoffMs * DISCOVERY_BACKOFF_FACTOR);
+    this.#fetchAtMs = nowMs + this.replica.jittered(config.retryBackoffMs * DISCOVERY_BACKOFF_FACTOR);
   }
 
-  #ask(): void {
+  #fetch(): void {
     const { config, self } = this.replica;
     const voters = this.replica.otherVoters().map(({ id }) => this.replica.peerOf(id));
     const known: readonly Peer[] = [...voters, ...config.bootstrapPeers.filter(({ id }) => id !== self.id)];
-    this.#askAtMs = Number.POSITIVE_INFINITY;
-    if (known.length === 0) return this.#askLater();
-    this.#turn ??= config.random.below(known.length);
-    const peer = known[this.#turn % known.length]!;
-    this.#turn += 1;
+    this.#fetchAtMs = Number.POSITIVE_INFINITY;
+    if (known.length === 0) return this.#fetchLater();
+    this.#nextPeer ??= config.random.below(known.length);
+    const peer = known[this.#nextPeer % known.length]!;
+    this.#nextPeer += 1;
     this.replica.send(peer, fetchRequest(this.replica, 0));
   }
 }
 
-/** Asks for what lies behind this replica's log, as far as that is on disk: the leader takes it for acknowledged (C5). */
+/** Builds a fetch from the synced end of the log, because the leader treats the fetch offset as an acknowledgement. */
 export function fetchRequest(replica: Replica, maxWaitMs: number): FetchRequest {
   const { config, self, epoch, outline, highWatermark } = replica;
   return {

@@ -30,11 +30,11 @@ describe('voters', () => {
        3 -> 1 fetch 3/e1
        4 appends 2:voters 1+2+3+4
        4 -> 1 fetch 3/e1
-       1 answers add voter 4: ok
-       1 -> 2 nothing new, committed 3
-       1 -> 3 nothing new, committed 3
+       1 responds to add voter 4: ok
+       1 -> 2 no records, committed 3
+       1 -> 3 no records, committed 3
        1 commits up to 3
-       1 -> 4 nothing new, committed 3
+       1 -> 4 no records, committed 3
        2 -> 1 fetch 3/e1
        2 commits up to 3
        3 -> 1 fetch 3/e1
@@ -78,7 +78,7 @@ describe('voters', () => {
        1 -> 4 2:voters 1+2+3+4, committed 2
        1 -> 5 2:voters 1+2+3+4, committed 2
      > add 1 5
-       1 answers add voter 5: REQUEST_TIMED_OUT, 1 leads e1
+       1 responds to add voter 5: REQUEST_TIMED_OUT, 1 is leader in e1
      > quietly settle
      > add 1 5
        1 appends 3:voters 1+2+3+4+5
@@ -96,13 +96,13 @@ describe('voters', () => {
     `);
   });
 
-  it('are again who they were when a change is cut off', () => {
+  it('revert to the previous set when a change is truncated', () => {
     expect(
       play(`
         voters 1 2 3
         quietly elapse 400
         isolate 1
-        lose
+        drop
         remove 1 3
         logs
         quietly elapse 2500
@@ -114,7 +114,7 @@ describe('voters', () => {
      "> voters 1 2 3
      > quietly elapse 400
      > isolate 1
-     > lose
+     > drop
      > remove 1 3
        1 appends 2:voters 1+2
        1 -> 2 2:voters 1+2, committed 2
@@ -158,21 +158,21 @@ describe('voters', () => {
        2 -> 1 fetch 3/e1
        3 appends 2:voters 2+3
        3 -> 1 fetch 3/e1
-       1 -> 2 i lead e1 no more, try 2 3
-       1 -> 3 i lead e1 no more, try 2 3
-       1 answers remove voter 1: ok
-       1 -> 2 nothing new, committed 3
-       1 -> 3 nothing new, committed 3
+       1 -> 2 end-epoch e1, successors 2 3
+       1 -> 3 end-epoch e1, successors 2 3
+       1 responds to remove voter 1: ok
+       1 -> 2 no records, committed 3
+       1 -> 3 no records, committed 3
        1 commits up to 3
        1 is resigned e1
-       2 -> 3 would you vote e1 log 3/e1
+       2 -> 3 pre-vote e1 log 3/e1
        2 -> 1 fetch 3/e1
        2 -> 1 ok
        2 is prospective e1
        3 -> 1 ok
        3 is unattached e1
        3 -> 2 yes
-       1 -> 2 NOT_LEADER_OR_FOLLOWER, nobody leads e1
+       1 -> 2 NOT_LEADER_OR_FOLLOWER, no leader in e1
        2 persists e2 vote 2
        2 -> 3 vote e2 log 3/e1
        2 is candidate e2
@@ -181,7 +181,7 @@ describe('voters', () => {
        3 is unattached e2
        2 persists e2 vote 2 leader 2
        2 appends 3:leader 2
-       2 -> 3 i lead e2
+       2 -> 3 begin-epoch e2
        2 is leader e2
        3 persists e2 vote 2 leader 2
        3 -> 2 fetch 3/e1
@@ -190,7 +190,7 @@ describe('voters', () => {
        2 -> 3 3:leader 2, committed -1
        3 appends 3:leader 2
        3 -> 2 fetch 4/e2
-       2 -> 3 nothing new, committed 4
+       2 -> 3 no records, committed 4
        2 commits up to 4
        2 is leader e2, ready
        3 -> 2 fetch 4/e2
@@ -203,13 +203,13 @@ describe('voters', () => {
     `);
   });
 
-  it('of two can lose one that has appended its own removal: it stands once more, to have that committed', () => {
+  it('that are only two survive the crash of one that has appended its own removal: it leads again to commit it', () => {
     expect(
       play(`
         voters 1 2
         quietly elapse 400
         cut 1 2
-        lose
+        drop
         remove 1 1
         crash 1
         heal
@@ -221,14 +221,14 @@ describe('voters', () => {
      "> voters 1 2
      > quietly elapse 400
      > cut 1 2
-     > lose
+     > drop
      > remove 1 1
        1 appends 2:voters 2
        1 -> 2 2:voters 2, committed 2
      > crash 1
      > heal
      > start 1
-       1 -> 2 i lead e1 no more, try 2
+       1 -> 2 end-epoch e1, successors 2
        1 is resigned e1
      > quietly elapse 3000
      > logs
@@ -240,7 +240,7 @@ describe('voters', () => {
     `);
   });
 
-  it('with a blank disk are other voters: the old one is removed and the new one added', () => {
+  it('get a new directory id with a blank disk: the old voter is removed and the new one added', () => {
     expect(
       play(`
         voters 1 2 3
@@ -281,10 +281,10 @@ describe('voters', () => {
        2 -> 1 fetch 4/e1
        3 appends 3:voters 1+2+3
        3 -> 1 fetch 4/e1
-       1 answers add voter 3: ok
-       1 -> 2 nothing new, committed 4
+       1 responds to add voter 3: ok
+       1 -> 2 no records, committed 4
        1 commits up to 4
-       1 -> 3 nothing new, committed 4
+       1 -> 3 no records, committed 4
        2 -> 1 fetch 4/e1
        2 commits up to 4
        3 -> 1 fetch 4/e1
@@ -296,7 +296,7 @@ describe('voters', () => {
     `);
   });
 
-  it('that listen elsewhere say so', () => {
+  it('update their endpoints when these change', () => {
     expect(
       play(`
         voters 1 2 3
@@ -315,10 +315,10 @@ describe('voters', () => {
        2 -> 1 fetch 2/e1
        2 is follower of 1 e1
      > settle
-       1 -> 2 nothing new, committed 2
-       1 -> 2 nothing new, committed 2
+       1 -> 2 no records, committed 2
+       1 -> 2 no records, committed 2
        2 -> 1 fetch 2/e1
-       2 -> 1 i listen at rack-b:9093
+       2 -> 1 update voter rack-b:9093
        2 commits up to 2
        1 appends 2:voters 1+2@rack-b:9093+3
        1 -> 3 2:voters 1+2@rack-b:9093+3, committed 2
@@ -328,9 +328,9 @@ describe('voters', () => {
        2 appends 2:voters 1+2@rack-b:9093+3
        2 -> 1 fetch 3/e1
        1 -> 2 ok
-       1 -> 3 nothing new, committed 3
+       1 -> 3 no records, committed 3
        1 commits up to 3
-       1 -> 2 nothing new, committed 3
+       1 -> 2 no records, committed 3
        3 -> 1 fetch 3/e1
        3 commits up to 3
        2 -> 1 fetch 3/e1

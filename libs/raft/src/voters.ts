@@ -1,15 +1,15 @@
 import { invariant, type NodeId, type Uuid } from '@trunkline/kernel';
 
 /**
- * A replica of the log: a node **with** its disk. A node whose disk was wiped comes back with another directory id, and
- * so as another replica: what the old one promised does not bind it, and what it had does not count (KIP-853, C16).
+ * Identifies a replica by node id **and** directory id. A node whose disk was wiped returns with a new directory id,
+ * and so as a different replica: the old one's votes and acknowledgements do not apply to it (KIP-853).
  */
 export interface ReplicaKey {
   readonly id: NodeId;
   readonly directoryId: Uuid;
 }
 
-/** Where a node listens, by the name of its listener. */
+/** A named listener of a node. */
 export interface Endpoint {
   readonly name: string;
   readonly host: string;
@@ -21,27 +21,27 @@ export interface Voter extends ReplicaKey {
   readonly endpoints: readonly Endpoint[];
 }
 
-/** A node to ask, and where. */
+/** A node and its endpoints. */
 export interface Peer {
   readonly id: NodeId;
   readonly endpoints: readonly Endpoint[];
 }
 
-/** The voters at one point of the log: by id, each once. Never changed, only replaced. */
+/** An immutable voter set, ordered by node id. */
 export class VoterSet implements Iterable<Voter> {
   readonly #voters: readonly Voter[];
 
   constructor(voters: readonly Voter[]) {
     this.#voters = voters.toSorted((left, right) => left.id - right.id);
     const ids = new Set(voters.map(({ id }) => id));
-    invariant(ids.size === voters.length, 'a node votes once');
+    invariant(ids.size === voters.length, 'a node id occurs once in a voter set');
   }
 
   get size(): number {
     return this.#voters.length;
   }
 
-  /** Voters that make a decision: more than half. */
+  /** The number of voters in a majority. */
   get majority(): number {
     return Math.floor(this.#voters.length / 2) + 1;
   }
@@ -54,7 +54,7 @@ export class VoterSet implements Iterable<Voter> {
     return this.#voters;
   }
 
-  /** The voter of this node id, whatever its disk. */
+  /** Returns the voter with this node id, whatever its directory id. */
   byId(id: NodeId): Voter | undefined {
     return this.#voters.find((voter) => voter.id === id);
   }
@@ -72,12 +72,12 @@ export class VoterSet implements Iterable<Voter> {
   }
 }
 
-/** Whether both name the same node with the same disk. */
+/** Whether both keys have the same node id and directory id. */
 export function isSame(left: ReplicaKey, right: ReplicaKey): boolean {
   return left.id === right.id && left.directoryId === right.directoryId;
 }
 
-/** Whether two lists of endpoints say the same. */
+/** Whether two endpoint lists are equal. */
 export function sameEndpoints(left: readonly Endpoint[], right: readonly Endpoint[]): boolean {
   return (
     left.length === right.length &&

@@ -13,27 +13,27 @@ import {
   type Voter,
 } from '../src/index.js';
 
-/** A disk whose name nobody had before. */
-const OF_NEW_NAME: HardState = { ...INITIAL_HARD_STATE, mayHaveForgotten: false };
+/** The hard state of a disk whose directory id is known to be new. */
+const NEW_DISK_STATE: HardState = { ...INITIAL_HARD_STATE, mayHaveForgotten: false };
 
-/** A snapshot of a script: its voters, and as many bytes as its offset says. */
+/** A scripted snapshot. It has an id and voters, but no content. */
 export interface ScriptSnapshot {
   readonly id: SnapshotId;
   readonly voters: readonly Voter[];
 }
 
-/** A node of a script: a core, and a disk that is as fast as thought unless it is told otherwise. */
+/** A scripted node: a Raft core and an in-memory disk that syncs immediately unless it is marked as slow. */
 export class ScriptNode {
   raft!: Raft;
-  hard: HardState = OF_NEW_NAME;
+  hard: HardState = NEW_DISK_STATE;
   log: LogBatch[] = [];
   snapshots: ScriptSnapshot[] = [];
   startOffset = 0;
   isUp = false;
-  /** Marks wait until the script says that they are on disk. */
+  /** If set, syncs complete only when the script says so. */
   isSlow = false;
-  /** The snapshot that it fetches next is damaged when it has come. */
-  isNextSpoilt = false;
+  /** If set, the next fetched snapshot is corrupt. */
+  isNextCorrupt = false;
   waiting: Effects['sync'];
   wakeAtMs = Number.POSITIVE_INFINITY;
 
@@ -48,7 +48,7 @@ export class ScriptNode {
     return last === undefined ? this.startOffset : endOf(last);
   }
 
-  /** The dice: the higher the id, the longer it waits, so that a script says who stands first. */
+  /** A fixed random source. A higher node id waits longer, so a script determines who starts an election first. */
   get random(): Random {
     return { below: (limit) => Math.floor((limit * this.id) / 10), uuid: () => this.directoryId };
   }
@@ -77,7 +77,7 @@ export class ScriptNode {
     });
   }
 
-  /** Takes an input and does to the disk what its effects say. What else they say is the script's. */
+  /** Runs one step and applies its disk effects. The script handles the other effects. */
   step(input: Input, nowMs: number): Effects {
     const effects = this.raft.step(input, nowMs);
     const { persist, truncateTo, append, startAt, sync } = effects;
@@ -91,8 +91,8 @@ export class ScriptNode {
   }
 
   install({ id, voters }: ScriptSnapshot): Input {
-    if (this.isNextSpoilt) {
-      this.isNextSpoilt = false;
+    if (this.isNextCorrupt) {
+      this.isNextCorrupt = false;
       return { kind: 'snapshot-refused', id };
     }
     this.log = [];
@@ -112,7 +112,7 @@ export class ScriptNode {
     return this.log.filter((batch) => endOf(batch) > from && batch.baseOffset < until);
   }
 
-  /** Power goes: what was not synced is lost. */
+  /** Simulates a power loss, which drops the unsynced records. */
   crash(): void {
     this.isUp = false;
     const { stableEndOffset } = this.raft.status();
@@ -120,21 +120,21 @@ export class ScriptNode {
     this.waiting = undefined;
   }
 
-  /** Under another address, from the next start on. */
+  /** Changes the node's endpoint from the next start on. */
   listen(host: string, port: number): void {
     this.options = { ...this.options, endpoints: [{ name: 'CONTROLLER', host, port }] };
   }
 
-  /** Another disk, and nothing on it. */
+  /** Replaces the disk with an empty one. */
   wipe(directoryId: Uuid): void {
     this.directoryId = directoryId;
-    this.hard = OF_NEW_NAME;
+    this.hard = NEW_DISK_STATE;
     this.log = [];
     this.snapshots = [];
     this.startOffset = 0;
   }
 
-  /** The same, under the name of the disk that is gone. */
+  /** Wipes the disk but keeps its directory id. */
   reformat(): void {
     this.wipe(this.directoryId);
     this.hard = INITIAL_HARD_STATE;
@@ -147,7 +147,7 @@ export class ScriptNode {
   }
 }
 
-/** What a batch says. */
+/** Formats a batch for the transcript. */
 export function textOf({ bytes, control }: LogBatch): string {
   if (control?.kind === 'leader-change') return `leader ${control.leaderId}`;
   if (control?.kind === 'voters') return `voters ${control.voters.map(voterText).join('+')}`;

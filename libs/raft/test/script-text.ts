@@ -4,20 +4,19 @@ import { textOf } from './script-node.js';
 const batches = (all: readonly LogBatch[]): string =>
   all.map((batch) => `${batch.baseOffset}:${textOf(batch)}`).join(' ');
 
-/** A request, in a few words. */
+/** Formats a request for the transcript. */
 export function requestText(request: RaftRequest): string {
   switch (request.api) {
     case 'vote': {
       const log = `log ${request.lastOffset}/e${request.lastOffsetEpoch}`;
-      return `${request.preVote ? 'would you vote' : 'vote'} e${request.replicaEpoch} ${log}`;
+      return `${request.preVote ? 'pre-vote' : 'vote'} e${request.replicaEpoch} ${log}`;
     }
     case 'begin-quorum-epoch':
-      return `i lead e${request.leaderEpoch}`;
+      return `begin-epoch e${request.leaderEpoch}`;
     case 'end-quorum-epoch':
-      return `i lead e${request.leaderEpoch} no more, try ${request.preferredCandidates.map((each) => each.candidateId).join(' ')}`;
+      return `end-epoch e${request.leaderEpoch}, successors ${request.preferredCandidates.map((each) => each.candidateId).join(' ')}`;
     case 'fetch':
-      if (request.maxBytes === NO_RECORDS)
-        return `i live, and have ${request.fetchOffset}/e${request.lastFetchedEpoch}`;
+      if (request.maxBytes === NO_RECORDS) return `keep-alive ${request.fetchOffset}/e${request.lastFetchedEpoch}`;
       return `fetch ${request.fetchOffset}/e${request.lastFetchedEpoch}`;
     case 'fetch-snapshot':
       return `fetch snapshot ${request.snapshotId.endOffset}/e${request.snapshotId.epoch} from ${request.position}`;
@@ -26,13 +25,13 @@ export function requestText(request: RaftRequest): string {
     case 'remove-raft-voter':
       return `remove voter ${request.voterId}`;
     case 'update-raft-voter':
-      return `i listen at ${request.listeners.map(({ host, port }) => `${host}:${port}`).join(' ')}`;
+      return `update voter ${request.listeners.map(({ host, port }) => `${host}:${port}`).join(' ')}`;
   }
 }
 
-/** An answer, in a few words. */
+/** Formats a response for the transcript. */
 export function responseText(response: RaftResponse): string {
-  const leader = response.leaderId < 0 ? 'nobody leads' : `${response.leaderId} leads`;
+  const leader = response.leaderId < 0 ? 'no leader in' : `${response.leaderId} is leader in`;
   if (response.errorCode !== 'NONE') return `${response.errorCode}, ${leader} e${response.leaderEpoch}`;
   switch (response.api) {
     case 'vote':
@@ -40,9 +39,9 @@ export function responseText(response: RaftResponse): string {
     case 'fetch': {
       const { divergingEpoch, snapshotId, records, highWatermark } = response;
       if (divergingEpoch !== undefined)
-        return `your log leaves mine: e${divergingEpoch.epoch} ends at ${divergingEpoch.endOffset}`;
-      if (snapshotId !== undefined) return `take snapshot ${snapshotId.endOffset}/e${snapshotId.epoch}`;
-      return `${records.length === 0 ? 'nothing new' : batches(records)}, committed ${highWatermark}`;
+        return `diverging epoch e${divergingEpoch.epoch} ends at ${divergingEpoch.endOffset}`;
+      if (snapshotId !== undefined) return `needs snapshot ${snapshotId.endOffset}/e${snapshotId.epoch}`;
+      return `${records.length === 0 ? 'no records' : batches(records)}, committed ${highWatermark}`;
     }
     case 'fetch-snapshot':
       return `bytes ${response.position}-${response.position + response.unalignedRecords.byteLength} of ${response.size}`;
@@ -55,7 +54,7 @@ export function responseText(response: RaftResponse): string {
   }
 }
 
-/** What a node does to its own disk and state machine, line by line, in the order in which it must. */
+/** Formats a step's disk effects, in the order in which they are performed. */
 export function* effectTexts(id: number, effects: Effects): Generator<string> {
   const { persist, truncateTo, snapshotChunk, installSnapshot, append, startAt } = effects;
   if (persist !== undefined) {
@@ -63,20 +62,20 @@ export function* effectTexts(id: number, effects: Effects): Generator<string> {
     const leader = persist.leaderId === undefined ? '' : ` leader ${persist.leaderId}`;
     yield `${id} persists e${persist.epoch}${vote}${leader}${persist.needsRepair ? ' needs repair' : ''}`;
   }
-  if (truncateTo !== undefined) yield `${id} cuts off from ${truncateTo}`;
+  if (truncateTo !== undefined) yield `${id} truncates to ${truncateTo}`;
   if (snapshotChunk !== undefined)
-    yield `${id} keeps ${snapshotChunk.bytes.byteLength} bytes from ${snapshotChunk.position}`;
+    yield `${id} writes ${snapshotChunk.bytes.byteLength} snapshot bytes at ${snapshotChunk.position}`;
   if (installSnapshot !== undefined)
     yield `${id} installs snapshot ${installSnapshot.endOffset}/e${installSnapshot.epoch}`;
   if (append !== undefined) yield `${id} appends ${batches(append)}`;
-  if (startAt !== undefined) yield `${id} begins its log at ${startAt.endOffset}`;
+  if (startAt !== undefined) yield `${id} moves its log start to ${startAt.endOffset}`;
 }
 
-/** What it says once that is done, but for messages. */
+/** Formats a step's commits, proposal outcomes and role change. */
 export function* outcomeTexts(id: number, { committedTo, settled, role }: Effects): Generator<string> {
   if (committedTo !== undefined) yield `${id} commits up to ${committedTo}`;
   for (const { errorCode, baseOffset, ticket } of settled) {
-    if (ticket >= 0) yield `${id} says of the proposal${baseOffset < 0 ? '' : ` at ${baseOffset}`}: ${errorCode}`;
+    if (ticket >= 0) yield `${id} completes the proposal${baseOffset < 0 ? '' : ` at ${baseOffset}`}: ${errorCode}`;
   }
   if (role === undefined) return;
   const leader = role.leaderId === undefined || role.kind === 'leader' ? '' : ` of ${role.leaderId}`;

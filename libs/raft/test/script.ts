@@ -20,8 +20,8 @@ type Message =
       readonly of: RaftRequest;
     };
 
-interface Asker {
-  /** Undefined: the script itself. */
+interface Requester {
+  /** Undefined if the script itself sent the request. */
   readonly from: NodeId | undefined;
   readonly correlation: number;
   readonly request: RaftRequest;
@@ -29,7 +29,7 @@ interface Asker {
 
 const QUIET_ROUNDS_MAX = 1000;
 
-/** Plays a script, one command a line, and gives its transcript. Nothing happens that no line says. */
+/** Runs a script of one command per line and returns its transcript. Time and delivery advance only on command. */
 export function play(script: string): string {
   return new Script().play(script);
 }
@@ -38,8 +38,8 @@ class Script {
   readonly #nodes = new Map<number, ScriptNode>();
   readonly #lines: string[] = [];
   #messages: Message[] = [];
-  readonly #askers = new Map<number, Asker>();
-  /** Who waits for whose answer. */
+  readonly #requesters = new Map<number, Requester>();
+  /** The pending requests by ticket, with their receiver and sender. */
   readonly #parked = new Map<number, { readonly at: number; readonly from: NodeId; readonly correlation: number }>();
   readonly #refusing = new Set<number>();
   readonly #cut = new Set<string>();
@@ -51,10 +51,10 @@ class Script {
 
   readonly #commands: Readonly<Record<string, (first: number, second: number, words: readonly string[]) => void>> = {
     'uncommitted-bytes': (uncommittedBytesMax) => void (this.#limits = { uncommittedBytesMax }),
-    voters: (_first, _second, words) => this.#found(words.map(Number)),
+    voters: (_first, _second, words) => this.#createVoters(words.map(Number)),
     observer: (id) => this.#join(id),
     elapse: (ms) => this.#elapse(ms),
-    stand: (id) => {
+    timeout: (id) => {
       this.#nowMs = Math.max(this.#nowMs, this.#node(id).wakeAtMs);
       this.#step(id, { kind: 'tick' });
     },
@@ -65,7 +65,7 @@ class Script {
       for (const other of this.#nodes.keys()) this.#cut.add(`${id} ${other}`).add(`${other} ${id}`);
     },
     heal: () => this.#cut.clear(),
-    lose: () => void (this.#messages = []),
+    drop: () => void (this.#messages = []),
     propose: (id, _second, [, text = '']) => {
       const { epoch } = this.#node(id).raft.status();
       this.#step(id, { kind: 'propose', ticket: ++this.#tickets, epoch, count: 1, bytes: bytesOf(text) });
@@ -82,11 +82,11 @@ class Script {
     reformat: (id) => this.#node(id).reformat(),
     listen: (id, _second, [, host = '', port]) => this.#node(id).listen(host, Number(port)),
     damage: (id, endOffset) => this.#damage(id, endOffset),
-    spoil: (id) => void (this.#node(id).isNextSpoilt = true),
+    corrupt: (id) => void (this.#node(id).isNextCorrupt = true),
     snapshot: (id) => this.#step(id, { kind: 'snapshot-taken', id: this.#node(id).takeSnapshot() }),
     resign: (id) => this.#step(id, { kind: 'resign' }),
-    add: (id, _second, [, who = '']) => this.#change('add', id, who),
-    remove: (id, _second, [, who = '']) => this.#change('remove', id, who),
+    add: (id, _second, [, voter = '']) => this.#change('add', id, voter),
+    remove: (id, _second, [, voter = '']) => this.#change('remove', id, voter),
     roles: () => this.#roles(),
     logs: () => this.#logs(),
   };
@@ -115,11 +115,11 @@ class Script {
     return node;
   }
 
-  #say(line: string): void {
+  #print(line: string): void {
     if (!this.#isQuiet) this.#lines.push(`  ${line}`);
   }
 
-  #found(ids: readonly number[]): void {
+  #createVoters(ids: readonly number[]): void {
     this.#voters = ids.map((id) => ({ id: nodeId(id), directoryId: `disk-${id}` as Uuid, endpoints: [] }));
     for (const id of ids) {
       const options = { ...this.#limits, initialVoters: this.#voters };
@@ -146,49 +146,49 @@ class Script {
     this.#messages = this.#messages.filter(({ from, to }) => from !== node.id && to !== node.id);
   }
 
-  /** Its process ends, its machine lives: connections are reset, and new ones are refused. */
+  /** Kills the process but not its machine: open connections are reset, and new ones are refused. */
   #kill(id: number): void {
-    const asking = [...this.#parked].filter(([, { at }]) => at === id);
+    const pending = [...this.#parked].filter(([, { at }]) => at === id);
     this.#crash(id);
     this.#refusing.add(id);
-    for (const [ticket, { from, correlation }] of asking) {
+    for (const [ticket, { from, correlation }] of pending) {
       this.#parked.delete(ticket);
       this.#step(from, { kind: 'unanswered', correlation, refused: false });
     }
   }
 
-  /** The end of its log is gone, though it was synced; its storage has noticed. */
+  /** Drops synced records from the end of the log, and marks the replica as needing repair. */
   #damage(id: number, endOffset: number): void {
     const node = this.#node(id);
     node.log = node.log.filter(({ baseOffset }) => baseOffset < endOffset);
     node.hard = { ...node.hard, needsRepair: true };
   }
 
-  #change(verb: 'add' | 'remove', leader: number, who: string): void {
-    const id = Number.parseInt(who, 10);
-    const directory = who.includes('-') ? who.slice(who.indexOf('-') + 1) : `disk-${id}`;
+  #change(verb: 'add' | 'remove', leader: number, voter: string): void {
+    const id = Number.parseInt(voter, 10);
+    const directory = voter.includes('-') ? voter.slice(voter.indexOf('-') + 1) : `disk-${id}`;
     const key = { voterId: nodeId(id), voterDirectoryId: directory as Uuid };
     const request: RaftRequest =
       verb === 'add'
         ? { api: 'add-raft-voter', clusterId: 'c', timeoutMs: 1000, listeners: [], ackWhenCommitted: true, ...key }
         : { api: 'remove-raft-voter', clusterId: 'c', ...key };
-    this.#ask(leader, { from: undefined, correlation: 0, request });
+    this.#request(leader, { from: undefined, correlation: 0, request });
   }
 
-  #ask(to: number, asker: Asker): void {
+  #request(to: number, requester: Requester): void {
     const ticket = ++this.#tickets;
-    this.#askers.set(ticket, asker);
-    if (asker.from !== undefined)
-      this.#parked.set(ticket, { at: to, from: asker.from, correlation: asker.correlation });
-    this.#step(to, { kind: 'request', ticket, request: asker.request });
+    this.#requesters.set(ticket, requester);
+    if (requester.from !== undefined)
+      this.#parked.set(ticket, { at: to, from: requester.from, correlation: requester.correlation });
+    this.#step(to, { kind: 'request', ticket, request: requester.request });
   }
 
   #step(id: number, input: Input): void {
     const node = this.#node(id);
     const effects = node.step(input, this.#nowMs);
-    for (const line of effectTexts(id, effects)) this.#say(line);
+    for (const line of effectTexts(id, effects)) this.#print(line);
     this.#post(node, effects);
-    for (const line of outcomeTexts(id, effects)) this.#say(line);
+    for (const line of outcomeTexts(id, effects)) this.#print(line);
     if (effects.installSnapshot !== undefined) this.#install(node, effects.installSnapshot.endOffset);
     if (!node.isSlow) this.#sync(id);
   }
@@ -205,33 +205,33 @@ class Script {
       const found = snapshots.find(({ id }) => id.endOffset === endOffset);
       if (found === undefined) continue;
       const outcome = node.install(found);
-      if (outcome.kind === 'snapshot-refused') this.#say(`${node.id} finds it damaged`);
+      if (outcome.kind === 'snapshot-refused') this.#print(`${node.id} rejects the corrupt snapshot`);
       return this.#step(node.id, outcome);
     }
   }
 
   #post(node: ScriptNode, { send, answers }: Effects): void {
     for (const { to, correlation, request } of send) {
-      this.#say(`${node.id} -> ${to.id} ${requestText(request)}`);
+      this.#print(`${node.id} -> ${to.id} ${requestText(request)}`);
       this.#messages.push({ kind: 'request', from: node.id, to: to.id, correlation, request });
     }
     for (const { ticket, response, readLog, readSnapshot } of answers) {
-      const asker = this.#askers.get(ticket);
-      if (asker === undefined) continue;
-      this.#askers.delete(ticket);
+      const requester = this.#requesters.get(ticket);
+      if (requester === undefined) continue;
+      this.#requesters.delete(ticket);
       this.#parked.delete(ticket);
       const full = fill(node, response, readLog, readSnapshot);
-      if (asker.from === undefined) {
-        this.#say(`${node.id} answers ${requestText(asker.request)}: ${responseText(full)}`);
+      if (requester.from === undefined) {
+        this.#print(`${node.id} responds to ${requestText(requester.request)}: ${responseText(full)}`);
         continue;
       }
-      this.#say(`${node.id} -> ${asker.from} ${responseText(full)}`);
-      const { from: to, correlation, request: of } = asker;
+      this.#print(`${node.id} -> ${requester.from} ${responseText(full)}`);
+      const { from: to, correlation, request: of } = requester;
       this.#messages.push({ kind: 'response', from: node.id, to, correlation, response: full, of });
     }
   }
 
-  /** Everything that is on its way now arrives, or is lost. */
+  /** Delivers or drops every message that is currently in flight. */
   #deliver(): void {
     const arriving = this.#messages;
     this.#messages = [];
@@ -242,19 +242,19 @@ class Script {
         this.#step(from, { kind: 'unanswered', correlation, refused: true });
       }
       if (target?.isUp !== true || this.#cut.has(`${from} ${to}`)) continue;
-      if (message.kind === 'request') this.#ask(to, { from, correlation, request: message.request });
+      if (message.kind === 'request') this.#request(to, { from, correlation, request: message.request });
       else this.#step(to, { kind: 'response', correlation, response: message.response });
     }
   }
 
   #settle(): void {
     for (let round = 0; this.#messages.length > 0; round++) {
-      if (round > QUIET_ROUNDS_MAX) throw new Error('the nodes do not come to rest');
+      if (round > QUIET_ROUNDS_MAX) throw new Error('the nodes keep exchanging messages');
       this.#deliver();
     }
   }
 
-  /** Time passes; who is due wakes, and what is said arrives at once. */
+  /** Advances time. Nodes tick when they are due, and messages are delivered immediately. */
   #elapse(ms: number): void {
     const untilMs = this.#nowMs + ms;
     for (;;) {
@@ -272,12 +272,12 @@ class Script {
     this.#isQuiet = false;
     for (const { id, raft, isUp } of this.#nodes.values()) {
       if (!isUp) {
-        this.#say(`${id}: down`);
+        this.#print(`${id}: down`);
         continue;
       }
       const { role, epoch, leaderId, isVoter, highWatermark } = raft.status();
       const of = role === 'follower' ? ` of ${leaderId}` : '';
-      this.#say(`${id}: ${isVoter ? '' : 'observer, '}${role}${of} e${epoch}, committed ${highWatermark}`);
+      this.#print(`${id}: ${isVoter ? '' : 'observer, '}${role}${of} e${epoch}, committed ${highWatermark}`);
     }
   }
 
@@ -285,7 +285,7 @@ class Script {
     this.#isQuiet = false;
     for (const { id, log, startOffset } of this.#nodes.values()) {
       const entries = log.map((batch) => `${textOf(batch)}/e${batch.epoch}`);
-      this.#say(`${id}: ${startOffset === 0 ? '' : `(from ${startOffset}) `}${entries.join(', ')}`);
+      this.#print(`${id}: ${startOffset === 0 ? '' : `(from ${startOffset}) `}${entries.join(', ')}`);
     }
   }
 }
@@ -300,6 +300,6 @@ function fill(
     return { ...response, records: node.read(readLog.from, readLog.until) };
   }
   if (readSnapshot === undefined || response.api !== 'fetch-snapshot') return response;
-  // Each snapshot has ten bytes, in pieces of five.
+  // Each snapshot has ten bytes, in chunks of five.
   return { ...response, size: 10, unalignedRecords: new Uint8Array(5) };
 }

@@ -3,8 +3,8 @@ import type { Answer, Effects, Outgoing, Role, Settled } from './effects.js';
 import type { HardState } from './hard-state.js';
 import type { LogBatch, SnapshotId } from './log-batch.js';
 
-/** The effects of a step, while it is being taken. */
-export class Draft {
+/** Collects the effects of one step. */
+export class EffectsBuilder {
   persist: HardState | undefined;
   truncateTo: Offset | undefined;
   snapshotChunk: Effects['snapshotChunk'];
@@ -18,7 +18,7 @@ export class Draft {
   readonly answers: Answer[] = [];
   readonly settled: Settled[] = [];
 
-  effects(wakeAtMs: number): Effects {
+  build(wakeAtMs: number): Effects {
     return {
       ...(this.persist !== undefined && { persist: this.persist }),
       ...(this.truncateTo !== undefined && { truncateTo: this.truncateTo }),

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { play } from '../test/script.js';
 
-describe('a leader that was cut off', () => {
-  it('gives up what only it had: the fork is cut off from where both logs were one', () => {
+describe('a partitioned leader', () => {
+  it('truncates its uncommitted records at the point where the logs diverge', () => {
     expect(
       play(`
         voters 1 2 3
@@ -40,17 +40,17 @@ describe('a leader that was cut off', () => {
      > heal
      > quietly elapse 200
      > elapse 300
-       3 -> 2 nothing new, committed 4
+       3 -> 2 no records, committed 4
        2 -> 3 fetch 4/e2
-       1 -> 2 would you vote e1 log 4/e1
-       1 -> 3 would you vote e1 log 4/e1
-       2 -> 1 FENCED_LEADER_EPOCH, 3 leads e2
-       3 -> 1 FENCED_LEADER_EPOCH, 3 leads e2
+       1 -> 2 pre-vote e1 log 4/e1
+       1 -> 3 pre-vote e1 log 4/e1
+       2 -> 1 FENCED_LEADER_EPOCH, 3 is leader in e2
+       3 -> 1 FENCED_LEADER_EPOCH, 3 is leader in e2
        1 persists e2 leader 3
        1 -> 3 fetch 4/e1
        1 is follower of 3 e2
-       3 -> 1 your log leaves mine: e1 ends at 2
-       1 cuts off from 2
+       3 -> 1 diverging epoch e1 ends at 2
+       1 truncates to 2
        1 -> 3 fetch 2/e1
        3 -> 1 2:leader 3 3:kept, committed 4
        1 appends 2:leader 3 3:kept
@@ -63,7 +63,7 @@ describe('a leader that was cut off', () => {
     `);
   });
 
-  it('notices that it hears no majority, and resigns', () => {
+  it('resigns when it receives no fetches from a majority', () => {
     expect(
       play(`
         voters 1 2 3
@@ -84,8 +84,8 @@ describe('a leader that was cut off', () => {
   });
 });
 
-describe('a follower that was cut off', () => {
-  it('asks before it stands, begins no epoch, and disturbs nobody when it returns', () => {
+describe('a partitioned follower', () => {
+  it('only requests pre-votes, starts no epoch and does not disrupt the quorum when it returns', () => {
     expect(
       play(`
         voters 1 2 3
@@ -94,7 +94,7 @@ describe('a follower that was cut off', () => {
         quietly elapse 5000
         roles
         heal
-        lose
+        drop
         quietly elapse 600
         elapse 400
         roles`),
@@ -108,18 +108,18 @@ describe('a follower that was cut off', () => {
        2: follower of 1 e1, committed 2
        3: prospective e1, committed 2
      > heal
-     > lose
+     > drop
      > quietly elapse 600
      > elapse 400
-       1 -> 2 nothing new, committed 2
+       1 -> 2 no records, committed 2
        2 -> 1 fetch 2/e1
-       3 -> 1 would you vote e1 log 2/e1
-       3 -> 2 would you vote e1 log 2/e1
-       1 -> 3 no, 1 leads e1
-       2 -> 3 no, 1 leads e1
+       3 -> 1 pre-vote e1 log 2/e1
+       3 -> 2 pre-vote e1 log 2/e1
+       1 -> 3 no, 1 is leader in e1
+       2 -> 3 no, 1 is leader in e1
        3 -> 1 fetch 2/e1
        3 is follower of 1 e1
-       1 -> 2 nothing new, committed 2
+       1 -> 2 no records, committed 2
        2 -> 1 fetch 2/e1
      > roles
        1: leader e1, committed 2
@@ -128,13 +128,13 @@ describe('a follower that was cut off', () => {
     `);
   });
 
-  it('that lacks too much takes the snapshot, piece by piece, and then the rest of the log', () => {
+  it('that is behind the log start fetches the snapshot in chunks, and then the rest of the log', () => {
     expect(
       play(`
         voters 1 2 3
         quietly elapse 400
         isolate 3
-        lose
+        drop
         propose 1 one
         propose 1 two
         quietly settle
@@ -152,7 +152,7 @@ describe('a follower that was cut off', () => {
      "> voters 1 2 3
      > quietly elapse 400
      > isolate 3
-     > lose
+     > drop
      > propose 1 one
        1 appends 2:one
        1 -> 2 2:one, committed 2
@@ -166,31 +166,31 @@ describe('a follower that was cut off', () => {
        1 -> 2 4:three, committed 4
      > quietly settle
      > snapshot 1
-       1 begins its log at 4
+       1 moves its log start to 4
      > propose 1 four
        1 appends 5:four
        1 -> 2 5:four, committed 5
      > quietly settle
      > heal
      > elapse 1400
-       1 -> 2 nothing new, committed 6
+       1 -> 2 no records, committed 6
        2 -> 1 fetch 6/e1
-       1 -> 3 i lead e1
+       1 -> 3 begin-epoch e1
        3 -> 1 ok
-       1 -> 2 nothing new, committed 6
+       1 -> 2 no records, committed 6
        2 -> 1 fetch 6/e1
-       1 -> 2 nothing new, committed 6
+       1 -> 2 no records, committed 6
        2 -> 1 fetch 6/e1
-       1 -> 3 i lead e1
+       1 -> 3 begin-epoch e1
        3 -> 1 ok
        3 -> 1 fetch 2/e1
-       1 -> 3 take snapshot 5/e1
+       1 -> 3 needs snapshot 5/e1
        3 -> 1 fetch snapshot 5/e1 from 0
        1 -> 3 bytes 0-5 of 10
-       3 keeps 5 bytes from 0
+       3 writes 5 snapshot bytes at 0
        3 -> 1 fetch snapshot 5/e1 from 5
        1 -> 3 bytes 5-10 of 10
-       3 keeps 5 bytes from 5
+       3 writes 5 snapshot bytes at 5
        3 installs snapshot 5/e1
        3 -> 1 fetch 5/e1
        3 commits up to 5
@@ -198,9 +198,9 @@ describe('a follower that was cut off', () => {
        3 appends 5:four
        3 commits up to 6
        3 -> 1 fetch 6/e1
-       1 -> 2 nothing new, committed 6
+       1 -> 2 no records, committed 6
        2 -> 1 fetch 6/e1
-       1 -> 3 nothing new, committed 6
+       1 -> 3 no records, committed 6
        3 -> 1 fetch 6/e1
      > logs
        1: (from 4) three/e1, four/e1
@@ -213,13 +213,13 @@ describe('a follower that was cut off', () => {
     `);
   });
 
-  it('does not take a snapshot that is damaged: it keeps what it has, and fetches it again (C21)', () => {
+  it('rejects a corrupt snapshot, keeps its log and fetches the snapshot again', () => {
     expect(
       play(`
         voters 1 2 3
         quietly elapse 400
         isolate 3
-        lose
+        drop
         propose 1 one
         quietly settle
         snapshot 1
@@ -228,14 +228,14 @@ describe('a follower that was cut off', () => {
         snapshot 1
         quietly settle
         heal
-        spoil 3
+        corrupt 3
         elapse 1100
         logs`),
     ).toMatchInlineSnapshot(`
      "> voters 1 2 3
      > quietly elapse 400
      > isolate 3
-     > lose
+     > drop
      > propose 1 one
        1 appends 2:one
        1 -> 2 2:one, committed 2
@@ -247,39 +247,39 @@ describe('a follower that was cut off', () => {
        1 -> 2 3:two, committed 3
      > quietly settle
      > snapshot 1
-       1 begins its log at 3
+       1 moves its log start to 3
      > quietly settle
      > heal
-     > spoil 3
+     > corrupt 3
      > elapse 1100
-       1 -> 2 nothing new, committed 4
+       1 -> 2 no records, committed 4
        2 -> 1 fetch 4/e1
-       1 -> 3 i lead e1
+       1 -> 3 begin-epoch e1
        3 -> 1 ok
-       1 -> 2 nothing new, committed 4
+       1 -> 2 no records, committed 4
        2 -> 1 fetch 4/e1
-       1 -> 2 nothing new, committed 4
+       1 -> 2 no records, committed 4
        2 -> 1 fetch 4/e1
-       1 -> 3 i lead e1
+       1 -> 3 begin-epoch e1
        3 -> 1 ok
        3 -> 1 fetch 2/e1
-       1 -> 3 take snapshot 4/e1
+       1 -> 3 needs snapshot 4/e1
        3 -> 1 fetch snapshot 4/e1 from 0
        1 -> 3 bytes 0-5 of 10
-       3 keeps 5 bytes from 0
+       3 writes 5 snapshot bytes at 0
        3 -> 1 fetch snapshot 4/e1 from 5
        1 -> 3 bytes 5-10 of 10
-       3 keeps 5 bytes from 5
+       3 writes 5 snapshot bytes at 5
        3 installs snapshot 4/e1
-       3 finds it damaged
+       3 rejects the corrupt snapshot
        3 -> 1 fetch 2/e1
-       1 -> 3 take snapshot 4/e1
+       1 -> 3 needs snapshot 4/e1
        3 -> 1 fetch snapshot 4/e1 from 0
        1 -> 3 bytes 0-5 of 10
-       3 keeps 5 bytes from 0
+       3 writes 5 snapshot bytes at 0
        3 -> 1 fetch snapshot 4/e1 from 5
        1 -> 3 bytes 5-10 of 10
-       3 keeps 5 bytes from 5
+       3 writes 5 snapshot bytes at 5
        3 installs snapshot 4/e1
        3 -> 1 fetch 4/e1
        3 commits up to 4
