@@ -1,25 +1,27 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { AREAS, AREA_NAMES, type AreaName } from './areas.js';
+import { SIMULATIONS, SIMULATION_NAMES, type SimulationName } from './simulations.js';
 
 interface Entry {
-  readonly area: AreaName;
+  readonly simulation: SimulationName;
   readonly seed: number;
-  /** As many as the area plays, when nothing else is said. */
+  /** Default: the simulation's own step count. */
   readonly steps?: number;
-  /** What holds since; it did not when this seed found it. */
-  readonly was: string;
+  /** The test title: the behaviour that was wrong when this seed first failed. */
+  readonly title: string;
 }
 
 const corpus: readonly Entry[] = JSON.parse(readFileSync(new URL('corpus.json', import.meta.url), 'utf8'));
 
-/** A few seeds with every `npm test`, so that each simulation stays whole; `npm run test:sim` plays more. */
-for (const area of AREA_NAMES) {
-  describe(`${area}: what seeds have found holds`, () => {
-    for (const { seed, steps = AREAS[area].steps, was } of corpus.filter((entry) => entry.area === area)) {
-      it(`${seed}: ${was}`, async () => {
-        const { faults, acknowledged } = await AREAS[area].play({ seed, steps });
-        expect(faults).toEqual([]);
+/** `npm test` runs these few seeds to keep every simulation working. `npm run test:sim` runs many more. */
+for (const simulation of SIMULATION_NAMES) {
+  describe(`${simulation} simulation: regression seeds`, () => {
+    for (const { seed, steps = SIMULATIONS[simulation].steps, title } of corpus.filter(
+      (entry) => entry.simulation === simulation,
+    )) {
+      it(`${seed}: ${title}`, async () => {
+        const { violations, acknowledged } = await SIMULATIONS[simulation].run({ seed, steps });
+        expect(violations).toEqual([]);
         expect(acknowledged).toBeGreaterThan(0);
       }, 60_000);
     }

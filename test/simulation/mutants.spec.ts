@@ -1,20 +1,20 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { AREA_NAMES } from './areas.js';
+import { SIMULATION_NAMES } from './simulations.js';
 import { MUTANTS } from './mutants/index.mjs';
-import { AREA_NAMES as KNOWN } from './play/areas-wanted.mjs';
-import { plant } from './play/plant.mjs';
+import { SIMULATION_NAMES as KNOWN } from './runner/simulation-names.mjs';
+import { plant } from './runner/plant.mjs';
 
-/** Whoever changes a line that a mutant replaces hears of it here, and not weeks later. */
+/** Fails as soon as a line that a mutant replaces is changed, instead of at the next full run of the mutants. */
 describe('mutants', () => {
-  it('have names of their own, and somebody who must find them', () => {
-    expect(KNOWN).toEqual(AREA_NAMES);
+  it('have unique names, and name an existing simulation or spec that detects them', () => {
+    expect(KNOWN).toEqual(SIMULATION_NAMES);
     expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
-    expect(MUTANTS.filter(({ by }) => !KNOWN.includes(by) && !existsSync(by))).toEqual([]);
+    expect(MUTANTS.filter(({ foundBy }) => !KNOWN.includes(foundBy) && !existsSync(foundBy))).toEqual([]);
   });
 
   for (const { name, changes } of MUTANTS) {
-    it(`have a place in the sources: ${name}`, () => {
+    it(`match the source text: ${name}`, () => {
       expect(changes.length).toBeGreaterThan(0);
       for (const file of new Set(changes.map((change) => change.file))) {
         const own = changes.filter((change) => change.file === file);

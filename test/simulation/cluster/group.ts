@@ -1,35 +1,35 @@
 import { type Consumer, type FetchedRecord, KafkaError, type TopicPartition, rangeAssignor } from '@trunkline/client';
 import type { History, Reading } from '../../e2e/cluster/history.js';
 import type { SimHost } from '../system/host.js';
-import { type SimTopic, numberIn } from './work.js';
+import { type ClusterTopic, numberIn } from './clients.js';
 
 const POLL_MS = 200;
-/** How long a commit whose end nobody knows may still be on its way. */
-const LOST_MS = 15_000;
+/** How long a commit with an unknown outcome may still be in flight. */
+const COMMIT_IN_FLIGHT_MS_MAX = 15_000;
 
 interface Commit {
   readonly offset: number;
   readonly atMs: number;
 }
 
-/** What a group has handled and committed of one topic, as its members know it. */
+/** Tracks what a group has handled and committed in one topic, as reported by its members. */
 export class GroupLedger {
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   readonly #handled: Set<number>[];
-  /** All below are handled. */
+  /** By partition, the offset below which every record has been handled. */
   readonly handledTo: number[];
   readonly #floor: number[];
-  readonly #open: Set<Commit>[];
+  readonly #inFlight: Set<Commit>[];
 
   constructor(
     readonly id: string,
-    readonly topic: SimTopic,
+    readonly topic: ClusterTopic,
   ) {
     const each = <T>(of: () => T): T[] => Array.from({ length: topic.partitions }, of);
     this.#handled = each(() => new Set<number>());
     this.handledTo = each(() => 0);
     this.#floor = each(() => 0);
-    this.#open = each(() => new Set<Commit>());
+    this.#inFlight = each(() => new Set<Commit>());
   }
 
   handled(partition: number, offset: number): void {
@@ -38,44 +38,48 @@ export class GroupLedger {
     while (handled.has(this.handledTo[partition]!)) this.handledTo[partition]! += 1;
   }
 
-  /** Somebody begins to read: not behind what was committed, and not beyond what was handled. */
-  begins(who: string, partition: number, offset: number): void {
-    const where = `${who} of ${this.topic.name}/${partition} begins at ${offset}`;
-    if (offset < this.#floor[partition]!) this.faults.push(`${where}, and ${this.#floor[partition]} is committed`);
+  /** Checks a member's first offset. It must not be below the committed offset, or beyond the handled records. */
+  checkStart(member: string, partition: number, offset: number): void {
+    const where = `${member} starts ${this.topic.name}/${partition} at offset ${offset}`;
+    if (offset < this.#floor[partition]!) this.violations.push(`${where}, but ${this.#floor[partition]} is committed`);
     if (offset > this.handledTo[partition]!)
-      this.faults.push(`${where}, and ${this.handledTo[partition]} is not handled`);
+      this.violations.push(`${where}, but ${this.handledTo[partition]} has not been handled`);
   }
 
-  /** The group's offset as its coordinator tells it, once nobody commits any more. */
-  told(partition: number, offset: number): void {
+  /** Checks the offset that the coordinator returns after all commits have ended. */
+  checkFinalOffset(partition: number, offset: number): void {
     if (offset < this.#floor[partition]!)
-      this.faults.push(`${this.id} has ${offset} for ${partition}, and ${this.#floor[partition]} was committed`);
+      this.violations.push(
+        `${this.id} has offset ${offset} in partition ${partition}, but ${this.#floor[partition]} was committed`,
+      );
   }
 
-  commits(partition: number, offset: number, atMs: number): Commit {
+  commitSent(partition: number, offset: number, atMs: number): Commit {
     const commit = { offset, atMs };
-    this.#open[partition]!.add(commit);
+    this.#inFlight[partition]!.add(commit);
     return commit;
   }
 
-  /** Others that are still on their way may come behind it. */
-  committed(partition: number, commit: Commit, nowMs: number): void {
-    const open = this.#open[partition]!;
-    open.delete(commit);
+  /**
+   * Records an acknowledged commit. Commits that are still in flight may be applied after it, so they limit the floor.
+   */
+  commitAcknowledged(partition: number, commit: Commit, nowMs: number): void {
+    const inFlight = this.#inFlight[partition]!;
+    inFlight.delete(commit);
     let floor = commit.offset;
-    for (const other of open) {
-      if (nowMs - other.atMs > LOST_MS) open.delete(other);
+    for (const other of inFlight) {
+      if (nowMs - other.atMs > COMMIT_IN_FLIGHT_MS_MAX) inFlight.delete(other);
       else floor = Math.min(floor, other.offset);
     }
     this.#floor[partition] = floor;
   }
 }
 
-/** A process in a group: reads what it is given, and commits behind it. */
+/** A group member that reads its assigned partitions and commits what it has read. */
 export class Member {
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   readonly #consumer: Consumer;
-  readonly #tenures = new Map<number, Reading>();
+  readonly #ownerships = new Map<number, Reading>();
   #isLeaving = false;
 
   constructor(
@@ -83,29 +87,29 @@ export class Member {
     private readonly ledger: GroupLedger,
     private readonly history: History,
   ) {
-    const { dice } = host.world;
+    const { random } = host.sim;
     this.#consumer = host.client().consumer({
       reset: 'earliest',
-      maxWaitMs: 1 + dice.below(300),
+      maxWaitMs: 1 + random.below(300),
       requestTimeoutMs: 1_500,
-      maxPollRecords: 1 + dice.below(20),
+      maxPollRecords: 1 + random.below(20),
     });
     void this.#join();
   }
 
   get partitions(): readonly number[] {
-    return [...this.#tenures.keys()];
+    return [...this.#ownerships.keys()];
   }
 
-  get trouble(): string | undefined {
+  get problem(): string | undefined {
     return this.#consumer.trouble;
   }
 
-  /** Leaves in order; `then` is called once it has. */
-  leave(then: () => void): void {
+  /** Leaves the group gracefully, then calls `onLeft`. */
+  leave(onLeft: () => void): void {
     if (this.#isLeaving) return;
     this.#isLeaving = true;
-    void this.#consumer.close(5_000).then(then);
+    void this.#consumer.close(5_000).then(onLeft);
   }
 
   async #join(): Promise<void> {
@@ -121,66 +125,67 @@ export class Member {
       commitTimeoutMs: 5_000,
       assignors: [rangeAssignor],
     };
-    const over = (partitions: readonly TopicPartition[]): void => {
-      for (const { partition } of partitions) this.#tenures.delete(partition);
+    const release = (partitions: readonly TopicPartition[]): void => {
+      for (const { partition } of partitions) this.#ownerships.delete(partition);
     };
     const onAssigned = (partitions: readonly TopicPartition[]): void => {
-      for (const { partition } of partitions) this.#begin(partition);
+      for (const { partition } of partitions) this.#acquire(partition);
     };
     try {
-      await this.#consumer.subscribe(options, { onAssigned, onRevoked: async (all) => over(all), onLost: over });
+      await this.#consumer.subscribe(options, { onAssigned, onRevoked: async (all) => release(all), onLost: release });
     } catch (reason) {
-      if (!(reason instanceof KafkaError)) this.faults.push(`${host.name} does not join: ${String(reason)}`);
-      return host.crash(true); // Its keeper would try again; others join here.
+      if (!(reason instanceof KafkaError)) this.violations.push(`${host.name} failed to join: ${String(reason)}`);
+      return host.crash(true); // A supervisor would restart it; here other members join instead.
     }
     await this.#run();
   }
 
-  #begin(partition: number): void {
+  #acquire(partition: number): void {
     const { history, host, ledger } = this;
-    this.#tenures.set(partition, history.reading(host.name, ledger.topic.first + partition, 'assign'));
+    this.#ownerships.set(partition, history.reading(host.name, ledger.topic.first + partition, 'assign'));
   }
 
   async #run(): Promise<void> {
     while (this.host.alive && !this.#isLeaving) {
       try {
-        const tenures = new Map(this.#tenures);
+        const ownerships = new Map(this.#ownerships);
         const records = await this.#consumer.poll(POLL_MS);
-        for (const record of records) this.#take(record, tenures);
+        for (const record of records) this.#handle(record, ownerships);
         await this.#commit(records);
       } catch (reason) {
         if (!(reason instanceof KafkaError) && !this.#isLeaving)
-          this.faults.push(`${this.host.name} stops: ${String(reason)}`);
+          this.violations.push(`${this.host.name} failed: ${String(reason)}`);
         await this.host.pause(100);
       }
     }
   }
 
-  #take({ partition, offset, value }: FetchedRecord, before: ReadonlyMap<number, Reading>): void {
-    const tenure = this.#tenures.get(partition);
-    if (tenure === undefined) {
+  #handle({ partition, offset, value }: FetchedRecord, before: ReadonlyMap<number, Reading>): void {
+    const ownership = this.#ownerships.get(partition);
+    if (ownership === undefined) {
       if (!before.has(partition))
-        this.faults.push(`${this.host.name}: a record of ${partition}, which it does not hold`);
+        this.violations.push(`${this.host.name} received a record of partition ${partition}, which it does not own`);
       return;
     }
-    if (tenure.seen.length === 0) this.ledger.begins(this.host.name, partition, offset);
-    tenure.seen.push({ offset, value: numberIn(value) });
+    if (ownership.seen.length === 0) this.ledger.checkStart(this.host.name, partition, offset);
+    ownership.seen.push({ offset, value: numberIn(value) });
     this.ledger.handled(partition, offset);
   }
 
   async #commit(records: readonly FetchedRecord[]): Promise<void> {
     const { ledger, host } = this;
-    const { world } = host;
-    const due = new Map<number, number>();
-    for (const { partition, offset } of records) if (this.#tenures.has(partition)) due.set(partition, offset + 1);
-    if (due.size === 0) return;
-    const commits = [...due].map(([partition, offset]) => ({
+    const { sim } = host;
+    const nextOffsets = new Map<number, number>();
+    for (const { partition, offset } of records)
+      if (this.#ownerships.has(partition)) nextOffsets.set(partition, offset + 1);
+    if (nextOffsets.size === 0) return;
+    const sent = [...nextOffsets].map(([partition, offset]) => ({
       partition,
-      commit: ledger.commits(partition, offset, world.nowMs),
+      commit: ledger.commitSent(partition, offset, sim.nowMs),
     }));
-    const offsets = [...due].map(([partition, offset]) => ({ topic: ledger.topic.name, partition, offset }));
+    const offsets = [...nextOffsets].map(([partition, offset]) => ({ topic: ledger.topic.name, partition, offset }));
     await this.#consumer.commit(offsets);
-    world.note(`${host.name} committed ${[...due].join(' ')}`);
-    for (const { partition, commit } of commits) ledger.committed(partition, commit, world.nowMs);
+    sim.trace(`${host.name} committed ${[...nextOffsets].join(' ')}`);
+    for (const { partition, commit } of sent) ledger.commitAcknowledged(partition, commit, sim.nowMs);
   }
 }

@@ -3,17 +3,17 @@ import { type Disk, nodeId } from '@trunkline/kernel';
 import { firstDirectoryId, formatDirectory } from '@trunkline/metadata';
 import { compression, crc32c } from '@trunkline/platform';
 import { LinkClient, SimDisk, type SimNetwork, SimRandom } from '@trunkline/testing';
-import { Life, type SimWorld } from '../world.js';
+import { Lifetime, type Simulator } from '../simulator.js';
 import { DATA_DIR, flipBitInActiveSegment } from '../segment-files.js';
 
 export const CLUSTER_ID = 'SimulationSimulationSA';
 const PORT = 9092;
-/** How long the disk takes, in virtual microseconds. */
-const DISK_US = { usual: 300, sometimes: 20_000, sick: 150_000, sometimesPercent: 2 };
-/** A node that ended by itself is started again by whoever keeps it. */
-const KEEPER_MS = 200;
+/** Disk latencies in virtual microseconds. */
+const DISK_US = { usual: 300, sometimes: 20_000, slow: 150_000, sometimesPercent: 2 };
+/** The delay before the supervisor restarts a node that exited by itself. */
+const RESTART_MS = 200;
 
-/** Small numbers, so that a short run sees every deadline, rolls segments, and writes snapshots. */
+/** Small values, so that a short run reaches every timeout, rolls segments and writes snapshots. */
 const CONFIG = {
   'process.roles': 'broker,controller',
   'log.dirs': DATA_DIR,
@@ -40,45 +40,45 @@ const CONFIG = {
   'metadata.log.max.record.bytes.between.snapshots': '2000',
 };
 
-export interface ClusterParts {
-  readonly world: SimWorld;
+export interface ClusterEnvironment {
+  readonly sim: Simulator;
   readonly network: SimNetwork;
-  /** Of all nodes, ascending; the first of them vote. */
+  /** The IDs of all nodes in ascending order. The first `voters` of them are voters. */
   readonly ids: readonly number[];
   readonly voters: number;
-  /** The nodes that hold partitions: all, or those that do not vote. */
+  /** The nodes that host partitions: either all of them, or those that are not voters. */
   readonly brokers: readonly number[];
-  /** For this seed, over the usual ones. */
+  /** Settings that override the defaults for this seed. */
   readonly config: Readonly<Record<string, string>>;
 }
 
 const addressOf = (id: number): string => `10.0.0.${id}:${PORT}`;
 export const bootstrapOf = (ids: readonly number[]): string => ids.map(addressOf).join(',');
 
-/** One node on a machine of its own: a whole broker on a simulated disk. It may end, stand still or lose its disk. */
+/** A complete broker on its own machine and simulated disk. It can exit, be suspended or lose its disk. */
 export class ClusterNode {
   readonly name: string;
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   disk: SimDisk;
-  /** Its disk takes long. */
+  /** Whether disk operations are slow. */
   isSlow = false;
-  /** An act of its disk failed: it may serve no more until it starts again. */
-  isSick = false;
-  /** Whether it shall run: its keeper starts it again as long as it does. */
-  isWanted = false;
+  /** Whether a disk fault was injected. The node may then stop serving until it is restarted. */
+  hasDiskFault = false;
+  /** Whether the node should run. While it should, the supervisor restarts it when it exits. */
+  shouldRun = false;
   #broker: Broker | undefined;
-  #life = new Life();
+  #lifetime = new Lifetime();
   #incarnation = 0;
-  /** Its clock is up to 2 % wrong. */
+  /** The node's clock runs up to 2 % fast or slow. */
   readonly #clockRate: number;
   #disks = 0;
 
   constructor(
-    private readonly parts: ClusterParts,
+    private readonly env: ClusterEnvironment,
     readonly id: number,
   ) {
     this.name = `node${id}`;
-    this.#clockRate = 1 + (parts.world.dice.below(41) - 20) / 1000;
+    this.#clockRate = 1 + (env.sim.random.below(41) - 20) / 1000;
     this.disk = this.#newDisk();
   }
 
@@ -86,157 +86,162 @@ export class ClusterNode {
     return this.#broker;
   }
 
-  get life(): Life {
-    return this.#life;
+  get lifetime(): Lifetime {
+    return this.#lifetime;
   }
 
-  /** Begins to run, and goes on to: what ends by itself is started again. */
+  /** Starts the node, and restarts it whenever it exits by itself. */
   start(): void {
-    this.isWanted = true;
-    const life = this.#life;
+    this.shouldRun = true;
+    const lifetime = this.#lifetime;
     this.#incarnation += 1;
-    this.parts.world.note(`${this.name} starts`);
-    void this.#start(life).catch((reason: unknown) => {
-      if (life.alive) this.#gone(reason);
+    this.env.sim.trace(`${this.name} starts`);
+    void this.#start(lifetime).catch((reason: unknown) => {
+      if (lifetime.alive) this.#onExit(reason);
     });
   }
 
-  /** Ends in order, and stays away. Never resolves when something else ends it meanwhile. */
+  /** Shuts down gracefully and stays down. Never resolves if the node is killed during the shutdown. */
   async stop(): Promise<void> {
-    this.isWanted = false;
+    this.shouldRun = false;
     const broker = this.#broker;
-    const life = this.#life;
-    this.parts.world.note(`${this.name} stops`);
+    const lifetime = this.#lifetime;
+    this.env.sim.trace(`${this.name} stops`);
     if (broker === undefined) return this.kill();
     await broker.close().catch((reason: unknown) => {
-      if (life.alive && !this.isSick) this.faults.push(`${this.name} does not stop in order: ${String(reason)}`);
+      if (lifetime.alive && !this.hasDiskFault)
+        this.violations.push(`${this.name} failed to shut down gracefully: ${String(reason)}`);
     });
-    if (life.alive) this.kill();
+    if (lifetime.alive) this.kill();
   }
 
-  /** The process ends at once; what it wrote stays. */
+  /** Kills the process. Everything it wrote survives in the page cache. */
   kill(): void {
-    this.isWanted = false;
+    this.shouldRun = false;
     this.#end(true);
     this.disk.kill();
   }
 
-  /** The power goes: what was not synced is there, lost or torn. */
+  /** Cuts the power. Unsynced writes are kept, lost or torn. */
   crash(): void {
-    this.isWanted = false;
+    this.shouldRun = false;
     this.#end(false);
     this.disk.crash();
   }
 
-  /** Nothing is wrong with its disk any more. */
-  mend(): void {
+  /** Clears all injected disk faults. */
+  clearDiskFaults(): void {
     this.disk.heal();
     this.disk.capacityBytes = Number.POSITIVE_INFINITY;
-    this.isSick = false;
+    this.hasDiskFault = false;
   }
 
-  /** It gets an empty disk. Only while it does not run. */
+  /** Replaces the disk with an empty one. The node must be stopped. */
   wipe(): void {
-    this.parts.world.note(`${this.name} gets a blank disk`);
+    this.env.sim.trace(`${this.name} gets a blank disk`);
     this.disk = this.#newDisk();
   }
 
-  /** A bit changes in one of its logs, but not in the metadata of the only voter. Only while it does not run. */
-  damage(): void {
-    const { world, voters } = this.parts;
-    const spared = voters === 1 && this.id === 1 ? '__cluster_metadata-0' : undefined;
-    const flipped = flipBitInActiveSegment(this.disk, world.dice, spared);
+  /** Flips a bit in an active segment, except in the metadata log of a sole voter. The node must be stopped. */
+  flipBit(): void {
+    const { sim, voters } = this.env;
+    const excluded = voters === 1 && this.id === 1 ? '__cluster_metadata-0' : undefined;
+    const flipped = flipBitInActiveSegment(this.disk, sim.random, excluded);
     if (flipped === undefined) return;
-    world.recordFault('flipped bit in an active segment', `${this.name}, byte ${flipped.position} of ${flipped.path}`);
+    sim.recordFault('flipped bit in an active segment', `${this.name}, byte ${flipped.position} of ${flipped.path}`);
   }
 
-  /** A connection from beside it, to look at it. */
-  look(): LinkClient | undefined {
+  /** Opens a connection that bypasses the simulated network, for checks. */
+  connect(): LinkClient | undefined {
     return this.#broker === undefined ? undefined : new LinkClient(this.#broker.link(), null);
   }
 
-  async #start(life: Life): Promise<void> {
-    const { world, network } = this.parts;
-    const random = new SimRandom(world.seed * 31 + this.id + this.#incarnation * 7919);
+  async #start(lifetime: Lifetime): Promise<void> {
+    const { sim, network } = this.env;
+    const random = new SimRandom(sim.seed * 31 + this.id + this.#incarnation * 7919);
     const disk = this.disk.process();
     await this.#format(disk, random);
-    const settings = { ...CONFIG, ...this.#place(), ...this.parts.config };
+    const settings = { ...CONFIG, ...this.#roleSettings(), ...this.env.config };
     const broker = await Broker.start({
       config: brokerConfig([{ origin: 'simulation', values: new Map(Object.entries(settings)) }]),
       disk,
       network: network.of(this.name),
-      clock: world.clockOf(life, this.#clockRate),
+      clock: sim.clockOf(lifetime, this.#clockRate),
       random,
-      logger: world.loggerOf(this.name),
+      logger: sim.loggerOf(this.name),
       crc32c,
       compression,
       clusterId: CLUSTER_ID,
       onEnded: (reason) => {
-        if (life.alive) this.#gone(reason);
+        if (lifetime.alive) this.#onExit(reason);
       },
       onDefect: (defect) => {
-        if (life.alive) this.faults.push(`${this.name}: defect: ${defect.stack}`);
+        if (lifetime.alive) this.violations.push(`${this.name}: defect: ${defect.stack}`);
       },
     });
-    if (!life.alive) return;
+    if (!lifetime.alive) return;
     this.#broker = broker;
-    world.note(`${this.name} serves`);
+    sim.trace(`${this.name} is serving`);
   }
 
-  /** A voter's first disk is that of a first voter; every other one is any. */
+  /** A voter's first disk gets the directory ID of an initial voter. Every other disk gets a random ID. */
   async #format(disk: Disk, random: SimRandom): Promise<void> {
     await disk.makeDir(DATA_DIR);
     if ((await disk.list(DATA_DIR)).includes('meta.properties')) return;
-    const isFirst = this.id <= this.parts.voters && this.#disks === 1;
+    const isFirst = this.id <= this.env.voters && this.#disks === 1;
     const directoryId = isFirst ? firstDirectoryId(CLUSTER_ID, nodeId(this.id)) : random.uuid();
     await formatDirectory(disk, DATA_DIR, { clusterId: CLUSTER_ID, nodeId: nodeId(this.id), directoryId });
   }
 
-  #place(): Readonly<Record<string, string>> {
-    const { ids, voters, brokers } = this.parts;
-    const named = ids.slice(0, voters);
+  #roleSettings(): Readonly<Record<string, string>> {
+    const { ids, voters, brokers } = this.env;
+    const voterIds = ids.slice(0, voters);
     return {
       'node.id': `${this.id}`,
       'process.roles': [
         ...(brokers.includes(this.id) ? ['broker'] : []),
-        ...(named.includes(this.id) ? ['controller'] : []),
+        ...(voterIds.includes(this.id) ? ['controller'] : []),
       ].join(),
-      'controller.quorum.voters': named.map((id) => `${id}@${addressOf(id)}`).join(','),
+      'controller.quorum.voters': voterIds.map((id) => `${id}@${addressOf(id)}`).join(','),
       listeners: `PLAINTEXT://${addressOf(this.id)}`,
     };
   }
 
-  /** It ended by itself. That is a fault only where no disk failed and nobody has told it to. */
-  #gone(reason: unknown): void {
-    const { world } = this.parts;
-    world.note(`${this.name} ended: ${reason instanceof Error ? reason.message : String(reason)}`);
-    if (!(reason instanceof StartFault) && !this.isSick) this.faults.push(`${this.name} ended: ${String(reason)}`);
-    if (!this.isWanted) return;
+  /**
+   * Handles a node that exited by itself. This is a violation unless a disk fault was injected or the start was
+   * rejected.
+   */
+  #onExit(reason: unknown): void {
+    const { sim } = this.env;
+    sim.trace(`${this.name} exited: ${reason instanceof Error ? reason.message : String(reason)}`);
+    if (!(reason instanceof StartFault) && !this.hasDiskFault)
+      this.violations.push(`${this.name} exited: ${String(reason)}`);
+    if (!this.shouldRun) return;
     this.kill();
-    this.mend();
-    this.isWanted = true;
-    world.schedule(KEEPER_MS * 1000, 'keeper', this.#life, () => this.start());
+    this.clearDiskFaults();
+    this.shouldRun = true;
+    sim.schedule(RESTART_MS * 1000, 'supervisor', this.#lifetime, () => this.start());
   }
 
-  #end(isLoud: boolean): void {
-    const { world, network } = this.parts;
-    world.note(`${this.name} ${isLoud ? 'ends' : 'loses power'}`);
-    world.resume(this.#life);
-    this.#life.end();
-    this.#life = new Life();
+  #end(resetsConnections: boolean): void {
+    const { sim, network } = this.env;
+    sim.trace(`${this.name} ${resetsConnections ? 'is killed' : 'loses power'}`);
+    sim.resume(this.#lifetime);
+    this.#lifetime.end();
+    this.#lifetime = new Lifetime();
     this.#broker = undefined;
-    if (isLoud) network.kill(this.name);
+    if (resetsConnections) network.kill(this.name);
     else network.powerOff(this.name);
   }
 
   #newDisk(): SimDisk {
-    const { world } = this.parts;
-    const { dice } = world;
+    const { sim } = this.env;
+    const { random } = sim;
     this.#disks += 1;
     const pace = (act: string): Promise<void> => {
-      const most = dice.chance(DISK_US.sometimesPercent) ? DISK_US.sometimes : DISK_US.usual;
-      return world.pause(dice.below(this.isSlow ? DISK_US.sick : most), act, this.#life);
+      const maxUs = random.chance(DISK_US.sometimesPercent) ? DISK_US.sometimes : DISK_US.usual;
+      return sim.pause(random.below(this.isSlow ? DISK_US.slow : maxUs), act, this.#lifetime);
     };
-    return new SimDisk({ seed: (world.seed * 131 + this.id * 17 + this.#disks) ^ 0x5bd1e995, pace });
+    return new SimDisk({ seed: (sim.seed * 131 + this.id * 17 + this.#disks) ^ 0x5bd1e995, pace });
   }
 }

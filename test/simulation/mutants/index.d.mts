@@ -1,17 +1,17 @@
-/** Other words for a piece of the sources. */
+/** A text replacement in a source file. */
 export interface Change {
   readonly file: string;
-  /** Stands in the file once. */
+  /** Must occur exactly once in the file. */
   readonly find: string;
-  readonly by: string;
+  readonly replace: string;
 }
 
 export interface Mutant {
   readonly name: string;
-  /** Who had it, or the rule that it breaks. */
+  /** Where the bug was reported, or the rule that it breaks. */
   readonly source: string;
-  /** The simulation, or the path of the spec, that must find it. */
-  readonly by: string;
+  /** The name of the simulation, or the path of the spec, that must detect the bug. */
+  readonly foundBy: string;
   readonly changes: readonly Change[];
 }
 

@@ -1,6 +1,4 @@
-// Bugs that logs, quorums and clients have had (05-reliability, section 5), planted by other words in the sources.
-// `name`; `source`: who had it, or the rule it breaks; `by`: the simulation, or the spec, that must find it; `changes`:
-// in `file`, `find` (which stands there once) is replaced `by` other words.
+// Known bugs of logs, quorums and clients, planted by replacing source text. ./index.d.mts describes the format.
 import { CLIENTS } from './clients.mjs';
 import { QUORUM } from './quorum.mjs';
 import { RECOVERY } from './recovery.mjs';

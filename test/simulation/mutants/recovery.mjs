@@ -1,65 +1,75 @@
-// Bugs that undo the recovery from a changed topic, a blocked event loop or a damaged segment. See ./index.mjs for the format.
+// Bugs that undo the recovery from a changed topic, a blocked event loop or a damaged segment. See ./index.d.mts for the format.
 export const RECOVERY = [
   {
     name: 'subscriptions ignore added partitions',
     source: 'nothing may assume a constant partition count',
-    by: 'system',
+    foundBy: 'system',
     changes: [
       {
         file: 'libs/engine-kafka/src/topic-watch.ts',
         find: 'topic.partitions.length <= known.partitions.length',
-        by: 'true',
+        replace: 'true',
       },
     ],
   },
   {
     name: 'a group that starts from the latest offset skips to the end of added partitions',
     source: 'an added partition is read from its start',
-    by: 'system',
+    foundBy: 'system',
     changes: [
-      { file: 'libs/engine-kafka/src/start-offsets.ts', find: "isNew(partition) ? 'earliest' : from", by: 'from' },
+      { file: 'libs/engine-kafka/src/start-offsets.ts', find: "isNew(partition) ? 'earliest' : from", replace: 'from' },
     ],
   },
   {
     name: 'subscriptions take a re-created topic for the old one',
     source: 'state kept by topic name must not outlive the topic',
-    by: 'system',
-    changes: [{ file: 'libs/engine-kafka/src/topic-watch.ts', find: 'topicId !== topic.topicId', by: 'false' }],
+    foundBy: 'system',
+    changes: [{ file: 'libs/engine-kafka/src/topic-watch.ts', find: 'topicId !== topic.topicId', replace: 'false' }],
   },
   {
     name: 'a group restarts from expired offsets without a warning',
     source: 'repeats after offset expiry are logged',
-    by: 'system',
-    changes: [{ file: 'libs/engine-kafka/src/expired-offsets.ts', find: 'old.length === 0', by: 'true' }],
+    foundBy: 'system',
+    changes: [{ file: 'libs/engine-kafka/src/expired-offsets.ts', find: 'old.length === 0', replace: 'true' }],
   },
   {
     name: 'redeliveries after a blocked event loop are not counted',
     source: 'every redelivery is counted, bounded and logged',
-    by: 'system',
+    foundBy: 'system',
     changes: [
-      { file: 'libs/engine-kafka/src/stall-detector.ts', find: 'durationMs >= this.sessionTimeoutMs / 2', by: 'false' },
+      {
+        file: 'libs/engine-kafka/src/stall-detector.ts',
+        find: 'durationMs >= this.sessionTimeoutMs / 2',
+        replace: 'false',
+      },
     ],
   },
   {
     name: 'reads do not verify checksums',
     source: 'damaged data is never served',
-    by: 'system',
-    changes: [{ file: 'libs/log/src/segment-read.ts', find: '!batch.checksumHolds(this.rules.crc32c)', by: 'false' }],
+    foundBy: 'system',
+    changes: [
+      { file: 'libs/log/src/segment-read.ts', find: '!batch.checksumHolds(this.rules.crc32c)', replace: 'false' },
+    ],
   },
   {
     name: 'reads trust the base offset of a batch',
     source: 'the checksum of a batch does not cover its base offset',
-    by: 'system',
+    foundBy: 'system',
     changes: [
-      { file: 'libs/log/src/segment-read.ts', find: 'let error = this.#headerError(bytes, at);', by: 'let error;' },
+      {
+        file: 'libs/log/src/segment-read.ts',
+        find: 'let error = this.#headerError(bytes, at);',
+        replace: 'let error;',
+      },
     ],
   },
   {
     name: 'a leader sends damaged batches to its followers',
     source: 'damaged data is never replicated',
-    by: 'cluster',
+    foundBy: 'cluster',
     changes: [
-      { file: 'libs/log/src/segment-read.ts', find: 'error = this.#contentError(bytes, at, looksAhead);', by: '' },
+      { file: 'libs/log/src/segment-read.ts', find: 'error = this.#contentError(bytes, at, looksAhead);', replace: '' },
     ],
   },
 ];

@@ -1,199 +1,201 @@
-// Bugs of replicated partitions, of their controller and their coordinators. Each is a mutant of ./index.mjs.
+// Bugs in partition replication, the controller and the group coordinator. See ./index.d.mts for the format.
 export const REPLICATION = [
   {
     name: 'followers truncate to their watermark',
-    source: 'KIP-101, C30',
-    by: 'partitions',
+    source: 'KIP-101',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/replica/partition.ts',
         find: 'this.#follower = new FollowerRole(this.#commitment, leader, leaderEpoch);',
-        by: 'this.#follower = new FollowerRole(this.#commitment, leader, leaderEpoch);\n      void this.#follower.truncate(this.highWatermark);',
+        replace:
+          'this.#follower = new FollowerRole(this.#commitment, leader, leaderEpoch);\n      void this.#follower.truncate(this.highWatermark);',
       },
     ],
   },
   {
-    name: 'followers do not say where their log comes from',
-    source: 'KAFKA-6361, C31',
-    by: 'partitions',
+    name: 'followers do not send their last fetched epoch',
+    source: 'KAFKA-6361',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/replica/follower-role.ts',
         find: 'lastFetchedEpoch: log.epochForOffset(log.endOffset) ?? NO_EPOCH,',
-        by: 'lastFetchedEpoch: NO_EPOCH,',
+        replace: 'lastFetchedEpoch: NO_EPOCH,',
       },
     ],
   },
   {
     name: 'leaders count what was fetched in another epoch',
-    source: 'Kip320 rule 3, C35',
-    by: 'partitions',
+    source: 'Kip320 rule 3',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/fetch/reading.ts',
         find: 'const leaderEpoch = Math.max(of.currentLeaderEpoch, NO_EPOCH);',
-        by: 'const leaderEpoch = NO_EPOCH;',
+        replace: 'const leaderEpoch = NO_EPOCH;',
       },
       {
         file: 'libs/broker/src/fetch/reading.ts',
         find: 'of.lastFetchedEpoch !== UNKNOWN && this.#parts(partition)',
-        by: 'reader.replica === undefined && of.lastFetchedEpoch !== UNKNOWN && this.#parts(partition)',
+        replace: 'reader.replica === undefined && of.lastFetchedEpoch !== UNKNOWN && this.#parts(partition)',
       },
     ],
   },
   {
-    name: 'replicas join below the beginning of the reign',
-    source: 'KAFKA-7128, C36',
-    by: 'partitions',
+    name: 'replicas join the ISR before reaching the start of the leader epoch',
+    source: 'KAFKA-7128',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/replica/leader-replication.ts',
         find: ' && endOffset >= this.epochStart',
-        by: '',
+        replace: '',
       },
     ],
   },
   {
-    name: 'a replica joins that fetched in an earlier uptime of its broker',
-    source: 'KIP-903, C41',
-    by: 'libs/broker/src/replica/leader-replication.spec.ts',
+    name: 'a replica joins the ISR with a fetch from an earlier broker epoch',
+    source: 'KIP-903',
+    foundBy: 'libs/broker/src/replica/leader-replication.spec.ts',
     changes: [
       {
         file: 'libs/broker/src/replica/leader-replication.ts',
         find: '(brokerEpoch === UNKNOWN_BROKER_EPOCH || brokerEpoch === current)',
-        by: 'brokerEpoch >= UNKNOWN_BROKER_EPOCH',
+        replace: 'brokerEpoch >= UNKNOWN_BROKER_EPOCH',
       },
     ],
   },
   {
-    name: 'the controller takes a replica of an earlier uptime into the ISR',
-    source: 'KIP-903, C41',
-    by: 'libs/metadata/src/alter-partition.spec.ts',
+    name: 'the controller adds a replica with a stale broker epoch to the ISR',
+    source: 'KIP-903',
+    foundBy: 'libs/metadata/src/alter-partition.spec.ts',
     changes: [
       {
         file: 'libs/metadata/src/alter-partition.ts',
         find: 'brokerEpoch === -1n || brokerEpoch === broker.epoch',
-        by: 'brokerEpoch <= broker.epoch',
+        replace: 'brokerEpoch <= broker.epoch',
       },
     ],
   },
   {
     name: 'acknowledges with fewer in sync than min.insync.replicas',
-    source: 'KIP-966, C38',
-    by: 'partitions',
+    source: 'KIP-966',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/replica/leader-replication.ts',
         find: 'if (this.isUnderMinIsr) return;',
-        by: '',
+        replace: '',
       },
     ],
   },
   {
-    name: 'a removal counts before the controller has agreed',
-    source: 'AsyncIsr.tla, C37',
-    by: 'partitions',
+    name: 'an ISR shrink takes effect before the controller accepts it',
+    source: 'AsyncIsr.tla',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/replica/leader-replication.ts',
         find: 'if (stay.length < this.#isr.size) this.#propose(stay, undefined);',
-        by: 'if (stay.length < this.#isr.size) {\n        this.#propose(stay, undefined);\n        this.#isr = new Set(stay);\n      }',
+        replace:
+          'if (stay.length < this.#isr.size) {\n        this.#propose(stay, undefined);\n        this.#isr = new Set(stay);\n      }',
       },
     ],
   },
   {
-    name: 'followers show what is above the watermark',
-    source: 'KIP-392, C48',
-    by: 'partitions',
+    name: 'followers serve records above the high watermark',
+    source: 'KIP-392',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/broker/src/fetch/reading.ts',
         find: 'this.reader.readCommitted ? lastStableOffset : highWatermark;',
-        by: 'highWatermark >= lastStableOffset ? log.durableEnd : lastStableOffset;',
+        replace: 'highWatermark >= lastStableOffset ? log.durableEnd : lastStableOffset;',
       },
     ],
   },
   {
     name: 'any replica may lead, clean or not',
-    source: 'KIP-966, C39',
-    by: 'partitions',
+    source: 'KIP-966',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/metadata/src/partition-changes.ts',
         find: 'const eligible = isr.length > 0 ? isr : elr;',
-        by: 'const eligible = replicas;',
+        replace: 'const eligible = replicas;',
       },
     ],
   },
   {
-    name: 'whoever comes back is believed, whatever it has lost',
-    source: 'KIP-966, C40',
-    by: 'partitions',
+    name: 'a broker stays eligible to lead after an unclean shutdown',
+    source: 'KIP-966',
+    foundBy: 'partitions',
     changes: [
       {
         file: 'libs/metadata/src/partition-changes.ts',
         find: 'const unclean = wish.unclean ?? NOBODY;',
-        by: 'const unclean = NOBODY;',
+        replace: 'const unclean = NOBODY;',
       },
     ],
   },
   {
     name: 'producers wait for the leader alone',
-    source: 'acks=1 is no promise',
-    by: 'cluster',
+    source: 'acks=1 does not survive a failover',
+    foundBy: 'cluster',
     changes: [
       {
-        file: 'test/simulation/cluster/work.ts',
+        file: 'test/simulation/cluster/clients.ts',
         find: 'deliveryTimeoutMs: this.#deliveryMs,',
-        by: 'acks: 1,\n      idempotent: false,\n      deliveryTimeoutMs: this.#deliveryMs,',
+        replace: 'acks: 1,\n      idempotent: false,\n      deliveryTimeoutMs: this.#deliveryMs,',
       },
     ],
   },
   {
-    name: 'topics ask for unclean elections',
-    source: 'C53',
-    by: 'cluster',
+    name: 'topics enable unclean leader election',
+    source: 'unclean leader election is off by default',
+    foundBy: 'cluster',
     changes: [
       {
-        file: 'test/simulation/cluster/cluster.ts',
+        file: 'test/simulation/cluster/simulation.ts',
         find: "'segment.ms': '5000'",
-        by: "'segment.ms': '5000', 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1'",
+        replace: "'segment.ms': '5000', 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1'",
       },
     ],
   },
   {
-    name: 'the offsets of groups are on one node',
-    source: 'C79',
-    by: 'cluster',
+    name: 'committed offsets are not replicated',
+    source: 'commits are replicated before they are acknowledged',
+    foundBy: 'cluster',
     changes: [
       {
         file: 'test/simulation/cluster/node.ts',
         find: "'offsets.topic.replication.factor': '3'",
-        by: "'offsets.topic.replication.factor': '1'",
+        replace: "'offsets.topic.replication.factor': '1'",
       },
     ],
   },
   {
-    name: 'the coordinator answers before its log is replicated',
-    source: 'Redpanda #6018, C79',
-    by: 'cluster',
+    name: 'the coordinator responds before its log is replicated',
+    source: 'Redpanda #6018',
+    foundBy: 'cluster',
     changes: [
       {
         file: 'libs/broker/src/groups/partition-shard-log.ts',
         find: '    return committed;',
-        by: '    committed.catch(() => {});\n    return Promise.resolve();',
+        replace: '    committed.catch(() => {});\n    return Promise.resolve();',
       },
     ],
   },
   {
-    name: 'a damaged replica stays as it is',
-    source: 'Protocol-Aware Recovery, C57',
-    by: 'cluster',
+    name: 'a damaged replica is never copied again',
+    source: 'Protocol-Aware Recovery',
+    foundBy: 'cluster',
     changes: [
       {
         file: 'libs/broker/src/replica/replica-manager.ts',
         find: 'return leader !== NOBODY && leader !== id',
-        by: 'return false && leader !== id',
+        replace: 'return false && leader !== id',
       },
     ],
   },

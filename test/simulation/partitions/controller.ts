@@ -16,24 +16,24 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import { SimRandom } from '@trunkline/testing';
-import { Life, type SimWorld } from '../world.js';
-import { CONTROLLER, type Place } from './links.js';
+import { Lifetime, type Simulator } from '../simulator.js';
+import { CONTROLLER, type Endpoint } from './links.js';
 
 const CHECK_MS = 20;
 const LIVENESS = { sessionTimeoutMs: 300, lostGraceMs: 100, takeoverMs: 300 };
 
-/** The product's controller, which never fails: its log is the metadata. What the quorum adds is simulated elsewhere. */
-export class SimController implements Place {
+/** The real controller with an in-memory metadata log. It never fails; the `raft` simulation covers the quorum. */
+export class SimController implements Endpoint {
   readonly id = CONTROLLER;
-  readonly life = new Life();
+  readonly lifetime = new Lifetime();
   readonly records: MetadataRecord[] = [];
   readonly liveness = new BrokerLiveness(LIVENESS);
   readonly state: Controller;
   image: LoadedImage = emptyImage('');
 
-  constructor(private readonly world: SimWorld) {
+  constructor(private readonly sim: Simulator) {
     const { statics } = brokerConfig([]);
-    this.state = new Controller({ random: new SimRandom(world.seed ^ 0x3c6ef372), statics });
+    this.state = new Controller({ random: new SimRandom(sim.seed ^ 0x3c6ef372), statics });
     this.#check();
   }
 
@@ -42,7 +42,7 @@ export class SimController implements Place {
     for (const record of records) {
       this.state.replay(record);
       this.records.push(record);
-      this.world.note(
+      this.sim.trace(
         `metadata ${JSON.stringify(record, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value))}`,
       );
     }
@@ -50,14 +50,14 @@ export class SimController implements Place {
     return response;
   }
 
-  readonly answer = (api: AnyApi, _version: number, body: unknown): unknown => {
+  readonly handleRequest = (api: AnyApi, _version: number, body: unknown): unknown => {
     if (api === AlterPartition) return this.#alter(body as AlterPartitionRequest);
-    throw new Error(`nobody asks the controller for ${api.name}`);
+    throw new Error(`the simulated controller does not handle ${api.name}`);
   };
 
   #alter({ brokerId, brokerEpoch, topics }: AlterPartitionRequest): Partial<AlterPartitionResponse> {
     try {
-      const answer = this.decide((controller) =>
+      const response = this.decide((controller) =>
         controller.alterPartitions({
           brokerId: nodeId(brokerId),
           brokerEpoch,
@@ -74,7 +74,7 @@ export class SimController implements Place {
       return {
         throttleTimeMs: 0,
         errorCode: 0,
-        topics: answer.topics.map(({ topicId, partitions }) => ({
+        topics: response.topics.map(({ topicId, partitions }) => ({
           topicId,
           partitions: partitions.map(({ partitionIndex, partition, error }) => ({
             partitionIndex,
@@ -95,13 +95,13 @@ export class SimController implements Place {
   }
 
   #check(): void {
-    this.world.schedule(CHECK_MS * 1000, 'controller', this.life, () => {
-      this.decide((controller) => controller.fenceExpiredBrokers(this.liveness, this.world.nowMs));
+    this.sim.schedule(CHECK_MS * 1000, 'controller', this.lifetime, () => {
+      this.decide((controller) => controller.fenceExpiredBrokers(this.liveness, this.sim.nowMs));
       this.#check();
     });
   }
 
   heard(id: NodeId, metadataOffset: number): void {
-    this.liveness.heard(id, this.world.nowMs, metadataOffset);
+    this.liveness.heard(id, this.sim.nowMs, metadataOffset);
   }
 }

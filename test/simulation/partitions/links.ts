@@ -8,39 +8,39 @@ import {
   encodeRequest,
   encodeResponse,
 } from '@trunkline/protocol';
-import type { Life, SimWorld } from '../world.js';
+import type { Lifetime, Simulator } from '../simulator.js';
 
-/** Where the controller stands among the nodes. */
+/** The controller's ID on the simulated network. */
 export const CONTROLLER = 0;
 
-/** What a node does with a request: undefined when it is down. */
-export type Answering = (api: AnyApi, version: number, body: unknown) => unknown;
+/** Handles a request and returns the response body. */
+export type RequestHandler = (api: AnyApi, version: number, body: unknown) => unknown;
 
-/** A place on the network. */
-export interface Place {
+/** A broker or the controller. Its request handler is undefined while it is down. */
+export interface Endpoint {
   readonly id: number;
-  readonly life: Life;
-  readonly answer: Answering | undefined;
+  readonly lifetime: Lifetime;
+  readonly handleRequest: RequestHandler | undefined;
 }
 
 const SIZE_BYTES = 4;
-/** How long a message is on its way, in virtual microseconds: sometimes much longer. */
+/** Message latencies in virtual microseconds. */
 const DELAY_US = { least: 50, usual: 1500, slow: 60_000, slowPercent: 2 };
-/** What goes to the controller is late more often: what it says by then may be of another time. */
+/** Requests to the controller are delayed more often, so that some are stale when they arrive. */
 const CONTROL_US = { least: 50, usual: 1500, slow: 400_000, slowPercent: 15 };
 
-/** The links between places: messages are bytes that come late, and not at all over a link that is cut. */
+/** The links between endpoints. Messages are encoded to bytes, delayed, and dropped on a link that is cut. */
 export class SimLinks {
   readonly #cut = new Set<string>();
-  /** The last question of each lane: of an asker's life, to a life of who is asked. */
-  readonly #lanes = new WeakMap<Life, WeakMap<Life, Map<string, Promise<unknown>>>>();
+  /** The last request of each connection, by the lifetimes of sender and receiver and by connection name. */
+  readonly #connections = new WeakMap<Lifetime, WeakMap<Lifetime, Map<string, Promise<unknown>>>>();
 
   constructor(
-    private readonly world: SimWorld,
-    private readonly place: (id: number) => Place,
+    private readonly sim: Simulator,
+    private readonly endpoint: (id: number) => Endpoint,
   ) {}
 
-  /** From now on nothing of `from` reaches `to`. */
+  /** Drops all further messages from `from` to `to`. */
   cut(from: number, to: number): void {
     this.#cut.add(`${from} ${to}`);
   }
@@ -49,7 +49,7 @@ export class SimLinks {
     this.#cut.clear();
   }
 
-  get isWhole(): boolean {
+  get isFullyConnected(): boolean {
     return this.#cut.size === 0;
   }
 
@@ -57,74 +57,83 @@ export class SimLinks {
     return !this.#cut.has(`${from} ${to}`);
   }
 
-  /** One question and its answer. Questions of one lane are answered in their order. */
-  async ask<A extends AnyApi>(from: number, to: NodeId, api: A, request: Asked<A>, options: AskPeer): Promise<Told<A>> {
-    const asker = this.place(from);
-    const lanes = this.#lanesOf(asker.life, this.place(to).life);
-    const answer = this.#send(asker, to, api, request, lanes.get(options.lane));
-    lanes.set(
+  /** Sends a request and resolves with its response. Requests on one connection are handled in order. */
+  async request<A extends AnyApi>(
+    from: number,
+    to: NodeId,
+    api: A,
+    request: Asked<A>,
+    options: AskPeer,
+  ): Promise<Told<A>> {
+    const sender = this.endpoint(from);
+    const connections = this.#connectionsOf(sender.lifetime, this.endpoint(to).lifetime);
+    const response = this.#send(sender, to, api, request, connections.get(options.lane));
+    connections.set(
       options.lane,
-      answer.catch(() => {}),
+      response.catch(() => {}),
     );
     const timers: { cancelled: boolean }[] = [];
-    const late = new Promise<never>((_, reject) => {
-      const gone = (): void => reject(new PeerGone(nodeId(from), 'is not waited for', false));
-      options.signal?.addEventListener('abort', gone, { once: true });
-      const event = this.world.schedule(options.timeoutMs * 1000, 'deadline', asker.life, () => {
-        lanes.delete(options.lane); // The connection ends.
+    const timeout = new Promise<never>((_, reject) => {
+      const onAbort = (): void => reject(new PeerGone(nodeId(from), 'is no longer awaited', false));
+      options.signal?.addEventListener('abort', onAbort, { once: true });
+      const event = this.sim.schedule(options.timeoutMs * 1000, 'deadline', sender.lifetime, () => {
+        connections.delete(options.lane); // A timeout closes the connection.
         reject(new PeerSilent(to, api.name, options.timeoutMs));
       });
       timers.push(event);
     });
-    late.catch(() => {});
+    timeout.catch(() => {});
     try {
-      return await Promise.race([answer, late]);
+      return await Promise.race([response, timeout]);
     } finally {
       for (const timer of timers) timer.cancelled = true;
-      answer.catch(() => {});
+      response.catch(() => {});
     }
   }
 
   peersOf(id: number): Peers {
-    return { ask: (to, api, request, options) => this.ask(id, to, api, request, options), onLost: () => {} };
+    return { ask: (to, api, request, options) => this.request(id, to, api, request, options), onLost: () => {} };
   }
 
-  #lanesOf(asker: Life, asked: Life): Map<string, Promise<unknown>> {
-    const ofAsker = this.#lanes.get(asker) ?? new WeakMap<Life, Map<string, Promise<unknown>>>();
-    this.#lanes.set(asker, ofAsker);
-    const lanes = ofAsker.get(asked) ?? new Map<string, Promise<unknown>>();
-    ofAsker.set(asked, lanes);
-    return lanes;
+  #connectionsOf(sender: Lifetime, receiver: Lifetime): Map<string, Promise<unknown>> {
+    const ofSender = this.#connections.get(sender) ?? new WeakMap<Lifetime, Map<string, Promise<unknown>>>();
+    this.#connections.set(sender, ofSender);
+    const connections = ofSender.get(receiver) ?? new Map<string, Promise<unknown>>();
+    ofSender.set(receiver, connections);
+    return connections;
   }
 
   async #send<A extends AnyApi>(
-    asker: Place,
+    sender: Endpoint,
     to: NodeId,
     api: A,
     request: Asked<A>,
-    before: Promise<unknown> | undefined,
+    previous: Promise<unknown> | undefined,
   ): Promise<Told<A>> {
     const version = api.versions[1];
     const header = { correlationId: 1, clientId: null };
     const frame = concatBytes(encodeRequest(api, version, header, request)).subarray(SIZE_BYTES);
-    await this.#travel(asker, asker.id, to, api.name);
-    await before;
-    const there = this.place(to);
-    if (there.answer === undefined) throw new PeerGone(to, 'is down', true);
+    await this.#transmit(sender, sender.id, to, api.name);
+    await previous;
+    const target = this.endpoint(to);
+    if (target.handleRequest === undefined) throw new PeerGone(to, 'is down', true);
     const { body } = decodeRequestHeader(frame);
-    const died = there.life.ended.then(() => Promise.reject(new PeerGone(to, 'went down', true)));
-    died.catch(() => {});
-    const answer = await Promise.race([there.answer(api, version, decodeRequestBody(api, version, body)), died]);
-    const bytes = concatBytes(encodeResponse(api, version, 1, answer as never)).subarray(SIZE_BYTES);
-    await this.#travel(asker, to, asker.id, `${api.name} answered`);
+    const targetDown = target.lifetime.ended.then(() => Promise.reject(new PeerGone(to, 'went down', true)));
+    targetDown.catch(() => {});
+    const response = await Promise.race([
+      target.handleRequest(api, version, decodeRequestBody(api, version, body)),
+      targetDown,
+    ]);
+    const bytes = concatBytes(encodeResponse(api, version, 1, response as never)).subarray(SIZE_BYTES);
+    await this.#transmit(sender, to, sender.id, `${api.name} response`);
     return decodeResponse(api, version, bytes).body as Told<A>;
   }
 
-  async #travel(asker: Place, from: number, to: number, what: string): Promise<void> {
-    const { dice } = this.world;
+  async #transmit(sender: Endpoint, from: number, to: number, what: string): Promise<void> {
+    const { random } = this.sim;
     const { least, usual, slow, slowPercent } = to === CONTROLLER ? CONTROL_US : DELAY_US;
-    const delayUs = least + dice.below(dice.chance(slowPercent) ? slow : usual);
-    await this.world.pause(delayUs, `${what} ${from}>${to}`, asker.life);
-    if (!this.reaches(from, to)) throw new PeerGone(nodeId(to), 'is not reached', false);
+    const delayUs = least + random.below(random.chance(slowPercent) ? slow : usual);
+    await this.sim.pause(delayUs, `${what} ${from}>${to}`, sender.lifetime);
+    if (!this.reaches(from, to)) throw new PeerGone(nodeId(to), 'is unreachable', false);
   }
 }

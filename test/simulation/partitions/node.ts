@@ -17,10 +17,10 @@ import { emptyImage, type LoadedImage, stepImage, SUPPORTED_FEATURES, wholeDelta
 import { compression, crc32c } from '@trunkline/platform';
 import type { AnyApi } from '@trunkline/protocol';
 import { SimDisk, SimRandom } from '@trunkline/testing';
-import { Life, type SimWorld } from '../world.js';
+import { Lifetime, type Simulator } from '../simulator.js';
 import type { SimController } from './controller.js';
-import { CONTROLLER, type Place, type SimLinks } from './links.js';
-import { type Mirror, mirrored } from './mirror.js';
+import { CONTROLLER, type Endpoint, type SimLinks } from './links.js';
+import { type LogMirror, attachMirror } from './mirror.js';
 
 const CONFIG = brokerConfig([]);
 const SETTINGS = {
@@ -33,43 +33,43 @@ const SETTINGS = {
 };
 const DISK_US = { usual: 300, slow: 15_000, slowPercent: 2 };
 const HEARTBEAT_MS = 40;
-const FEED_US_MAX = 8000;
+const METADATA_DELAY_US_MAX = 8000;
 const STOP_MS_MAX = 1500;
 const NO_EPOCH = -1n;
-/** Small: a short run rolls segments. */
+/** Small, so that a short run rolls segments. */
 const SEGMENT_BYTES_MAX = 700;
 
-/** A broker of the simulation: its disk, and, while it runs, everything that records pass through. */
-export class SimBroker implements Place {
+/** A broker reduced to its data path: logs, replicas, replication and request handlers, on a simulated disk. */
+export class SimBroker implements Endpoint {
   readonly disk: SimDisk;
-  /** What its logs hold, by topic id and index. */
-  readonly mirrors = new Map<string, Mirror>();
+  /** The mirrors of its logs, by topic ID and partition index. */
+  readonly mirrors = new Map<string, LogMirror>();
   readonly directory: Uuid;
-  life = new Life();
+  lifetime = new Lifetime();
   up = false;
-  /** It lost power, and has not registered since. */
-  isWounded = false;
-  /** It is going down in order. */
+  /** Whether it lost power and has not registered again. */
+  hasUnreportedLoss = false;
+  /** Whether it is shutting down gracefully. */
   stopping = false;
   #image: LoadedImage = emptyImage('');
   #epoch = NO_EPOCH;
-  #provenEpoch = NO_EPOCH;
+  #cleanShutdownEpoch = NO_EPOCH;
   #running: Running | undefined;
   #incarnation = 0;
 
   constructor(
     readonly id: NodeId,
-    readonly world: SimWorld,
+    readonly sim: Simulator,
     readonly controller: SimController,
     readonly links: () => SimLinks,
   ) {
-    const { dice } = world;
-    this.directory = dice.uuid();
+    const { random } = sim;
+    this.directory = random.uuid();
     const pace = (act: string, path: string): Promise<void> => {
-      const slow = dice.chance(DISK_US.slowPercent);
-      return world.pause(dice.below(slow ? DISK_US.slow : DISK_US.usual), `${id} ${act} ${path}`, this.life);
+      const slow = random.chance(DISK_US.slowPercent);
+      return sim.pause(random.below(slow ? DISK_US.slow : DISK_US.usual), `${id} ${act} ${path}`, this.lifetime);
     };
-    this.disk = new SimDisk({ seed: world.seed ^ (id * 0x5bd1e995), pace });
+    this.disk = new SimDisk({ seed: sim.seed ^ (id * 0x5bd1e995), pace });
   }
 
   get image(): LoadedImage {
@@ -78,23 +78,23 @@ export class SimBroker implements Place {
   get running(): Running | undefined {
     return this.#running;
   }
-  get answer(): Place['answer'] {
+  get handleRequest(): Endpoint['handleRequest'] {
     const { parts } = this.#running ?? {};
     if (parts === undefined) return undefined;
-    return (api, version, body) => handle(api, version, body, parts, this.life);
+    return (api, version, body) => handle(api, version, body, parts, this.lifetime);
   }
 
-  /** Begins; it is in service once it has told so by its heartbeats. Never settles when it crashes before. */
+  /** Starts the broker, which its heartbeats then unfence. Never settles if it crashes during the start. */
   async start(): Promise<void> {
-    const { world, life } = this;
+    const { sim, lifetime } = this;
     this.up = true;
     this.#incarnation += 1;
-    world.note(`${this.id} starts`);
-    const previousBrokerEpoch = this.#provenEpoch;
-    this.#provenEpoch = NO_EPOCH;
-    const incarnationId = world.dice.uuid();
-    while (!this.#reachesController) await world.pause(5000, `${this.id} registers`, life);
-    await world.pause(world.dice.below(3000), `${this.id} registers`, life);
+    sim.trace(`${this.id} starts`);
+    const previousBrokerEpoch = this.#cleanShutdownEpoch;
+    this.#cleanShutdownEpoch = NO_EPOCH;
+    const incarnationId = sim.random.uuid();
+    while (!this.#reachesController) await sim.pause(5000, `${this.id} registers`, lifetime);
+    await sim.pause(sim.random.below(3000), `${this.id} registers`, lifetime);
     const { brokerEpoch } = this.controller.decide((controller) =>
       controller.registerBroker({
         brokerId: this.id,
@@ -108,56 +108,57 @@ export class SimBroker implements Place {
       }),
     );
     this.#epoch = brokerEpoch;
-    this.isWounded = false;
+    this.hasUnreportedLoss = false;
     this.#image = emptyImage('');
-    while (this.#image.endOffset <= Number(brokerEpoch)) await this.#feed();
+    while (this.#image.endOffset <= Number(brokerEpoch)) await this.#fetchMetadata();
     await this.#open();
-    void this.#follow(life);
-    void this.#beat(life);
+    void this.#followMetadata(lifetime);
+    void this.#sendHeartbeats(lifetime);
   }
 
-  /** Stops in order: others lead before it goes, if they can. */
+  /** Shuts down gracefully, after moving its leaderships to other brokers if that is possible. */
   async stop(): Promise<void> {
-    const { world, life } = this;
+    const { sim, lifetime } = this;
     if (this.stopping) return;
     this.stopping = true;
-    world.note(`${this.id} stops`);
-    const untilMs = world.nowMs + STOP_MS_MAX;
-    while (world.nowMs < untilMs && life.alive && !this.#heartbeat(true)) await world.pause(10_000, 'stopping', life);
+    sim.trace(`${this.id} stops`);
+    const untilMs = sim.nowMs + STOP_MS_MAX;
+    while (sim.nowMs < untilMs && lifetime.alive && !this.#heartbeat(true))
+      await sim.pause(10_000, 'stopping', lifetime);
     const running = this.#running;
-    if (!life.alive) return;
+    if (!lifetime.alive) return;
     if (running === undefined) return this.kill();
     this.#running = undefined;
     running.replication.close();
     running.delayed.close();
     running.replicas.close();
     await running.logs.close(Number(this.#epoch)).catch((reason: unknown) => {
-      if (life.alive) throw reason; // Else it was killed on its way.
+      if (lifetime.alive) throw reason; // Otherwise it was killed during the shutdown.
     });
-    if (!life.alive) return;
-    this.#provenEpoch = this.#epoch;
+    if (!lifetime.alive) return;
+    this.#cleanShutdownEpoch = this.#epoch;
     this.#end();
     this.disk.kill();
   }
 
-  /** The process ends at once; what it wrote stays. */
+  /** Kills the process. Everything it wrote survives in the page cache. */
   kill(): void {
-    this.world.note(`${this.id} is killed`);
+    this.sim.trace(`${this.id} is killed`);
     this.#end();
     this.disk.kill();
   }
 
-  /** The power goes: what was not synced is there, lost or torn. */
+  /** Cuts the power. Unsynced writes are kept, lost or torn. */
   crash(): void {
-    this.world.note(`${this.id} loses power`);
-    this.isWounded = true;
+    this.sim.trace(`${this.id} loses power`);
+    this.hasUnreportedLoss = true;
     this.#end();
     this.disk.crash();
   }
 
   #end(): void {
-    this.life.end();
-    this.life = new Life();
+    this.lifetime.end();
+    this.lifetime = new Lifetime();
     this.up = false;
     this.stopping = false;
     this.#running = undefined;
@@ -170,10 +171,10 @@ export class SimBroker implements Place {
   }
 
   async #open(): Promise<void> {
-    const { world, life, id } = this;
-    const clock = world.clockOf(life);
-    const random = new SimRandom(world.seed + id * 104_729 + this.#incarnation * 7919);
-    const logger = world.loggerOf(`${id}`);
+    const { sim, lifetime, id } = this;
+    const clock = sim.clockOf(lifetime);
+    const random = new SimRandom(sim.seed + id * 104_729 + this.#incarnation * 7919);
+    const logger = sim.loggerOf(`${id}`);
     const disk = this.disk.process();
     await disk.makeDir('/data');
     await disk.syncDir('/');
@@ -197,8 +198,8 @@ export class SimBroker implements Place {
         config: Parameters<LogManager['openLog']>[1],
       ): Promise<Log> => {
         const log = await logs.openLog(identity, { ...config, segmentBytesMax: SEGMENT_BYTES_MAX });
-        const mirror = await mirrored(log);
-        if (life.alive) this.mirrors.set(`${identity.topicId} ${identity.partition}`, mirror);
+        const mirror = await attachMirror(log);
+        if (lifetime.alive) this.mirrors.set(`${identity.topicId} ${identity.partition}`, mirror);
         return log;
       },
     };
@@ -246,7 +247,7 @@ export class SimBroker implements Place {
       peers: this.links().peersOf(id),
       controller: {
         ask: (api, request, timeoutMs) =>
-          this.links().ask(id, CONTROLLER as NodeId, api, request, { timeoutMs, lane: 'controller' }),
+          this.links().request(id, CONTROLLER as NodeId, api, request, { timeoutMs, lane: 'controller' }),
       },
       replicas,
       clock,
@@ -258,35 +259,35 @@ export class SimBroker implements Place {
     this.#running = { parts: parts as unknown as Parts, replicas, replication, delayed, logs };
   }
 
-  /** The next records of the metadata, a little late. */
-  async #feed(): Promise<void> {
-    const { world, life, controller } = this;
-    await world.pause(200 + world.dice.below(FEED_US_MAX), `${this.id} is fed`, life);
+  /** Applies some of the next metadata records, after a short delay. */
+  async #fetchMetadata(): Promise<void> {
+    const { sim, lifetime, controller } = this;
+    await sim.pause(200 + sim.random.below(METADATA_DELAY_US_MAX), `${this.id} fetches metadata`, lifetime);
     const from = this.#image.endOffset;
     if (!this.#reachesController || from === controller.records.length) return;
-    const until = from + 1 + world.dice.below(controller.records.length - from);
+    const until = from + 1 + sim.random.below(controller.records.length - from);
     const { image, delta } = stepImage(this.#image, controller.records.slice(from, until), offset(until));
     await this.#running?.replicas.apply(delta, image);
     this.#image = image;
   }
 
-  async #follow(life: Life): Promise<void> {
-    while (life.alive) await this.#feed();
+  async #followMetadata(lifetime: Lifetime): Promise<void> {
+    while (lifetime.alive) await this.#fetchMetadata();
   }
 
-  async #beat(life: Life): Promise<void> {
-    while (life.alive) {
-      await this.world.pause(HEARTBEAT_MS * 1000, `${this.id} beats`, life);
+  async #sendHeartbeats(lifetime: Lifetime): Promise<void> {
+    while (lifetime.alive) {
+      await this.sim.pause(HEARTBEAT_MS * 1000, `${this.id} heartbeat`, lifetime);
       this.#heartbeat(false);
     }
   }
 
-  /** Whether it may end. */
+  /** Sends a heartbeat, and returns whether the controller allows the broker to shut down. */
   #heartbeat(wantShutDown: boolean): boolean {
     if (!this.#reachesController) return false;
-    const { controller, world, id } = this;
+    const { controller, sim, id } = this;
     try {
-      const beat = {
+      const heartbeat = {
         brokerId: id,
         brokerEpoch: this.#epoch,
         currentMetadataOffset: this.#image.endOffset - 1,
@@ -294,7 +295,8 @@ export class SimBroker implements Place {
         wantShutDown,
         offlineLogDirs: [],
       };
-      return controller.decide((state) => state.brokerHeartbeat(beat, controller.liveness, world.nowMs)).shouldShutDown;
+      return controller.decide((state) => state.brokerHeartbeat(heartbeat, controller.liveness, sim.nowMs))
+        .shouldShutDown;
     } catch {
       return false;
     }
@@ -311,11 +313,17 @@ export interface Running {
 
 let connections = 0;
 
-async function handle(api: AnyApi, apiVersion: number, body: unknown, parts: Parts, life: Life): Promise<unknown> {
+async function handle(
+  api: AnyApi,
+  apiVersion: number,
+  body: unknown,
+  parts: Parts,
+  lifetime: Lifetime,
+): Promise<unknown> {
   const handler = HANDLERS.find((each) => each.api.key === api.key);
-  if (handler === undefined) throw new Error(`there is no handler of ${api.name}`);
-  const gone = new AbortController();
-  void life.ended.then(() => gone.abort());
+  if (handler === undefined) throw new Error(`there is no handler for ${api.name}`);
+  const closed = new AbortController();
+  void lifetime.ended.then(() => closed.abort());
   const context = {
     apiVersion,
     correlationId: 1,
@@ -323,7 +331,7 @@ async function handle(api: AnyApi, apiVersion: number, body: unknown, parts: Par
     clientHost: '/sim',
     listenerName: 'PLAINTEXT',
     connectionId: ++connections,
-    closed: gone.signal,
+    closed: closed.signal,
   };
   try {
     return await handler.handle(body as never, parts, context);

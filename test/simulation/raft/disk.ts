@@ -12,7 +12,7 @@ import {
 } from '@trunkline/raft';
 import type { SimRandom } from '@trunkline/testing';
 
-/** State of the machine above the log, as a snapshot holds it. */
+/** The state of the replicated state machine, as stored in a snapshot. */
 export interface MachineState {
   readonly hash: number;
   readonly batches: number;
@@ -25,28 +25,28 @@ interface StoredSnapshot {
   readonly bytes: Uint8Array;
 }
 
-interface Kept {
+interface StoredBatch {
   readonly batch: LogBatch;
   durable: boolean;
 }
 
-/** One replica's disk: what would be there after the power went, and what is only in the page cache. */
+/** One replica's disk. It distinguishes durable batches from those that are only in the page cache. */
 export class RaftDisk {
   hard: HardState | undefined;
-  log: Kept[] = [];
-  /** What damage took though it was durable: it was there once, and majorities may have counted it. */
+  log: StoredBatch[] = [];
+  /** Durable batches that were lost to damage. A majority may have counted them before that. */
   damaged: LogBatch[] = [];
   startOffset = 0;
   snapshots: StoredSnapshot[] = [];
-  /** It has the name of one that was wiped, and nobody has noticed yet. */
-  isReborn = false;
+  /** Whether this disk reuses the directory ID of a wiped one, and that has not been detected yet. */
+  reusesDirectoryId = false;
   installs = 0;
   truncations = 0;
-  /** How many times longer it takes. */
+  /** The factor by which operations are slowed down. */
   slowness = 1;
-  /** A sync stands still for so long at most, beside all that: longer than anybody waits for a word. */
+  /** The longest extra stall of a sync. It can exceed every timeout of the protocol. */
   stallUsMax = 0;
-  /** Looked at by the invariants. */
+  /** A hook for the invariant checks. */
   onTruncated: (batches: readonly LogBatch[]) => void = () => {};
 
   constructor(readonly directoryId: Uuid) {}
@@ -61,23 +61,27 @@ export class RaftDisk {
     return last === undefined ? this.startOffset : endOf(last.batch);
   }
 
-  /** Whether it holds, or held, this batch where no power cut takes it. A snapshot holds everything below its end. */
+  /** Whether this batch is, or was, durable here. A snapshot covers every batch below its end offset. */
   holds(batch: LogBatch): boolean {
     if (this.snapshots.some(({ id }) => id.endOffset >= endOf(batch))) return true;
-    const isIt = ({ baseOffset, epoch }: LogBatch): boolean => baseOffset === batch.baseOffset && epoch === batch.epoch;
-    return this.log.some((kept) => kept.durable && isIt(kept.batch)) || this.damaged.some(isIt);
+    const matches = ({ baseOffset, epoch }: LogBatch): boolean =>
+      baseOffset === batch.baseOffset && epoch === batch.epoch;
+    return this.log.some((stored) => stored.durable && matches(stored.batch)) || this.damaged.some(matches);
   }
 
-  /** Power goes: of what was not synced any number of batches from the first on may be there all the same. */
-  crash(dice: SimRandom): void {
+  /** Cuts the power. A random prefix of the unsynced batches survives. */
+  crash(random: SimRandom): void {
     const firstLost = this.log.findIndex(({ durable }) => !durable);
     if (firstLost < 0) return;
-    const kept = dice.below(this.log.length - firstLost + 1);
-    this.log = this.log.slice(0, firstLost + kept);
-    for (const each of this.log) each.durable = true; // Recovery syncs what it found before it says so.
+    const stored = random.below(this.log.length - firstLost + 1);
+    this.log = this.log.slice(0, firstLost + stored);
+    for (const each of this.log) each.durable = true; // Recovery syncs the batches it finds before it reports them.
   }
 
-  /** Durable batches at the end are unreadable, and recovery cut them off: the replica needs repair (C19). */
+  /**
+   * Simulates unreadable durable batches at the end of the log, which recovery truncates. The replica then needs
+   * repair.
+   */
   damage(count: number): void {
     const lost = this.log.splice(Math.max(0, this.log.length - count));
     this.damaged.push(...lost.map(({ batch }) => batch));
@@ -128,12 +132,12 @@ export class RaftDisk {
   }
 }
 
-/** Lets time pass for an act of the disk; never resolves when the process ends before. */
+/** Waits for the duration of a disk operation. Never resolves if the process exits first. */
 export type Pace = (act: string, usMax: number) => Promise<void>;
 
 const READ_BATCHES_MAX = 20;
 
-/** A process's way to its disk. */
+/** The Raft storage of one process, backed by a {@link RaftDisk}. */
 export class RaftDiskStorage implements RaftStorage {
   #partial: { readonly id: SnapshotId; bytes: number[] } | undefined;
 
@@ -154,10 +158,10 @@ export class RaftDiskStorage implements RaftStorage {
 
   async truncateTo(endOffset: Offset): Promise<void> {
     await this.pace('truncate', 2000);
-    const gone = this.disk.log.filter(({ batch }) => batch.baseOffset >= endOffset);
+    const removed = this.disk.log.filter(({ batch }) => batch.baseOffset >= endOffset);
     this.disk.log = this.disk.log.filter(({ batch }) => batch.baseOffset < endOffset);
     this.disk.truncations += 1;
-    this.disk.onTruncated(gone.map(({ batch }) => batch));
+    this.disk.onTruncated(removed.map(({ batch }) => batch));
   }
 
   async append(batches: readonly LogBatch[]): Promise<void> {
@@ -200,7 +204,7 @@ export class RaftDiskStorage implements RaftStorage {
     await this.pace('snapshot chunk', 500);
     if (position === 0) this.#partial = { id, bytes: [] };
     if (this.#partial?.id.endOffset !== id.endOffset || this.#partial.bytes.length !== position) {
-      throw new Error(`a piece of snapshot ${id.endOffset} at ${position} does not follow`);
+      throw new Error(`the chunk of snapshot ${id.endOffset} at position ${position} is out of sequence`);
     }
     this.#partial.bytes.push(...bytes);
   }

@@ -1,30 +1,33 @@
 import type { NodeId } from '@trunkline/kernel';
 import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/raft';
-import type { Life, SimWorld } from '../world.js';
+import type { Lifetime, Simulator } from '../simulator.js';
 import type { RaftSimNode } from './node.js';
 
-/** How bad the network is. */
-export interface Weather {
+/** The latency, loss and duplication of messages. */
+export interface NetworkConditions {
   readonly delayUsMax: number;
   readonly lossPercent: number;
   readonly duplicatePercent: number;
 }
 
 const DUPLICATE_US_MAX = 3_000_000;
-const FAIR: Weather = { delayUsMax: 2000, lossPercent: 0, duplicatePercent: 4 };
+const NORMAL: NetworkConditions = { delayUsMax: 2000, lossPercent: 0, duplicatePercent: 4 };
 
-/** Between the nodes: messages are late, lost, or come twice; ways are cut, one way or both. */
+/**
+ * The network between Raft nodes. Messages are delayed, lost or duplicated, and routes are cut in one direction or
+ * both.
+ */
 export class RaftNetwork {
-  weather: Weather = FAIR;
+  conditions: NetworkConditions = NORMAL;
   readonly nodes = new Map<number, RaftSimNode>();
-  /** Looked at by the invariants. */
+  /** Hooks for the invariant checks. */
   onRequest: (from: RaftSimNode, request: RaftRequest) => void = () => {};
   onResponse: (by: RaftSimNode, request: RaftRequest, response: RaftResponse) => void = () => {};
   readonly #cut = new Set<string>();
-  /** Who waits for an answer of a node: they hear of it when its process ends. */
+  /** By node, the callbacks that reset its pending requests when its process exits. */
   readonly #waiting = new Map<number, Set<() => void>>();
 
-  constructor(private readonly world: SimWorld) {}
+  constructor(private readonly sim: Simulator) {}
 
   cut(from: number, to: number): void {
     this.#cut.add(`${from} ${to}`);
@@ -32,59 +35,59 @@ export class RaftNetwork {
 
   heal(): void {
     this.#cut.clear();
-    this.weather = FAIR;
+    this.conditions = NORMAL;
   }
 
-  /** The process of a node has ended: its connections are reset, when its machine still says so. */
+  /** Resets the connections of a node whose process has exited, unless its machine went silent too. */
   ended(id: number, isSilent: boolean): void {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
-    if (!isSilent) for (const hear of waiting ?? []) hear();
+    if (!isSilent) for (const reset of waiting ?? []) reset();
   }
 
-  transportOf(from: RaftSimNode, life: Life): RaftTransport {
-    return { send: (to, request) => this.#send(from, life, to, request) };
+  transportOf(from: RaftSimNode, lifetime: Lifetime): RaftTransport {
+    return { send: (to, request) => this.#send(from, lifetime, to, request) };
   }
 
-  #send(from: RaftSimNode, life: Life, { id }: Peer, request: RaftRequest): Promise<RaftResponse | Unanswered> {
+  #send(from: RaftSimNode, lifetime: Lifetime, { id }: Peer, request: RaftRequest): Promise<RaftResponse | Unanswered> {
     this.onRequest(from, request);
-    const { dice } = this.world;
+    const { random } = this.sim;
     return new Promise((resolve) => {
-      const back = (what: string, answer: RaftResponse | Unanswered): void => {
+      const reply = (what: string, response: RaftResponse | Unanswered): void => {
         if (this.#isLost(id, from.id)) return;
-        this.#later(`${id}>${from.id} ${what}`, life, () => from.whenAwake(() => resolve(answer)));
+        this.#later(`${id}>${from.id} ${what}`, lifetime, () => from.whenRunning(() => resolve(response)));
       };
       const arrive = (waitUs: number): void => {
         if (this.#isLost(from.id, id)) return;
-        this.#later(`${from.id}>${id} ${request.api}`, life, () => this.#arrived(id, request, back), waitUs);
+        this.#later(`${from.id}>${id} ${request.api}`, lifetime, () => this.#arrived(id, request, reply), waitUs);
       };
       arrive(0);
-      // A copy of a connection that is thought dead may arrive when the world is another.
-      if (dice.chance(this.weather.duplicatePercent)) arrive(dice.below(DUPLICATE_US_MAX));
+      // A duplicate from a connection that was presumed dead can arrive much later, in another epoch.
+      if (random.chance(this.conditions.duplicatePercent)) arrive(random.below(DUPLICATE_US_MAX));
     });
   }
 
-  #arrived(id: NodeId, request: RaftRequest, back: (what: string, answer: RaftResponse | Unanswered) => void): void {
+  #arrived(id: NodeId, request: RaftRequest, reply: (what: string, response: RaftResponse | Unanswered) => void): void {
     const target = this.nodes.get(id);
     if (target === undefined || !target.isUp) {
-      if (target?.isSilent !== true) back('refused', { api: 'unanswered', refused: true });
+      if (target?.isSilent !== true) reply('refused', { api: 'unanswered', refused: true });
       return;
     }
-    const hear = (): void => back('reset', { api: 'unanswered', refused: false });
+    const reset = (): void => reply('reset', { api: 'unanswered', refused: false });
     const waiting = this.#waiting.get(id) ?? new Set();
-    this.#waiting.set(id, waiting.add(hear));
+    this.#waiting.set(id, waiting.add(reset));
     target.handle(request, (response) => {
-      waiting.delete(hear);
+      waiting.delete(reset);
       this.onResponse(target, request, response);
-      back(request.api, response);
+      reply(request.api, response);
     });
   }
 
   #isLost(from: number, to: number): boolean {
-    return this.#cut.has(`${from} ${to}`) || this.world.dice.chance(this.weather.lossPercent);
+    return this.#cut.has(`${from} ${to}`) || this.sim.random.chance(this.conditions.lossPercent);
   }
 
-  #later(label: string, life: Life, run: () => void, waitUs = 0): void {
-    this.world.schedule(20 + waitUs + this.world.dice.below(this.weather.delayUsMax), label, life, run);
+  #later(label: string, lifetime: Lifetime, run: () => void, waitUs = 0): void {
+    this.sim.schedule(20 + waitUs + this.sim.random.below(this.conditions.delayUsMax), label, lifetime, run);
   }
 }

@@ -12,12 +12,12 @@ import {
   type Voter,
   raftConfig,
 } from '@trunkline/raft';
-import { Life, type SimWorld } from '../world.js';
+import { Lifetime, type Simulator } from '../simulator.js';
 import { RaftDisk, RaftDiskStorage, type MachineState } from './disk.js';
 import type { RaftNetwork } from './network.js';
 
-/** Hears what nodes do. */
-export interface Witness {
+/** Observes the state machines of the nodes. */
+export interface StateMachineObserver {
   applied(node: RaftSimNode, batch: LogBatch): void;
   restored(node: RaftSimNode, endOffset: number, state: MachineState): void;
   failed(node: RaftSimNode, reason: Error): void;
@@ -26,29 +26,29 @@ export interface Witness {
 
 export interface RaftSimNodeOptions {
   readonly id: NodeId;
-  readonly world: SimWorld;
+  readonly sim: Simulator;
   readonly network: RaftNetwork;
-  readonly witness: Witness;
+  readonly observer: StateMachineObserver;
   readonly raft: Partial<RaftOptions>;
-  /** Of its clock, per virtual millisecond: 1 is right. */
+  /** The clock's speed relative to virtual time. An accurate clock has 1. */
   readonly clockRate: number;
 }
 
-/** Slow, but not for ever. */
+/** The limit for a slow disk operation, not counting stalled syncs. */
 const PACE_US_MAX = 500_000;
 
-/** A node: a process that dies, sleeps and comes back, a clock that is not quite right, and a disk. */
+/** A Raft node with a disk and a drifting clock. Its process can crash, be suspended and restart. */
 export class RaftSimNode {
   readonly id: NodeId;
   disk: RaftDisk;
-  lives = 0;
+  incarnation = 0;
   isSilent = false;
   role: Role | undefined;
   state: MachineState = { hash: 0, batches: 0 };
   applied = 0;
-  #life = new Life();
+  #lifetime = new Lifetime();
   #host: RaftHost | undefined;
-  #asleep: (() => void)[] | undefined;
+  #deferred: (() => void)[] | undefined;
 
   constructor(private readonly options: RaftSimNodeOptions) {
     this.id = options.id;
@@ -67,54 +67,54 @@ export class RaftSimNode {
     return this.#host?.status();
   }
 
-  /** Runs now, or when the process has woken up again; not at all when it ends before. */
-  whenAwake(run: () => void): void {
-    if (this.#asleep === undefined) run();
-    else this.#asleep.push(run);
+  /** Calls `run` now, or when the suspended process resumes. Never calls it if the process exits first. */
+  whenRunning(run: () => void): void {
+    if (this.#deferred === undefined) run();
+    else this.#deferred.push(run);
   }
 
   start(): void {
-    if (this.#life.alive && this.lives > 0) return;
-    const { world, network, raft, id } = this.options;
-    const life = new Life();
-    this.#life = life;
-    this.lives += 1;
+    if (this.#lifetime.alive && this.incarnation > 0) return;
+    const { sim, network, raft, id } = this.options;
+    const lifetime = new Lifetime();
+    this.#lifetime = lifetime;
+    this.incarnation += 1;
     this.applied = 0;
     this.state = { hash: 0, batches: 0 };
     this.role = undefined;
-    world.note(`${id} starts`);
+    sim.trace(`${id} starts`);
     const opening = RaftHost.open({
       config: raftConfig({
         clusterId: 'sim',
         self: { id, directoryId: this.disk.directoryId },
-        random: world.dice,
+        random: sim.random,
         ...raft,
       }),
-      storage: new RaftDiskStorage(this.disk, (act, usMax) => this.#pace(life, act, usMax)),
-      transport: network.transportOf(this, life),
-      listener: this.#listener(life),
-      clock: this.#clock(life),
-      logger: world.loggerOf(`${id}`),
+      storage: new RaftDiskStorage(this.disk, (act, usMax) => this.#pace(lifetime, act, usMax)),
+      transport: network.transportOf(this, lifetime),
+      listener: this.#listener(lifetime),
+      clock: this.#clock(lifetime),
+      logger: sim.loggerOf(`${id}`),
     });
     opening.then(
       (host) => {
-        if (!life.alive) return;
+        if (!lifetime.alive) return;
         this.#host = host;
-        host.onFailed = (reason) => this.options.witness.failed(this, reason);
+        host.onFailed = (reason) => this.options.observer.failed(this, reason);
       },
-      (reason: unknown) => this.options.witness.failed(this, reason as Error),
+      (reason: unknown) => this.options.observer.failed(this, reason as Error),
     );
   }
 
-  /** The process is gone; with `power`, what was not synced may be, too. */
-  end(power: boolean, isSilent: boolean): void {
-    if (!this.#life.alive) return;
-    this.options.world.note(`${this.id} ends`);
-    this.#life.end();
+  /** Kills the process. With `losesPower`, unsynced batches may be lost too. */
+  end(losesPower: boolean, isSilent: boolean): void {
+    if (!this.#lifetime.alive) return;
+    this.options.sim.trace(`${this.id} exits`);
+    this.#lifetime.end();
     this.#host = undefined;
-    this.#asleep = undefined;
+    this.#deferred = undefined;
     this.isSilent = isSilent;
-    if (power) this.disk.crash(this.options.world.dice);
+    if (losesPower) this.disk.crash(this.options.sim.random);
     else for (const each of this.disk.log) each.durable = true;
     this.options.network.ended(this.id, isSilent);
   }
@@ -123,28 +123,28 @@ export class RaftSimNode {
     const old = this.disk;
     this.disk = new RaftDisk(directoryId);
     if (directoryId !== old.directoryId) return old;
-    // What was counted was there once.
+    // The invariants must remember the durable batches, because a majority may have counted them.
     this.disk.damaged = [...old.damaged, ...old.log.flatMap(({ batch, durable }) => (durable ? [batch] : []))];
-    this.disk.isReborn = true;
+    this.disk.reusesDirectoryId = true;
     return old;
   }
 
-  sleep(ms: number): void {
-    if (this.#asleep !== undefined || !this.isUp) return;
-    const missed: (() => void)[] = [];
-    this.#asleep = missed;
-    this.options.world.schedule(ms * 1000, `${this.id} wakes`, this.#life, () => {
-      this.#asleep = undefined;
-      for (const run of missed) run();
+  suspend(ms: number): void {
+    if (this.#deferred !== undefined || !this.isUp) return;
+    const deferred: (() => void)[] = [];
+    this.#deferred = deferred;
+    this.options.sim.schedule(ms * 1000, `${this.id} resumes`, this.#lifetime, () => {
+      this.#deferred = undefined;
+      for (const run of deferred) run();
     });
   }
 
-  handle(request: RaftRequest, answer: (response: RaftResponse) => void): void {
-    const life = this.#life;
-    this.whenAwake(() => {
+  handle(request: RaftRequest, respond: (response: RaftResponse) => void): void {
+    const lifetime = this.#lifetime;
+    this.whenRunning(() => {
       this.#host?.handle(request).then(
         (response) => {
-          if (life.alive) answer(response);
+          if (lifetime.alive) respond(response);
         },
         () => {},
       );
@@ -155,57 +155,57 @@ export class RaftSimNode {
     const host = this.#host;
     if (host === undefined || this.applied <= (host.status().snapshots.at(-1)?.endOffset ?? 0)) return false;
     const { id, voters } = host.snapshotAt(this.applied as SnapshotId['endOffset']);
-    this.options.witness.snapshotTaken(this, this.applied, voters);
+    this.options.observer.snapshotTaken(this, this.applied, voters);
     this.disk.putSnapshot(id, voters, this.state);
     host.snapshotTaken(id);
     return true;
   }
 
-  #listener(life: Life): RaftListener {
-    const { witness, world } = this.options;
+  #listener(lifetime: Lifetime): RaftListener {
+    const { observer, sim } = this.options;
     return {
       snapshot: async ({ endOffset }) => {
         const found = this.disk.snapshots.find(({ id }) => id.endOffset === endOffset);
         if (found === undefined) throw new Error(`there is no snapshot ${endOffset}`);
         this.state = found.state;
         this.applied = endOffset;
-        witness.restored(this, endOffset, found.state);
+        observer.restored(this, endOffset, found.state);
       },
       committed: async (batches) => {
         for (const batch of batches) {
-          witness.applied(this, batch);
+          observer.applied(this, batch);
           this.applied = batch.baseOffset + batch.count;
           this.state = { hash: hashOf(this.state.hash, batch), batches: this.state.batches + 1 };
         }
-        if (world.dice.chance(5)) await this.#pace(life, 'apply', 20_000);
+        if (sim.random.chance(5)) await this.#pace(lifetime, 'apply', 20_000);
       },
       roleChanged: (role) => {
         this.role = role;
-        world.note(`${this.id} is ${role.kind} e${role.epoch}${role.isReady ? ' ready' : ''}`);
+        sim.trace(`${this.id} is ${role.kind} e${role.epoch}${role.isReady ? ' ready' : ''}`);
       },
     };
   }
 
-  #pace(life: Life, act: string, usMax: number): Promise<void> {
-    const { dice } = this.options.world;
+  #pace(lifetime: Lifetime, act: string, usMax: number): Promise<void> {
+    const { random } = this.options.sim;
     const { slowness, stallUsMax } = this.disk;
-    const paceUs = Math.min((dice.chance(2) ? usMax * 20 : dice.below(usMax)) * slowness, PACE_US_MAX);
-    const us = act === 'sync' && stallUsMax > 0 ? paceUs + dice.below(stallUsMax) : paceUs;
+    const paceUs = Math.min((random.chance(2) ? usMax * 20 : random.below(usMax)) * slowness, PACE_US_MAX);
+    const us = act === 'sync' && stallUsMax > 0 ? paceUs + random.below(stallUsMax) : paceUs;
     return new Promise((resolve) => {
-      this.options.world.schedule(us, `${this.id} ${act}`, life, () => this.whenAwake(resolve));
+      this.options.sim.schedule(us, `${this.id} ${act}`, lifetime, () => this.whenRunning(resolve));
     });
   }
 
-  #clock(life: Life): Clock {
-    const { world, clockRate, id } = this.options;
-    const monotonicMs = (): number => 1000 * id + world.nowMs * clockRate;
+  #clock(lifetime: Lifetime): Clock {
+    const { sim, clockRate, id } = this.options;
+    const monotonicMs = (): number => 1000 * id + sim.nowMs * clockRate;
     return {
       monotonicMs,
       nowMs: () => Math.floor(monotonicMs()),
       after: (delayMs, run): Timer => {
         let isCancelled = false;
-        const event = world.schedule((delayMs * 1000) / clockRate, `${id} timer`, life, () =>
-          this.whenAwake(() => {
+        const event = sim.schedule((delayMs * 1000) / clockRate, `${id} timer`, lifetime, () =>
+          this.whenRunning(() => {
             if (!isCancelled) run();
           }),
         );
@@ -220,7 +220,7 @@ export class RaftSimNode {
   }
 }
 
-/** The state after one more batch. */
+/** The hash of the state after applying one more batch. */
 export function hashOf(before: number, { baseOffset, epoch, bytes }: LogBatch): number {
   let hash = Math.imul(before ^ baseOffset, 0x01000193) ^ Math.imul(epoch + 1, 0x9e3779b1);
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);

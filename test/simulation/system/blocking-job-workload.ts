@@ -1,9 +1,9 @@
 import { type Message, queue, text } from '@trunkline/bus';
-import { NoAnswer, SimClient } from '../node.js';
+import { NoResponseError, SimClient } from '../broker/node.js';
 import { BusProcess, SESSION_TIMEOUT_MS } from './bus-process.js';
 import { SimHost } from './host.js';
-import { committedOffsets, partitionCount, wholeLog } from './looking.js';
-import type { SystemParts, Work } from './work.js';
+import { committedOffsets, partitionCount, readLog } from './raw-requests.js';
+import type { SystemEnvironment, Workload } from './workload.js';
 
 const reports = queue('reports', text(), { partitions: 1 });
 const GROUP = 'reports.workers';
@@ -18,7 +18,7 @@ const COUNTED_RUNS_MAX = 5;
  * Every redelivery of that job must be logged and counted in `message.attempt`, and the job must end as done or as a dead
  * letter after a bounded number of runs. All other jobs must be done, and none of them may be dead-lettered.
  */
-export class BlockingJobWorkload implements Work {
+export class BlockingJobWorkload implements Workload {
   readonly #violations: string[] = [];
   readonly #producer: BusProcess;
   readonly #workers: readonly BusProcess[];
@@ -33,14 +33,14 @@ export class BlockingJobWorkload implements Work {
   #inFlight = 0;
   #nextJob = 0;
 
-  constructor(private readonly parts: SystemParts) {
-    const { world, network } = parts;
-    this.#client = new SimClient(parts.node);
-    this.#producer = new BusProcess(new SimHost(world, network, 'reporter'), 'reporters', (bus) =>
+  constructor(private readonly env: SystemEnvironment) {
+    const { sim, network } = env;
+    this.#client = new SimClient(env.node);
+    this.#producer = new BusProcess(new SimHost(sim, network, 'reporter'), 'reporters', (bus) =>
       bus.declare([reports]),
     );
-    this.#workers = Array.from({ length: 1 + world.dice.below(2) }, (_, index) => {
-      const host = new SimHost(world, network, `report-worker${index}`);
+    this.#workers = Array.from({ length: 1 + sim.random.below(2) }, (_, index) => {
+      const host = new SimHost(sim, network, `report-worker${index}`);
       return new BusProcess(host, 'workers', (bus) => {
         bus.work(reports, (job, message) => this.#run(host, job, message));
       });
@@ -59,12 +59,12 @@ export class BlockingJobWorkload implements Work {
     return this.#done.size;
   }
 
-  async begin(): Promise<void> {
+  async setUp(): Promise<void> {
     while (this.#processes.some(({ bus }) => bus === undefined)) await this.#producer.host.pause(20);
   }
 
   act(): void {
-    if (this.parts.world.dice.chance(30)) this.#enqueue(`report:${this.#nextJob++}`);
+    if (this.env.sim.random.chance(30)) this.#enqueue(`report:${this.#nextJob++}`);
   }
 
   async injectFault(): Promise<void> {
@@ -72,23 +72,23 @@ export class BlockingJobWorkload implements Work {
     this.#isBlockingJobSent = true;
   }
 
-  look(): void {
-    if (this.#isReadingOffset || !this.parts.node.up) return;
+  poll(): void {
+    if (this.#isReadingOffset || !this.env.node.up) return;
     this.#isReadingOffset = true;
     void committedOffsets(this.#client, GROUP, reports.name, 1)
       .then(
         (offsets) => (this.#committedOffset = offsets?.[0] ?? this.#committedOffset),
         (reason: unknown) =>
-          reason instanceof NoAnswer || this.#violations.push(`cannot read offsets: ${String(reason)}`),
+          reason instanceof NoResponseError || this.#violations.push(`cannot read offsets: ${String(reason)}`),
       )
       .finally(() => (this.#isReadingOffset = false));
   }
 
-  calm(): void {
+  beginRecovery(): void {
     this.#enqueue(`report:${this.#nextJob++}`);
   }
 
-  open(): string[] {
+  pendingWork(): string[] {
     const left = [...this.#acknowledged].filter((job) => job !== BLOCKING_JOB && !this.#done.has(job));
     return [
       ...(this.#inFlight > 0 ? ['the producer has jobs in flight'] : []),
@@ -101,15 +101,15 @@ export class BlockingJobWorkload implements Work {
 
   async check(client: SimClient): Promise<void> {
     const hasDeadLetters = (await partitionCount(client, DEAD_LETTERS)) > 0;
-    const dead = hasDeadLetters ? (await wholeLog(client, DEAD_LETTERS, 0)).map(({ value }) => value) : [];
+    const dead = hasDeadLetters ? (await readLog(client, DEAD_LETTERS, 0)).map(({ value }) => value) : [];
     for (const job of dead) if (job !== BLOCKING_JOB) this.#violations.push(`${job} was dead-lettered`);
     if (this.#acknowledged.has(BLOCKING_JOB) && !this.#done.has(BLOCKING_JOB) && !dead.includes(BLOCKING_JOB)) {
       this.#violations.push('the blocking job is neither done nor a dead letter');
     }
   }
 
-  takeFaults(): string[] {
-    return [...this.#violations.splice(0), ...this.#processes.flatMap(({ faults }) => faults.splice(0))];
+  takeViolations(): string[] {
+    return [...this.#violations.splice(0), ...this.#processes.flatMap(({ violations }) => violations.splice(0))];
   }
 
   end(): void {
@@ -121,31 +121,31 @@ export class BlockingJobWorkload implements Work {
   }
 
   #enqueue(job: string): void {
-    const { world } = this.parts;
+    const { sim } = this.env;
     this.#inFlight += 1;
     void this.#producer
       .bus!.enqueue(reports, job)
       .then(
         () => void this.#acknowledged.add(job),
-        (reason: unknown) => world.note(`${job} failed: ${String(reason)}`),
+        (reason: unknown) => sim.trace(`${job} failed: ${String(reason)}`),
       )
       .finally(() => (this.#inFlight -= 1));
   }
 
   async #run(host: SimHost, job: string, { attempt }: Message): Promise<void> {
-    const { world } = this.parts;
-    world.note(`${host.name} starts ${job}, attempt ${attempt}`);
+    const { sim } = this.env;
+    sim.trace(`${host.name} starts ${job}, attempt ${attempt}`);
     if (job === BLOCKING_JOB) {
       this.#checkRedelivery(attempt);
-      await host.blockEventLoop(SESSION_TIMEOUT_MS + 500 + world.dice.below(1_000));
-    } else await host.pause(world.dice.below(8));
+      await host.blockEventLoop(SESSION_TIMEOUT_MS + 500 + sim.random.below(1_000));
+    } else await host.pause(sim.random.below(8));
     this.#done.add(job);
   }
 
   #checkRedelivery(attempt: number): void {
-    const { world } = this.parts;
+    const { sim } = this.env;
     const previous = this.#runs.at(-1);
-    this.#runs.push({ attempt, warnings: world.warnings.length });
+    this.#runs.push({ attempt, warnings: sim.warnings.length });
     if (previous === undefined) return;
     const prefix = `the blocking job ran with attempts ${this.#runs.map((run) => run.attempt).join(', ')}`;
     // The first run cannot be counted: the engine starts to record running jobs only after an interruption.
@@ -153,7 +153,7 @@ export class BlockingJobWorkload implements Work {
     if (attempt <= previous.attempt && !isFirstRedelivery)
       this.#violations.push(`${prefix}: a redelivery was not counted`);
     if (attempt > COUNTED_RUNS_MAX) this.#violations.push(`${prefix}: it should have been dead-lettered`);
-    if (!world.hasWarning('redeliver', previous.warnings))
+    if (!sim.hasWarning('redeliver', previous.warnings))
       this.#violations.push(`${prefix}: a redelivery was not logged`);
   }
 }

@@ -2,21 +2,21 @@ import { Bus, TrunklineError } from '@trunkline/bus';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { BOOTSTRAP, type SimHost } from './host.js';
 
-/** Partitions of every channel that a bus makes. */
+/** The number of partitions of every channel that a bus creates. */
 export const BUS_PARTITIONS = 2;
 export const DELIVERY_MS = 8_000;
 
 export const SESSION_TIMEOUT_MS = 3_000;
 const DRAIN_MS = 3_000;
-/** Draining waits for handlers, for sends, and for the engine, each with its own limit. */
+/** Draining waits for handlers, sends and the engine, each with its own timeout. */
 const DRAINED_MS_MAX = 60_000;
-const START_AGAIN_MS = 200;
-/** How far beyond its limits anything may be late. */
-export const LATE_MS = 500;
+const RESTART_MS = 200;
+/** The tolerance by which an operation may exceed its timeout. */
+export const TOLERANCE_MS = 500;
 
-/** A process with a bus on the Kafka engine. When it cannot start, it starts again, as its supervisor would have it do. */
+/** A process with a bus on the Kafka engine. If the start fails, it tries again, as it would under a supervisor. */
 export class BusProcess {
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   #bus: Bus | undefined;
   #isLeaving = false;
   hasLeft = false;
@@ -29,7 +29,7 @@ export class BusProcess {
     void this.#start();
   }
 
-  /** The bus, once it runs. */
+  /** The bus, while it is running and not shutting down. */
   get bus(): Bus | undefined {
     return this.#isLeaving ? undefined : this.#bus;
   }
@@ -45,21 +45,21 @@ export class BusProcess {
     return [`${this.host.name} is not up: ${JSON.stringify(health?.lanes ?? 'not started')}`];
   }
 
-  /** Ends in order. */
+  /** Shuts down gracefully. */
   leave(): void {
     const bus = this.#bus;
     if (bus === undefined || this.#isLeaving) return;
     this.#isLeaving = true;
-    const { world, life, name } = this.host;
-    world.note(`${name} leaves`);
-    const late = world.schedule(DRAINED_MS_MAX * 1000, 'late', life, () => {
-      this.faults.push(`${name} has not drained within ${DRAINED_MS_MAX} virtual ms`);
+    const { sim, lifetime, name } = this.host;
+    sim.trace(`${name} shuts down`);
+    const watchdog = sim.schedule(DRAINED_MS_MAX * 1000, 'watchdog', lifetime, () => {
+      this.violations.push(`${name} has not drained within ${DRAINED_MS_MAX} virtual ms`);
     });
     void bus
       .drain(DRAIN_MS)
-      .catch((reason: unknown) => void this.faults.push(`${name} drains: ${String(reason)}`))
+      .catch((reason: unknown) => void this.violations.push(`${name} failed to drain: ${String(reason)}`))
       .finally(() => {
-        late.cancelled = true;
+        watchdog.cancelled = true;
         this.hasLeft = true;
       });
   }
@@ -67,25 +67,25 @@ export class BusProcess {
   async #start(): Promise<void> {
     const { host } = this;
     while (host.alive) {
-      const bus = this.#make();
+      const bus = this.#createBus();
       this.setUp(bus);
       try {
         await bus.start();
-        host.world.note(`${host.name} has started`);
+        host.sim.trace(`${host.name} has started`);
         this.#bus = bus;
         return;
       } catch (reason) {
         if (!(reason instanceof TrunklineError) || reason.code !== 'ENGINE_UNAVAILABLE') {
-          this.faults.push(`${host.name} does not start: ${String(reason)}`);
+          this.violations.push(`${host.name} failed to start: ${String(reason)}`);
         }
         await bus.close();
-        await host.pause(START_AGAIN_MS);
+        await host.pause(RESTART_MS);
       }
     }
   }
 
-  #make(): Bus {
-    const { ports, world, name } = this.host;
+  #createBus(): Bus {
+    const { ports, sim, name } = this.host;
     const { network, random } = ports;
     const engine = new KafkaEngine(
       {
@@ -99,13 +99,13 @@ export class BusProcess {
         heartbeatMs: 300,
         rebalanceTimeoutMs: 4_000,
         revokeDeadlineMs: 2_000,
-        commitMs: 1 + world.dice.below(300),
+        commitMs: 1 + sim.random.below(300),
         metadataMaxAgeMs: 5_000,
-        fetchWaitMs: 1 + world.dice.below(500),
+        fetchWaitMs: 1 + sim.random.below(500),
       },
       { network, random, clock: ports.clock },
     );
-    const limits = { inboxPartitions: BUS_PARTITIONS, concurrency: 1 + world.dice.below(6) };
+    const limits = { inboxPartitions: BUS_PARTITIONS, concurrency: 1 + sim.random.below(6) };
     return new Bus({ service: this.service, engine, clock: ports.clock, random, limits, logger: ports.logger });
   }
 }

@@ -31,16 +31,16 @@ export class SimPublisher extends BusProcess {
     const event = history.nextEvent++;
     this.inFlight += 1;
     void bus
-      .publish(events, `event:${event}`, { key: `k${host.world.dice.below(20)}` })
+      .publish(events, `event:${event}`, { key: `k${host.sim.random.below(20)}` })
       .then(
         () => {
-          host.world.note(`event ${event} acknowledged`);
+          host.sim.trace(`event ${event} acknowledged`);
           history.acknowledged.add(event);
         },
         (reason: unknown) => {
-          host.world.note(`event ${event} failed: ${String(reason)}`);
+          host.sim.trace(`event ${event} failed: ${String(reason)}`);
           if (reason instanceof TrunklineError && EXPECTED_ERRORS.includes(reason.code)) return;
-          this.faults.push(`publishing event ${event} failed with ${String(reason)}`);
+          this.violations.push(`publishing event ${event} failed with ${String(reason)}`);
         },
       )
       .finally(() => (this.inFlight -= 1));
@@ -55,8 +55,8 @@ export class SimSubscriber extends BusProcess {
     onEvent: (event: number) => void,
   ) {
     const handle = async (value: string): Promise<void> => {
-      await host.pause(host.world.dice.below(8));
-      host.world.note(`${host.name} handled ${value}`);
+      await host.pause(host.sim.random.below(8));
+      host.sim.trace(`${host.name} handled ${value}`);
       onEvent(eventNumber(value));
     };
     super(host, 'subscribers', (bus) => void bus.subscribe(events, handle, options));

@@ -1,12 +1,12 @@
-/** What a record says of itself: whose it is, and which of theirs. */
-export interface Sent {
+/** The producer, sequence number and key with which a value was sent. */
+export interface SentRecord {
   readonly producer: string;
   readonly sequence: number;
   readonly key: string | null;
 }
 
-/** A record as somebody saw it in the log. */
-export interface Seen {
+/** A record as a client read it from the log. */
+export interface SeenRecord {
   readonly partition: number;
   readonly offset: number;
   readonly key: string | null;
@@ -16,14 +16,14 @@ export interface Seen {
 type Outcome = 'pending' | 'acknowledged' | 'unknown';
 
 /**
- * What the world sent to one topic, and what it was told of it. Values are unique, so whatever anybody sees is either one
- * of them at a place that fits all that was seen before, or a fault.
+ * Everything that was sent to one topic and observed in it. Values are unique, so each observation either agrees with
+ * all earlier ones or is a violation.
  */
 export class TopicHistory {
-  readonly faults: string[] = [];
-  readonly #sent = new Map<string, Sent>();
+  readonly violations: string[] = [];
+  readonly #sent = new Map<string, SentRecord>();
   readonly #outcomes = new Map<string, Outcome>();
-  /** By partition and offset. */
+  /** The observed values, by partition and offset. */
   readonly #known: Map<number, string>[];
   readonly #acknowledged = new Map<string, { readonly partition: number; readonly offset: number }>();
 
@@ -38,109 +38,111 @@ export class TopicHistory {
     return this.#acknowledged.size;
   }
 
-  /** Everything that was acknowledged, and where. */
+  /** The partition and offset of every acknowledged value. */
   get acknowledged(): ReadonlyMap<string, { readonly partition: number; readonly offset: number }> {
     return this.#acknowledged;
   }
 
-  /** Behind the last record that anybody knows of, by partition. */
+  /** By partition, the offset after the last observed record. */
   get ends(): readonly number[] {
     return this.#known.map((known) => Math.max(0, ...[...known.keys()].map((offset) => offset + 1)));
   }
 
-  /** Values whose end nobody knows yet. */
+  /** Values whose sends are still in flight. */
   get pending(): readonly string[] {
     return [...this.#outcomes].filter(([, outcome]) => outcome === 'pending').map(([value]) => value);
   }
 
-  sent(value: string, sent: Sent): void {
+  sent(value: string, sent: SentRecord): void {
     this.#sent.set(value, sent);
     this.#outcomes.set(value, 'pending');
   }
 
-  /** `offset` -1: it is there, and the broker does not say where. */
+  /** An `offset` of -1 means that the value is stored at an unknown position. */
   acknowledge(value: string, partition: number, offset: number): void {
     this.#outcomes.set(value, 'acknowledged');
     this.#acknowledged.set(value, { partition, offset });
-    if (offset >= 0) this.#knows(partition, offset, value, 'acknowledged');
+    if (offset >= 0) this.#observe(partition, offset, value, 'acknowledged');
   }
 
-  /** Its sender was told of an error: it may be there or not. */
-  fails(value: string): void {
+  /** Records a failed send. The value may or may not have been stored. */
+  failed(value: string): void {
     this.#outcomes.set(value, 'unknown');
   }
 
-  /** Whoever shows or handles a record says so here. */
-  seen({ partition, offset, key, value }: Seen, who: string): void {
+  /** Records that a client read or handled a record. */
+  seen({ partition, offset, key, value }: SeenRecord, observer: string): void {
     const sent = this.#sent.get(value);
-    if (sent === undefined) return this.#fault(`${who} saw ${value} at ${partition}/${offset}; nobody sent it`);
-    if (sent.key !== key) this.#fault(`${who} saw ${value} with the key ${key} instead of ${sent.key}`);
-    this.#knows(partition, offset, value, `seen by ${who}`);
+    if (sent === undefined)
+      return this.#violation(`${observer} saw ${value} at ${partition}/${offset}, but it was never sent`);
+    if (sent.key !== key) this.#violation(`${observer} saw ${value} with the key ${key} instead of ${sent.key}`);
+    this.#observe(partition, offset, value, `seen by ${observer}`);
   }
 
-  /** Holds the whole log of every partition against all that is known. */
-  check(logs: readonly (readonly Seen[])[]): void {
-    const places = new Map<string, string>();
+  /** Checks the complete log of every partition against all observations. */
+  check(logs: readonly (readonly SeenRecord[])[]): void {
+    const positions = new Map<string, string>();
     const keys = new Map<string, number>();
     const found = logs.map((log) => new Map(log.map(({ offset, value }) => [offset, value])));
     for (const record of logs.flat()) {
-      this.seen(record, 'the last reader');
-      const place = `${record.partition}/${record.offset}`;
-      const other = places.get(record.value);
-      if (other !== undefined) this.#fault(`duplicate: ${record.value} stands at ${other} and at ${place}`);
-      places.set(record.value, place);
+      this.seen(record, 'the final check');
+      const position = `${record.partition}/${record.offset}`;
+      const other = positions.get(record.value);
+      if (other !== undefined) this.#violation(`duplicate: ${record.value} is at both ${other} and ${position}`);
+      positions.set(record.value, position);
       if (record.key === null) continue;
       if ((keys.get(record.key) ?? record.partition) !== record.partition)
-        this.#fault(`key ${record.key} is in two partitions`);
+        this.#violation(`key ${record.key} is in two partitions`);
       keys.set(record.key, record.partition);
     }
     for (const value of this.#acknowledged.keys()) {
-      if (!places.has(value)) this.#fault(`lost: ${value} was acknowledged`);
+      if (!positions.has(value)) this.#violation(`lost: ${value} was acknowledged`);
     }
     this.#known.forEach((known, partition) => {
       for (const [offset, value] of known) {
-        const there = found[partition]?.get(offset);
-        if (there !== value)
-          this.#fault(`${value} was known to stand at ${partition}/${offset}, where ${there ?? 'nothing'} stands`);
+        const stored = found[partition]?.get(offset);
+        if (stored !== value)
+          this.#violation(`${partition}/${offset} should hold ${value}, but holds ${stored ?? 'nothing'}`);
       }
     });
     for (const log of logs) this.#checkOrder(log);
   }
 
-  /** A producer's records stand in the order in which it sent them. */
-  #checkOrder(log: readonly Seen[]): void {
+  /** Each producer's records must be stored in the order in which it sent them. */
+  #checkOrder(log: readonly SeenRecord[]): void {
     const last = new Map<string, number>();
     for (const { value, partition, offset } of log) {
       const sent = this.#sent.get(value);
       if (sent === undefined) continue;
       const before = last.get(sent.producer) ?? -1;
       if (sent.sequence < before)
-        this.#fault(`out of order: ${value} at ${partition}/${offset} stands behind ${before}`);
+        this.#violation(`out of order: ${value} at ${partition}/${offset} comes after sequence ${before}`);
       last.set(sent.producer, sent.sequence);
     }
   }
 
-  #knows(partition: number, offset: number, value: string, how: string): void {
+  #observe(partition: number, offset: number, value: string, how: string): void {
     const known = this.#known[partition];
-    if (known === undefined) return this.#fault(`${value} was ${how} in partition ${partition}, which is not there`);
+    if (known === undefined)
+      return this.#violation(`${value} was ${how} in partition ${partition}, which does not exist`);
     const before = known.get(offset);
     if (before !== undefined && before !== value) {
-      this.#fault(`${partition}/${offset} held ${before}, and ${value} was ${how} there`);
+      this.#violation(`${partition}/${offset} held ${before}, but ${value} was ${how} there`);
     }
     known.set(offset, value);
   }
 
-  #fault(text: string): void {
-    this.faults.push(`${this.topic}: ${text}`);
+  #violation(text: string): void {
+    this.violations.push(`${this.topic}: ${text}`);
   }
 }
 
-/** What a group of consumers did with a topic, and what it committed. */
+/** What a consumer group has handled and committed in one topic. */
 export class GroupHistory {
-  readonly faults: string[] = [];
-  /** Offsets whose handling was finished, by partition. */
+  readonly violations: string[] = [];
+  /** By partition, the offsets that were handled completely. */
   readonly #handled: Set<number>[];
-  /** All below are handled. */
+  /** By partition, the offset below which every record has been handled. */
   readonly #prefix: number[];
   readonly #committed: number[];
 
@@ -165,32 +167,34 @@ export class GroupHistory {
     this.#prefix[partition] = prefix;
   }
 
-  /** The group's committed offsets, as its coordinator tells them; -1: none. */
+  /** Checks a committed offset that the coordinator returned. -1 means that there is none. */
   committed(partition: number, offset: number): void {
     const before = this.#committed[partition]!;
-    if (offset < before) this.#fault(`${partition}: the committed offset went back from ${before} to ${offset}`);
+    if (offset < before)
+      this.#violation(`partition ${partition}: the committed offset went back from ${before} to ${offset}`);
     const prefix = this.#prefix[partition]!;
-    if (offset > prefix) this.#fault(`${partition}: ${offset} is committed, and ${prefix} was not handled`);
+    if (offset > prefix)
+      this.#violation(`partition ${partition}: offset ${offset} is committed, but ${prefix} was not handled`);
     this.#committed[partition] = Math.max(before, offset);
   }
 
-  /** Acknowledged records that nobody has handled. */
+  /** Acknowledged records that no member has handled. */
   get unhandled(): readonly string[] {
     return [...this.topic.acknowledged]
       .filter(([, { partition, offset }]) => offset >= 0 && !this.#handled[partition]!.has(offset))
       .map(([value]) => value);
   }
 
-  /** The least and the most that a member may begin with. */
-  start(partition: number): { readonly least: number; readonly most: number } {
-    return { least: this.#committed[partition]!, most: this.#prefix[partition]! };
+  /** The range of offsets at which a member may start reading a partition. */
+  startRange(partition: number): { readonly min: number; readonly max: number } {
+    return { min: this.#committed[partition]!, max: this.#prefix[partition]! };
   }
 
-  fault(text: string): void {
-    this.#fault(text);
+  violation(text: string): void {
+    this.#violation(text);
   }
 
-  #fault(text: string): void {
-    this.faults.push(`group ${this.group} of ${this.topic.topic}: ${text}`);
+  #violation(text: string): void {
+    this.violations.push(`group ${this.group} of ${this.topic.topic}: ${text}`);
   }
 }

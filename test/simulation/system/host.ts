@@ -1,12 +1,12 @@
 import { KafkaClient, type ClientObserver, type ClientPorts } from '@trunkline/client';
 import { crc32c } from '@trunkline/platform';
 import { type SimNetwork, SimRandom } from '@trunkline/testing';
-import { Life, type SimWorld } from '../world.js';
+import { Lifetime, type Simulator } from '../simulator.js';
 
 export const BROKER = 'broker';
 export const BOOTSTRAP = '10.0.0.1:9092';
 
-/** Short, so that a run sees every kind of deadline. */
+/** Short timeouts, so that a run reaches all of them. */
 const CLIENT = {
   connectTimeoutMs: 800,
   requestTimeoutMs: 2_000,
@@ -15,56 +15,56 @@ const CLIENT = {
   metadataMaxAgeMs: 5_000,
 };
 
-/** A process of ours on a machine of its own. It can end at any moment, and then does nothing any more. */
+/** A client process on its own machine. It can crash at any moment, and then does nothing more. */
 export class SimHost {
-  readonly life = new Life();
+  readonly lifetime = new Lifetime();
   readonly ports: ClientPorts;
 
   constructor(
-    readonly world: SimWorld,
+    readonly sim: Simulator,
     readonly network: SimNetwork,
     readonly name: string,
     private readonly bootstrap = BOOTSTRAP,
   ) {
-    const random = new SimRandom(world.dice.below(2 ** 31));
-    const clock = world.clockOf(this.life);
-    this.ports = { network: network.of(name), clock, random, crc32c, logger: world.loggerOf(name) };
+    const random = new SimRandom(sim.random.below(2 ** 31));
+    const clock = sim.clockOf(this.lifetime);
+    this.ports = { network: network.of(name), clock, random, crc32c, logger: sim.loggerOf(name) };
   }
 
   get alive(): boolean {
-    return this.life.alive;
+    return this.lifetime.alive;
   }
 
   get nowMs(): number {
-    return this.world.nowMs;
+    return this.sim.nowMs;
   }
 
   client(observer: ClientObserver = {}): KafkaClient {
     return new KafkaClient({ ...CLIENT, bootstrap: this.bootstrap, clientId: this.name, observer }, this.ports);
   }
 
-  /** Never resolves when the process ends before. */
+  /** Never resolves if the process exits first. */
   pause(ms: number): Promise<void> {
-    return this.world.pause(ms * 1000, 'work', this.life);
+    return this.sim.pause(ms * 1000, 'work', this.lifetime);
   }
 
   /** Runs no timer or I/O of this process for `ms`, like a synchronous computation. Does nothing if it is already blocked. */
   async blockEventLoop(ms: number): Promise<void> {
-    const { world, network, life, name } = this;
+    const { sim, network, lifetime, name } = this;
     if (network.machine(name).isPaused) return;
-    world.recordFault('blocked event loop', `${name} for ${ms} ms`);
-    world.hold(life);
+    sim.recordFault('blocked event loop', `${name} for ${ms} ms`);
+    sim.suspend(lifetime);
     network.pause(name);
-    await world.pause(ms * 1000, 'event loop resumes', new Life());
-    world.resume(life);
+    await sim.pause(ms * 1000, 'event loop resumes', new Lifetime());
+    sim.resume(lifetime);
     network.resume(name);
   }
 
-  /** The process ends at once; `isLoud`: its system ends its connections. */
-  crash(isLoud: boolean): void {
-    this.world.note(`${this.name} ${isLoud ? 'is killed' : 'loses power'}`);
-    this.life.end();
-    if (isLoud) this.network.kill(this.name);
+  /** Kills the process. With `resetsConnections` its peers are notified; without, the machine loses power silently. */
+  crash(resetsConnections: boolean): void {
+    this.sim.trace(`${this.name} ${resetsConnections ? 'is killed' : 'loses power'}`);
+    this.lifetime.end();
+    if (resetsConnections) this.network.kill(this.name);
     else this.network.powerOff(this.name);
   }
 }

@@ -8,14 +8,14 @@ import {
 } from '@trunkline/client';
 import type { GroupHistory } from './history.js';
 import type { SimHost } from './host.js';
-import { seenOf } from './reader.js';
+import { toSeenRecord } from './fetcher.js';
 
 const SESSION_MS = 3_000;
 const POLL_MS = 300;
 const REVOKE_MS = 2_000;
 const CLOSE_MS = 5_000;
-/** What a commit may end with when the partitions are others' by now, or the broker is away for long. */
-const COMMIT_ENDS: readonly string[] = [
+/** Errors that a commit may fail with after a rebalance or during a long broker outage. */
+const EXPECTED_COMMIT_ERRORS: readonly string[] = [
   'ILLEGAL_GENERATION',
   'UNKNOWN_MEMBER_ID',
   'REBALANCE_IN_PROGRESS',
@@ -23,18 +23,18 @@ const COMMIT_ENDS: readonly string[] = [
   'TIMED_OUT',
 ];
 
-/** A partition while a member holds it: from being given to being taken. */
-interface Tenure {
-  /** The offset that is due next; undefined before the first record. */
-  due: number | undefined;
+/** One period in which a member owns a partition, from assignment to revocation. */
+interface Ownership {
+  /** The next expected offset. Undefined before the first record. */
+  nextOffset: number | undefined;
   isOver: boolean;
 }
 
-/** A process that reads a topic in a group, handles each record in its time, and commits behind that. */
+/** A group member that handles each record with a random delay, and commits afterwards. */
 export class SimMember {
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   readonly #consumer: Consumer;
-  readonly #tenures = new Map<number, Tenure>();
+  readonly #ownerships = new Map<number, Ownership>();
   #handling: Promise<void> = Promise.resolve();
   #leaving: Promise<void> | undefined;
   hasLeft = false;
@@ -44,14 +44,14 @@ export class SimMember {
     readonly history: GroupHistory,
     isEager: boolean,
   ) {
-    const { dice } = host.world;
-    const isAuto = dice.chance(40);
+    const { random } = host.sim;
+    const isAuto = random.chance(40);
     const consumer = host.client().consumer({
       reset: 'earliest',
-      maxWaitMs: 1 + dice.below(300),
+      maxWaitMs: 1 + random.below(300),
       requestTimeoutMs: 1_500,
-      maxPollRecords: 1 + dice.below(20),
-      autoCommitIntervalMs: isAuto ? 50 + dice.below(500) : 0,
+      maxPollRecords: 1 + random.below(20),
+      autoCommitIntervalMs: isAuto ? 50 + random.below(500) : 0,
     });
     this.#consumer = consumer;
     const joined = consumer.subscribe(
@@ -69,31 +69,31 @@ export class SimMember {
       {
         onAssigned: (partitions) => this.#assigned(partitions),
         onRevoked: (partitions) => this.#revoked(partitions, isAuto),
-        onLost: (partitions) => this.#over(partitions),
+        onLost: (partitions) => this.#release(partitions),
       },
     );
     void joined.then(
       () => this.#run(isAuto),
-      (reason: unknown) => this.#ended('does not join', reason),
+      (reason: unknown) => this.#onError('failed to join', reason),
     );
   }
 
-  /** The partitions that it reads now. */
+  /** The partitions that it currently owns. */
   get partitions(): readonly number[] {
-    return [...this.#tenures.keys()].toSorted((left, right) => left - right);
+    return [...this.#ownerships.keys()].toSorted((left, right) => left - right);
   }
 
   get isLeaving(): boolean {
     return this.#leaving !== undefined;
   }
 
-  get trouble(): string | undefined {
+  get problem(): string | undefined {
     return this.#consumer.trouble;
   }
 
-  /** Leaves in order. */
+  /** Leaves the group gracefully. */
   leave(): void {
-    this.host.world.note(`${this.host.name} leaves`);
+    this.host.sim.trace(`${this.host.name} leaves`);
     this.#leaving ??= this.#consumer.close(CLOSE_MS).then(() => void (this.hasLeft = true));
   }
 
@@ -105,82 +105,92 @@ export class SimMember {
         if (!isAuto && records.length > 0) await this.#consumer.commit();
       } catch (reason) {
         if (this.#leaving !== undefined) return;
-        this.#ended('stops', reason);
+        this.#onError('failed', reason);
         await this.host.pause(100);
       }
     }
   }
 
   async #handleAll(records: readonly FetchedRecord[]): Promise<void> {
-    // What comes is of those who hold the partition now, not of those who hold it once it is handled.
-    const tenures = new Map(this.#tenures);
+    // Records belong to the ownership at the time of the poll, which may have ended by the time they are handled.
+    const ownerships = new Map(this.#ownerships);
     for (const record of records) {
-      const tenure = tenures.get(record.partition);
-      if (tenure === undefined) this.faults.push(`${this.#of(record.partition)}: a record came that it does not hold`);
-      else if (!tenure.isOver) await this.#handle(record, tenure);
+      const ownership = ownerships.get(record.partition);
+      if (ownership === undefined)
+        this.violations.push(
+          `${this.#describe(record.partition)}: received a record of a partition that it does not own`,
+        );
+      else if (!ownership.isOver) await this.#handle(record, ownership);
     }
   }
 
-  async #handle(record: FetchedRecord, tenure: Tenure): Promise<void> {
+  async #handle(record: FetchedRecord, ownership: Ownership): Promise<void> {
     const { host, history } = this;
     const { partition, offset } = record;
-    const { least, most } = history.start(partition);
-    if (tenure.due === undefined && offset > most)
-      this.faults.push(`${this.#of(partition)}: begins at ${offset}, and ${most} is not handled`);
-    if (tenure.due === undefined && offset < least)
-      this.faults.push(`${this.#of(partition)}: begins at ${offset}, and ${least} is committed`);
-    if (tenure.due !== undefined && offset !== tenure.due) {
-      this.faults.push(`${this.#of(partition)}: ${offset} came where ${tenure.due} was due`);
+    const { min, max } = history.startRange(partition);
+    if (ownership.nextOffset === undefined && offset > max)
+      this.violations.push(
+        `${this.#describe(partition)}: started at offset ${offset}, but ${max} has not been handled`,
+      );
+    if (ownership.nextOffset === undefined && offset < min)
+      this.violations.push(`${this.#describe(partition)}: started at offset ${offset}, but ${min} is committed`);
+    if (ownership.nextOffset !== undefined && offset !== ownership.nextOffset) {
+      this.violations.push(`${this.#describe(partition)}: received offset ${offset}, expected ${ownership.nextOffset}`);
     }
-    tenure.due = offset + 1;
-    history.topic.seen(seenOf(record), host.name);
-    const { dice } = host.world;
-    await host.pause(dice.below(dice.chance(3) ? 1_500 : 4));
-    host.world.note(`${host.name} handled ${partition}/${offset}`);
+    ownership.nextOffset = offset + 1;
+    history.topic.seen(toSeenRecord(record), host.name);
+    const { random } = host.sim;
+    await host.pause(random.below(random.chance(3) ? 1_500 : 4));
+    host.sim.trace(`${host.name} handled ${partition}/${offset}`);
     history.handled(partition, offset);
   }
 
   #assigned(partitions: readonly TopicPartition[]): void {
     for (const { partition } of partitions) {
-      this.host.world.note(`${this.host.name} gets ${partition}`);
-      const before = this.#tenures.get(partition);
+      this.host.sim.trace(`${this.host.name} is assigned ${partition}`);
+      const before = this.#ownerships.get(partition);
       if (before !== undefined) before.isOver = true;
-      this.#tenures.set(partition, { due: undefined, isOver: false });
+      this.#ownerships.set(partition, { nextOffset: undefined, isOver: false });
     }
   }
 
-  /** Lets go once what it was given is handled, and commits that; when that took too long, others have it already. */
+  /**
+   * Finishes the polled records and commits them. Skips the commit after the revoke timeout, when another member may be
+   * the owner.
+   */
   async #revoked(partitions: readonly TopicPartition[], isAuto: boolean): Promise<void> {
-    const tenures = partitions.map(({ partition }) => this.#tenures.get(partition));
+    const ownerships = partitions.map(({ partition }) => this.#ownerships.get(partition));
     const untilMs = this.host.nowMs + REVOKE_MS;
     await this.#handling;
-    const own = partitions.filter(({ partition }, index) => this.#tenures.get(partition) === tenures[index]);
+    const own = partitions.filter(({ partition }, index) => this.#ownerships.get(partition) === ownerships[index]);
     const offsets = own.flatMap(({ topic, partition }) => {
-      const due = this.#tenures.get(partition)?.due;
-      return due === undefined ? [] : [{ topic, partition, offset: due }];
+      const nextOffset = this.#ownerships.get(partition)?.nextOffset;
+      return nextOffset === undefined ? [] : [{ topic, partition, offset: nextOffset }];
     });
-    this.#over(own);
+    this.#release(own);
     if (isAuto || offsets.length === 0 || this.host.nowMs >= untilMs) return;
-    await this.#consumer.commit(offsets).catch((reason: unknown) => this.#ended('commits at the end', reason));
+    await this.#consumer
+      .commit(offsets)
+      .catch((reason: unknown) => this.#onError('failed to commit on revocation', reason));
   }
 
-  #over(partitions: readonly TopicPartition[]): void {
+  #release(partitions: readonly TopicPartition[]): void {
     for (const { partition } of partitions) {
-      this.host.world.note(`${this.host.name} loses ${partition}`);
-      const tenure = this.#tenures.get(partition);
-      if (tenure !== undefined) tenure.isOver = true;
-      this.#tenures.delete(partition);
+      this.host.sim.trace(`${this.host.name} loses ${partition}`);
+      const ownership = this.#ownerships.get(partition);
+      if (ownership !== undefined) ownership.isOver = true;
+      this.#ownerships.delete(partition);
     }
   }
 
-  #ended(what: string, reason: unknown): void {
+  #onError(what: string, reason: unknown): void {
     const code = reason instanceof KafkaError ? reason.code : undefined;
-    this.host.world.note(`${this.host.name} ${what}: ${code ?? 'broken'}`);
-    if (code === undefined || !COMMIT_ENDS.includes(code))
-      this.faults.push(`${this.host.name} ${what}: ${String(reason)}`);
+    this.host.sim.trace(`${this.host.name} ${what}: ${code ?? 'unexpected error'}`);
+    if (code === undefined || !EXPECTED_COMMIT_ERRORS.includes(code))
+      this.violations.push(`${this.host.name} ${what}: ${String(reason)}`);
   }
 
-  #of(partition: number): string {
+  #describe(partition: number): string {
     return `${this.host.name} of ${this.history.topic.topic}/${partition}`;
   }
 }

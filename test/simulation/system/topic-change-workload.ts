@@ -1,9 +1,9 @@
-import { SimClient, NoAnswer } from '../node.js';
+import { SimClient, NoResponseError } from '../broker/node.js';
 import type { BusProcess } from './bus-process.js';
 import { EVENTS_GROUP, type EventHistory, SimPublisher, SimSubscriber, eventNumber, events } from './events.js';
 import { SimHost } from './host.js';
-import { addPartitions, committedOffsets, createTopic, deleteTopic, partitionCount, wholeLog } from './looking.js';
-import type { SystemParts, Work } from './work.js';
+import { addPartitions, committedOffsets, createTopic, deleteTopic, partitionCount, readLog } from './raw-requests.js';
+import type { SystemEnvironment, Workload } from './workload.js';
 
 const MEMBERS_MAX = 2;
 const PARTITIONS_MAX = 6;
@@ -28,7 +28,7 @@ export const OFFSET_EXPIRY_CONFIG = {
  * Two things are excused. An event whose send started before a deletion finished may be lost with the old topic. A committed
  * event may be delivered again after the offsets have expired.
  */
-export class TopicChangeWorkload implements Work {
+export class TopicChangeWorkload implements Workload {
   readonly #history: EventHistory = { nextEvent: 0, acknowledged: new Set() };
   readonly #violations: string[] = [];
   readonly #client: SimClient;
@@ -52,9 +52,9 @@ export class TopicChangeWorkload implements Work {
   #clockJumps = 0;
   #nextHostId = 0;
 
-  constructor(private readonly parts: SystemParts) {
-    this.#client = new SimClient(parts.node);
-    this.#from = parts.world.dice.chance(25) ? 'latest' : 'earliest';
+  constructor(private readonly env: SystemEnvironment) {
+    this.#client = new SimClient(env.node);
+    this.#from = env.sim.random.chance(25) ? 'latest' : 'earliest';
     this.#publisher = new SimPublisher(this.#newHost('publisher'), this.#history);
     const onEvent = (event: number): void => void this.#handledByBroadcast.add(event);
     this.#broadcastSubscriber = new SimSubscriber(this.#newHost('broadcast'), { broadcast: true }, onEvent);
@@ -74,48 +74,50 @@ export class TopicChangeWorkload implements Work {
   }
 
   /** Nothing is published before all subscribers run, so each of them must receive every event. */
-  async begin(): Promise<void> {
+  async setUp(): Promise<void> {
     while (this.#processes.some(({ bus }) => bus === undefined)) await this.#publisher.host.pause(20);
   }
 
   act(): void {
-    const { dice } = this.parts.world;
-    const roll = dice.below(100);
-    const member = this.#members[dice.below(Math.max(1, this.#members.length))];
+    const { random } = this.env.sim;
+    const roll = random.below(100);
+    const member = this.#members[random.below(Math.max(1, this.#members.length))];
     if (roll < 82) this.#publisher.publish();
-    else if (roll < 92) this.look();
+    else if (roll < 92) this.poll();
     else if (roll < 96) this.#addMember();
     else if (member === undefined) return;
     else if (roll < 97) this.#crash(member);
     else if (roll < 98) member.leave();
-    else void (dice.chance(70) ? member : this.#broadcastSubscriber).host.blockEventLoop(dice.below(BLOCKED_MS_MAX));
+    else
+      void (random.chance(70) ? member : this.#broadcastSubscriber).host.blockEventLoop(random.below(BLOCKED_MS_MAX));
     for (const left of this.#members.filter(({ hasLeft }) => hasLeft)) this.#crash(left);
   }
 
   async injectFault(): Promise<void> {
     await this.#checking;
-    const roll = this.parts.world.dice.below(100);
+    const roll = this.env.sim.random.below(100);
     // A `from: 'latest'` group that has lost its offsets skips to the end by definition, so it only gets new partitions.
     if (roll < 45 || this.#from === 'latest') await this.#addPartitions();
     else if (roll < 85) await this.#recreateTopic();
     else await this.#expireOffsets();
   }
 
-  look(): void {
-    if (this.#checking !== undefined || !this.parts.node.up) return;
+  poll(): void {
+    if (this.#checking !== undefined || !this.env.node.up) return;
     this.#checking = this.#checkCommits()
       .catch((reason: unknown) => {
-        if (!(reason instanceof NoAnswer)) this.#violations.push(`cannot read ${events.name}: ${String(reason)}`);
+        if (!(reason instanceof NoResponseError))
+          this.#violations.push(`cannot read ${events.name}: ${String(reason)}`);
       })
       .finally(() => (this.#checking = undefined));
   }
 
-  calm(): void {
+  beginRecovery(): void {
     if (this.#members.every(({ isLeaving }) => isLeaving)) this.#addMember(true);
     for (let count = 0; count < 10; count++) this.#publisher.publish();
   }
 
-  open(): string[] {
+  pendingWork(): string[] {
     const required = [...this.#required, ...this.#log.flat()];
     const missing = (what: string, done: ReadonlySet<number>): string[] => {
       const left = [...new Set(required)].filter((event) => !done.has(event));
@@ -134,21 +136,21 @@ export class TopicChangeWorkload implements Work {
     await this.#checking;
     const stored: number[] = [];
     for (let index = await partitionCount(client, events.name); index-- > 0;) {
-      stored.push(...(await wholeLog(client, events.name, index)).map(({ value }) => eventNumber(value)));
+      stored.push(...(await readLog(client, events.name, index)).map(({ value }) => eventNumber(value)));
     }
     for (const event of this.#required) {
       if (!stored.includes(event)) this.#violations.push(`event ${event} was acknowledged but is not in the log`);
     }
     if (new Set(stored).size < stored.length) this.#violations.push('the log contains an event twice');
     const since = this.#expiredAtWarning;
-    if (since !== undefined && !this.parts.world.hasWarning('offsets.retention.minutes', since)) {
+    if (since !== undefined && !this.env.sim.hasWarning('offsets.retention.minutes', since)) {
       this.#violations.push('the group restarted from expired offsets without logging a warning');
     }
   }
 
-  takeFaults(): string[] {
+  takeViolations(): string[] {
     const processes = [...this.#processes, ...this.#stopped];
-    return [...this.#violations.splice(0), ...processes.flatMap(({ faults }) => faults.splice(0))];
+    return [...this.#violations.splice(0), ...processes.flatMap(({ violations }) => violations.splice(0))];
   }
 
   end(): void {
@@ -164,43 +166,43 @@ export class TopicChangeWorkload implements Work {
   }
 
   async #addPartitions(): Promise<void> {
-    const { world } = this.parts;
-    const count = (await partitionCount(this.#client, events.name)) + 1 + world.dice.below(2);
+    const { sim } = this.env;
+    const count = (await partitionCount(this.#client, events.name)) + 1 + sim.random.below(2);
     if (count > PARTITIONS_MAX) return;
     const error = await addPartitions(this.#client, events.name, count);
     if (error !== 'NONE') throw new Error(`cannot add partitions to ${events.name}: ${error}`);
-    world.recordFault('partitions added', `${count} in total`);
+    sim.recordFault('partitions added', `${count} in total`);
   }
 
   async #recreateTopic(): Promise<void> {
-    const { world, node } = this.parts;
+    const { sim, node } = this.env;
     const deleted = await deleteTopic(this.#client, events.name);
     if (deleted !== 'NONE') throw new Error(`cannot delete ${events.name}: ${deleted}`);
     this.#firstRequired = this.#history.nextEvent;
     this.#log = [];
     this.#expiredAtWarning = undefined;
-    await world.pause(world.dice.below(world.dice.chance(30) ? 2_000_000 : 1_000), 'topic is missing', node.life);
-    const created = await createTopic(this.#client, events.name, 1 + world.dice.below(4), 7 * 24 * HOUR_MS);
+    await sim.pause(sim.random.below(sim.random.chance(30) ? 2_000_000 : 1_000), 'topic is missing', node.lifetime);
+    const created = await createTopic(this.#client, events.name, 1 + sim.random.below(4), 7 * 24 * HOUR_MS);
     // A send that was in flight may have created the topic first.
     if (created !== 'NONE' && created !== 'TOPIC_ALREADY_EXISTS')
       throw new Error(`cannot create ${events.name}: ${created}`);
-    world.recordFault('topic re-created', created);
+    sim.recordFault('topic re-created', created);
   }
 
   /** Stops the whole group and moves the wall clock forward, so that the broker's own expiry deletes the offsets. */
   async #expireOffsets(): Promise<void> {
-    const { world } = this.parts;
+    const { sim } = this.env;
     if (this.#clockJumps === CLOCK_JUMPS_MAX || !(await this.#hasOffsets())) return;
     this.#clockJumps += 1;
     for (const member of this.#members.slice()) this.#crash(member);
     this.#committed = new Set();
     // The retention period starts when the group is empty, which a session timeout and a rebalance can delay.
     await this.#publisher.host.pause(EXPIRY_WAIT_MS);
-    world.advanceWallClock(CLOCK_JUMP_MS);
+    sim.advanceWallClock(CLOCK_JUMP_MS);
     await this.#publisher.host.pause(1_000);
     if (!(await this.#hasOffsets())) {
-      world.recordFault('offsets expired', EVENTS_GROUP);
-      this.#expiredAtWarning = world.warnings.length;
+      sim.recordFault('offsets expired', EVENTS_GROUP);
+      this.#expiredAtWarning = sim.warnings.length;
     }
     this.#addMember();
   }
@@ -216,7 +218,7 @@ export class TopicChangeWorkload implements Work {
     const offsets = (await committedOffsets(this.#client, EVENTS_GROUP, events.name, count)) ?? [];
     for (const [partition, offset] of offsets.entries()) {
       const log = (this.#log[partition] ??= []);
-      const appended = await wholeLog(this.#client, events.name, partition, log.length);
+      const appended = await readLog(this.#client, events.name, partition, log.length);
       log.push(...appended.map(({ value }) => eventNumber(value)));
       const committed = log.slice(0, Math.max(0, offset));
       const skipped = committed.find((event) => !this.#handledByGroup.has(event));
@@ -241,11 +243,11 @@ export class TopicChangeWorkload implements Work {
   }
 
   #crash(member: SimSubscriber): void {
-    member.host.crash(this.parts.world.dice.chance(60));
+    member.host.crash(this.env.sim.random.chance(60));
     this.#stopped.push(...this.#members.splice(this.#members.indexOf(member), 1));
   }
 
   #newHost(role: string): SimHost {
-    return new SimHost(this.parts.world, this.parts.network, `${role}${this.#nextHostId++}`);
+    return new SimHost(this.env.sim, this.env.network, `${role}${this.#nextHostId++}`);
   }
 }

@@ -1,0 +1,61 @@
+// `npm run test:sim [-- SIMULATION...]` runs seeds of the named simulations, or of all. SEED=7 runs one seed; otherwise
+// RUNS=100 seeds are run, starting at FIRST=1. STEPS sets the length of a run, TRACE=1 prints its events, and WORKERS=2
+// sets the number of threads.
+import { bundle } from './bundle.mjs';
+import { selectSimulations } from './simulation-names.mjs';
+import { runAll } from './worker-pool.mjs';
+import { Totals } from './totals.mjs';
+
+/** This many seeds of each simulation run twice, to check that runs are deterministic. */
+const DETERMINISM_SEEDS = 3;
+const { SEED, RUNS = '100', FIRST = '1', STEPS, TRACE, WORKERS = '2' } = process.env;
+const first = Number(SEED ?? FIRST);
+const runs = SEED === undefined ? Number(RUNS) : 1;
+const steps = STEPS === undefined ? undefined : Number(STEPS);
+if (![first, runs, steps ?? 1, Number(WORKERS)].every((given) => Number.isInteger(given) && given > 0)) {
+  console.error('SEED, RUNS, FIRST, STEPS and WORKERS must be positive integers');
+  process.exit(2);
+}
+
+const simulations = selectSimulations(process.argv.slice(2));
+const totals = new Totals();
+const hashes = new Map();
+const differing = [];
+
+function* jobs() {
+  for (const simulation of simulations) {
+    for (let seed = first; seed < first + runs; seed++) yield { simulation, seed, steps, trace: TRACE !== undefined };
+    for (let seed = first; seed < first + Math.min(runs, DETERMINISM_SEEDS); seed++)
+      yield { simulation, seed, steps, isRepeat: true };
+  }
+}
+
+/** The two runs of a seed may finish in either order. */
+function compare({ simulation, seed }, { hash }) {
+  const key = `${simulation} ${seed}`;
+  const other = hashes.get(key);
+  hashes.set(key, hash);
+  if (other === undefined || other === hash) return;
+  differing.push(`SEED=${seed} npm run test:sim -- ${simulation} # is not deterministic`);
+  console.log(differing.at(-1));
+}
+
+const { path, remove } = await bundle();
+try {
+  await runAll(path, Number(WORKERS), jobs(), (job, result, tookMs) => {
+    if (job.seed < first + DETERMINISM_SEEDS) compare(job, result);
+    if (job.isRepeat) return;
+    if (job.trace) console.log([...result.lines, ...result.violations].join('\n'));
+    const failure = totals.add(job, result, tookMs);
+    if (failure !== undefined) console.log(failure);
+  });
+} finally {
+  remove();
+}
+console.log(totals.table);
+const empty = runs > 1 ? totals.empty.map((simulation) => `${simulation}: nothing was acknowledged`) : [];
+for (const line of empty) console.log(line);
+for (const fault of totals.missingFaults) console.log(`${fault}: this fault was never injected`);
+const failed = totals.failures.length + differing.length + empty.length + totals.missingFaults.length;
+console.log(`${totals.seeds - totals.failures.length} passed, ${failed} failed`);
+process.exit(failed === 0 ? 0 : 1);

@@ -1,0 +1,12 @@
+/** The same names as in `../simulations.ts`. A spec checks that they match. */
+export const SIMULATION_NAMES = ['broker', 'raft', 'partitions', 'cluster', 'system'];
+
+/** Returns the named simulations, or all if none is named. Exits the process if a name is unknown. */
+export function selectSimulations(names) {
+  const unknown = names.filter((name) => !SIMULATION_NAMES.includes(name));
+  if (unknown.length > 0) {
+    console.error(`unknown simulation ${unknown.join(', ')}; choose from ${SIMULATION_NAMES.join(', ')}`);
+    process.exit(2);
+  }
+  return names.length === 0 ? SIMULATION_NAMES : names;
+}
