@@ -5,7 +5,7 @@ import { HOLD_GRACE_MS } from './load-shedding.js';
 import type { MemoryBudget } from './memory-budget.js';
 import type { BrokerMetrics, CloseReason } from './metrics.js';
 import { apiKeyOf, type ConnectionFacts, type Outcome, type Router } from './router.js';
-import type { Scheduler } from './scheduler.js';
+import { estimatedAsyncMs, type Scheduler } from './scheduler.js';
 import type { ServerLimits } from './server-limits.js';
 
 /** A link that was ended, and whose peer does not end its side, is destroyed after so long. */
@@ -269,6 +269,7 @@ export class Connection {
     });
     this.#latestApiKey = apiKeyOf(frame);
     this.#latestMs = clock.monotonicMs() - startedMs;
+    if (begun.outcome === undefined) this.#latestMs += estimatedAsyncMs(heapBytes ?? 0);
     this.#usedOfSliceMs += this.#latestMs;
     router.noteDuration(this.#latestApiKey, this.#latestMs);
     scheduler.charge(this.#latestMs);

@@ -5,6 +5,14 @@ import type { Defer } from './in-process-link.js';
 export const TIME_SLICE_MS = 20;
 const LIMITED_RUNNING_MAX = 2;
 
+const WIDE_REQUEST_HEAP_BYTES = 256 * 1024;
+const HEAP_BYTES_PER_MS = 128 * 1024;
+
+/** Estimates the time of a wide request whose handler continues in promise callbacks, where it cannot be measured. */
+export function estimatedAsyncMs(heapBytes: number): number {
+  return heapBytes < WIDE_REQUEST_HEAP_BYTES ? 0 : heapBytes / HEAP_BYTES_PER_MS;
+}
+
 /**
  * Shares the event loop between requests. Once a time slice is used up, expensive work waits in one FIFO queue, of
  * which each iteration of the event loop runs one slice. Cheap requests go on without waiting.
@@ -83,7 +91,7 @@ export class Scheduler {
       for (const task of this.#queue) {
         this.#queue.delete(task);
         task();
-        this.#usedMs = this.clock.monotonicMs() - startedMs;
+        this.#usedMs = Math.max(this.#usedMs, this.clock.monotonicMs() - startedMs);
         if (this.isBusy) break;
       }
     } finally {

@@ -49,6 +49,8 @@ export class Server implements ConnectionHost {
   readonly #socketsMax: number;
   readonly #network: Network;
   readonly #log: RateLimitedLog;
+  /** Separate, so that a flood of connections does not hide why a client's request was rejected. */
+  readonly #connectionLimitLog: RateLimitedLog;
   readonly #listeners: Listener[] = [];
   readonly #connections = new Map<Connection, string>();
   /** Connections that may not have sent a request yet, with the time at which they were accepted, oldest first. */
@@ -74,6 +76,7 @@ export class Server implements ConnectionHost {
     this.#socketsMax = options.socketsMax ?? Infinity;
     this.#network = options.network;
     this.#log = new RateLimitedLog(options.logger, options.clock);
+    this.#connectionLimitLog = new RateLimitedLog(options.logger, options.clock);
   }
 
   /** Whether requests begin. Until then connections are accepted, and their first request waits. */
@@ -109,7 +112,7 @@ export class Server implements ConnectionHost {
     const refused = this.#refusal(host);
     if (refused !== undefined) {
       this.metrics.closed('limit');
-      this.#log.warn(`connection from ${host} refused: ${refused}`);
+      this.#connectionLimitLog.warn(`connection from ${host} refused: ${refused}`);
       link.open({ data() {}, drained() {}, closed() {} });
       link.destroy();
       return;
@@ -128,7 +131,7 @@ export class Server implements ConnectionHost {
     this.metrics.closed(reason);
     const line = `connection ${connection.facts.connectionId} from ${connection.remote} closed: ${printable(why, 400)}`;
     if (reason === 'idle') this.#log.logger.debug(line);
-    else this.#log.warn(line);
+    else (reason === 'limit' ? this.#connectionLimitLog : this.#log).warn(line);
   }
 
   closed(connection: Connection): void {
