@@ -18,7 +18,7 @@ const IMPLEMENTED_TYPES = new Set(
   `Engine EngineFeatures Subscription Delivery DedupeStore Claim ClaimCheck ClaimTicket PayloadStore BusVerbs HandlerLane
    BusObserver Codec Recurrence Backoff RateLimit Logger Clock Random Network Link Listener Disk DiskFile
    LinkEvents Timer Sql PgPool PgClient MetricsRegistry Assignor GroupListener ConsumerListener ClientObserver ClientPorts
-   ScramHashes OauthToken S3Credentials OutgoingMessage ProducerRecord NewTopic MessageHeaders SubscriptionStatus`.split(
+   HandlerSettings ScramHashes OauthToken S3Credentials OutgoingMessage ProducerRecord NewTopic MessageHeaders SubscriptionStatus`.split(
     /\s+/,
   ),
 );
