@@ -6,8 +6,8 @@ import { placeOf, type Place, type SourceTree } from './source-tree.js';
 const SCOPE = '@trunkline/';
 /** What tests of applications import, ours as everybody's. */
 const TEST_KIT = 'nest/testing';
-/** Re-exported as `trunkline/testing` and `trunkline/transport`. */
-const NEST_SUBPATHS = [TEST_KIT, 'nest/transport'];
+/** Subpaths that only the entry points of the `trunkline` package import. */
+const ENTRY_SUBPATHS = [TEST_KIT, 'nest/transport', 'nest/api', 'bus/api'];
 
 /** Imports that the table does not allow, a sentence each. */
 export function* importViolations(tree: SourceTree): Generator<string> {
@@ -54,7 +54,8 @@ function packageFault(place: Place, imported: string, isAvailable: () => boolean
 
 function libFault({ kind, name, isProduct }: Place, lib: string): string | undefined {
   if (lib === TEST_KIT && kind === 'apps' && !isProduct) return undefined;
-  if (kind === 'libs' && name === 'entries' && NEST_SUBPATHS.includes(lib)) return undefined;
+  if (kind === 'libs' && name === 'entries' && ENTRY_SUBPATHS.includes(lib)) return undefined;
+  if (lib === 'bus/engine') return libFault({ kind, name, isProduct }, 'bus');
   if (lib.includes('/')) return `enters ${lib} by a path inside the package; import @trunkline/${lib.split('/')[0]}`;
   if (LAYERS[lib] === undefined && lib !== TESTING)
     return `may not import ${lib}: it is an app, or there is no such lib`;

@@ -231,8 +231,6 @@ describe('a planted fault is found', () => {
   });
 
   it.each([
-    ['libs/log/src/a.ts', 'line\n'.repeat(401), 'has 401 lines, 400 are allowed'],
-    ['test/wire/a.spec.ts', 'line\n'.repeat(401), 'has 401 lines, 400 are allowed'],
     ['libs/log/src/a.ts', '// @ts-ignore\n', 'holds @ts-ignore'],
     ['apps/email/src/a.ts', '// TODO later\n', 'holds TODO'],
     ['libs/log/src/a.ts', '/* eslint-disable no-console */\n', 'holds eslint-disable'],

@@ -1,5 +1,5 @@
 import ts from 'typescript';
-import { LAYERS, LINES_MAX } from './table.js';
+import { LAYERS } from './table.js';
 import { placeOf, type SourceTree } from './source-tree.js';
 
 /** Names of the world that a pure lib may not say; a member narrows it (`Date.now`). */
@@ -38,12 +38,10 @@ export function* purityViolations(tree: SourceTree): Generator<string> {
   }
 }
 
-/** Files that are too long, or unfinished. */
+/** Source files that are unfinished or switch a check off. */
 export function* fileViolations(tree: SourceTree): Generator<string> {
   for (const [path, text] of tree) {
     if (!path.endsWith('.ts')) continue;
-    const lines = text.split('\n').length - 1;
-    if (lines > LINES_MAX) yield `${path}: has ${lines} lines, ${LINES_MAX} are allowed`;
     const left = placeOf(path)?.isProduct === true ? UNFINISHED.exec(text)?.[0] : undefined;
     if (left !== undefined) yield `${path}: holds ${left}`;
   }

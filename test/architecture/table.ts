@@ -93,5 +93,17 @@ export const BUS_WING = [
   'streams',
 ];
 
-/** Lines of a file. */
-export const LINES_MAX = 400;
+/** The folders of `libs/bus/src`, lowest first. A folder imports only from itself and from those before it. */
+export const BUS_FOLDERS = [
+  'core',
+  'engine-kit',
+  'send',
+  'consume',
+  'topics',
+  'queues',
+  'calls',
+  'streams',
+  'admin',
+  'async-api',
+  'lifecycle',
+];

@@ -3,14 +3,14 @@ import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { ManualClock, until } from '@trunkline/testing';
 import { Bus } from './bus.js';
-import { bytes, json, text } from './codec.js';
-import { call, queue, topic } from './contract.js';
-import type { Engine, EngineFeatures, OutgoingMessage, SubscriptionOptions } from './engine.js';
-import { TrunklineError } from './error.js';
-import { HEADER } from './headers.js';
-import type { Message } from './message.js';
-import type { BusOptions } from './options.js';
-import { fixed } from './retry.js';
+import type { BusOptions } from './core/bus-options.js';
+import { bytes, json, text } from './core/codec.js';
+import { call, queue, topic } from './core/contract.js';
+import type { Engine, EngineFeatures, OutgoingMessage, SubscriptionOptions } from './core/engine.js';
+import { TrunklineError } from './core/error.js';
+import { HEADER } from './core/headers.js';
+import type { Message } from './core/message.js';
+import { fixed } from './core/retry.js';
 
 /** A memory engine whose doings a test may bend. */
 class BentEngine extends MemoryEngine {
@@ -89,7 +89,9 @@ describe('a bus refuses at start-up', () => {
     expect(() => shop.subscribe(Placed, () => {})).toThrow(
       'subscribe orders.placed: registered twice in the service shop; give one of them a group',
     );
-    expect(() => shop.subscribe(Placed, () => {}, { group: 'g', broadcast: true })).toThrow('broadcast has no group');
+    expect(() => shop.subscribe(Placed, () => {}, { group: 'g', broadcast: true })).toThrow(
+      'broadcast and group cannot be combined',
+    );
   });
 
   it('what its engine lacks', async () => {
@@ -120,7 +122,9 @@ describe('a bus refuses at start-up', () => {
     expect(() => shop.subscribe(Placed, () => {}, { group: 'no good' })).toThrow('group "shop.no good"');
     expect(() => shop.subscribe(Placed, () => {}, { retry: { attempts: 0 } })).toThrow('retry.attempts is 0');
     expect(() => shop.subscribe(Placed, () => {}, { idempotent: { ttlMs: 0 } })).toThrow('idempotent.ttlMs is 0');
-    expect(() => busOf(new MemoryEngine(), { limits: { concurrency: -1 } })).toThrow('limits.concurrency is -1');
+    expect(() => busOf(new MemoryEngine(), { limits: { concurrency: -1 } })).toThrow(
+      'limits.concurrency must be an integer from 1 to 10000, got -1',
+    );
   });
 });
 
@@ -268,20 +272,20 @@ describe('a bus', () => {
   });
 
   it('refuses more requests and streams than it may hold', async () => {
-    const shop = busOf(new MemoryEngine(), { limits: { requestsPendingMax: 2, streamsOpenMax: 1, ...PATIENT } });
+    const shop = busOf(new MemoryEngine(), { limits: { maxPendingRequests: 2, maxOpenStreams: 1, ...PATIENT } });
     await shop.start();
     const asked = [shop.request(Ask, 'a'), shop.request(Ask, 'b')].map((each) =>
       each.catch((reason: unknown) => reason),
     );
     await expect(shop.request(Ask, 'c')).rejects.toMatchObject({
       code: 'OVERLOADED',
-      detail: expect.stringContaining('limits.requestsPendingMax'),
+      detail: expect.stringContaining('limits.maxPendingRequests'),
     });
     const first = shop.requestStream(Rows, 'a');
     const waiting = first.next().catch((reason: unknown) => reason);
     await expect(shop.requestStream(Rows, 'b').next()).rejects.toMatchObject({
       code: 'OVERLOADED',
-      detail: expect.stringContaining('limits.streamsOpenMax'),
+      detail: expect.stringContaining('limits.maxOpenStreams'),
     });
     await first.return?.();
     expect(await waiting).toEqual({ done: true, value: undefined });

@@ -1,131 +1,124 @@
 import type { Logger } from '@trunkline/kernel';
-import type { BatchHandler } from './batches.js';
-import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './contract.js';
-import { channelName } from './contract.js';
-import { Control } from './control.js';
-import { DeadLetterBox } from './dead-letter-box.js';
-import { TrunklineError } from './error.js';
-import type { BusFigures } from './figures.js';
-import { gather } from './gather.js';
-import { HandlerGroup } from './handler-group.js';
-import { healthOf } from './health.js';
-import { Inbox } from './inbox.js';
-import type { Items } from './iterators.js';
-import type { Lane } from './lane.js';
-import { type HandlerControl, Lifecycle } from './lifecycle.js';
-import { booleanOption, makeParts } from './make-parts.js';
-import { type ClassOf, nativeOf } from './native.js';
+import { DeadLetterBox } from './admin/dead-letter-box.js';
+import { type HistoryOptions, type PastMessage, decodedHistory } from './admin/decoded-history.js';
+import { HandlerGroup } from './admin/handler-group.js';
+import { type ClassOf, nativeOf } from './admin/native.js';
+import type { BusApi } from './bus-api.js';
+import { gather } from './calls/gather.js';
+import { Requests } from './calls/requests.js';
+import { Responder } from './calls/responder.js';
+import { type Components, createComponents } from './components.js';
+import { GroupPauses } from './consume/group-pauses.js';
+import type { HandlerConsumer } from './consume/handler-consumer.js';
+import type { Handler } from './consume/intercepted-handler.js';
+import type { BusOptions } from './core/bus-options.js';
+import { booleanOption } from './core/context.js';
+import {
+  type Call,
+  type Contract,
+  type Queue,
+  type StreamCall,
+  type Topic,
+  type UploadCall,
+  channelName,
+} from './core/contract.js';
+import { TrunklineError } from './core/error.js';
 import type {
+  BatchHandler,
   Batched,
-  BusHealth,
-  BusOptions,
-  EnqueueOptions,
-  GatherOptions,
-  Gathered,
-  HandlerLane,
-  HistoryOptions,
-  PastMessage,
-  PublishOptions,
-  RequestOptions,
+  RegisteredHandler,
   RespondHandler,
   RespondOptions,
   ScheduleHandler,
   ScheduleOptions,
   StreamHandler,
-  StreamOptions,
   SubscribeHandler,
   SubscribeOptions,
   UploadHandler,
   WorkHandler,
   WorkOptions,
-} from './options.js';
-import type { BusParts } from './parts.js';
-import { pastMessages } from './past-messages.js';
-import { Pauses } from './pauses.js';
-import type { Handler } from './pipeline.js';
-import { PreparedMessages } from './prepared.js';
-import { PubSub } from './pub-sub.js';
-import { Requests } from './requests.js';
-import { Responder } from './responder.js';
-import { type Recurrence, Schedule } from './schedules.js';
-import { checkRequestOptions } from './send-checks.js';
-import { Sender } from './sender.js';
-import { Slots } from './slots.js';
-import { type StreamParts, streamLane, uploadLane } from './stream-responder.js';
-import { Streams } from './streams.js';
-import { Table, type TableOptions } from './table.js';
-import type { BusVerbs } from './verbs.js';
-import { WorkQueue } from './work-queue.js';
+} from './core/handler-options.js';
+import type { BusHealth } from './core/health.js';
+import type { Items } from './core/iterators.js';
+import type { BusMetrics } from './core/metrics.js';
+import type {
+  EnqueueOptions,
+  GatherOptions,
+  Gathered,
+  PublishOptions,
+  RequestOptions,
+  StreamOptions,
+} from './core/send-options.js';
+import { healthOf } from './lifecycle/health.js';
+import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
+import type { Recurrence } from './queues/recurrence.js';
+import { Schedule } from './queues/schedules.js';
+import { createWorker } from './queues/worker.js';
+import { PreparedMessages } from './send/prepared.js';
+import { checkRequestOptions } from './send/send-checks.js';
+import { createStreamConsumer, createUploadConsumer } from './streams/stream-responder.js';
+import { Streams } from './streams/streams.js';
+import { createSubscriber } from './topics/subscriber.js';
+import { type TableOptions, Table } from './topics/table.js';
 
 /**
  * Publish/subscribe, work queues and request/response over one engine.
  *
  * The bus owns its engine from `start` on and closes it. Everything that waits here has a deadline or a limit.
  */
-export class Bus implements BusVerbs {
+export class Bus implements BusApi {
   readonly service: string;
   /** The `logger` of its options, or one that logs nothing. */
   readonly logger: Logger;
   /** Messages that are made now and sent later: for outboxes. */
   readonly prepared: PreparedMessages;
-  readonly #parts: BusParts;
-  readonly #pubSub: PubSub;
-  readonly #workQueue: WorkQueue;
+  readonly #components: Components;
   readonly #requests: Requests;
   readonly #streams: Streams;
-  readonly #sender: Sender;
-  readonly #inbox: Inbox;
-  readonly #control: Control;
-  readonly #pauses: Pauses;
-  readonly #answering: StreamParts;
+  readonly #pauses: GroupPauses;
   readonly #lifecycle: Lifecycle;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #consumers = new Map<string, HandlerConsumer>();
   readonly #declared: Contract[] = [];
 
   /** Throws `MISUSE` for a wrong name, limit or policy. */
   constructor(options: BusOptions) {
-    const prefix = `${options.random.uuid()}.`;
-    this.#parts = makeParts(options, prefix);
-    this.service = this.#parts.service;
-    this.logger = this.#parts.logger;
-    this.#sender = new Sender(this.#parts);
-    this.#inbox = new Inbox(this.#parts, prefix);
-    this.#control = new Control(this.#parts);
-    this.#pauses = new Pauses(this.#parts, () => this.#lanes.values());
-    this.#pubSub = new PubSub(this.#sender);
-    this.#workQueue = new WorkQueue(this.#sender);
-    this.prepared = new PreparedMessages(this.#parts, this.#pubSub, this.#workQueue);
-    this.#requests = new Requests(this.#sender, this.#inbox);
-    this.#streams = new Streams(this.#sender, this.#inbox);
-    const slots = new Slots(this.#parts.limits.streamsOpenMax);
-    this.#answering = { sender: this.#sender, control: this.#control, inbox: this.#inbox, slots };
-    const components = {
-      lanes: this.#lanes,
+    const components = createComponents(options);
+    const { cancellations, inbox } = components;
+    this.#components = components;
+    this.service = components.service;
+    this.logger = components.logger;
+    this.prepared = new PreparedMessages(components);
+    this.#pauses = new GroupPauses(components, () => this.#consumers.values());
+    this.#requests = new Requests(components);
+    this.#streams = new Streams(components);
+    const callers = [this.#requests, this.#streams];
+    const managed = {
+      consumers: this.#consumers,
       declared: this.#declared,
-      control: this.#control,
+      cancellations,
       pauses: this.#pauses,
-      inbox: this.#inbox,
-      callers: [this.#requests, this.#streams],
+      inbox,
+      callers,
     };
     this.#lifecycle = new Lifecycle(
-      this.#parts,
       components,
+      managed,
       booleanOption('connectInBackground', options.connectInBackground),
     );
   }
 
   /** Resolves once the engine is answerable for the message. */
   async publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
-    const connecting = this.#use(topic);
+    const connecting = this.#beforeSend(topic);
     if (connecting !== undefined) await connecting;
-    await this.#pubSub.publish(topic, value, options);
+    await this.#components.sender.send(topic, value, options);
   }
 
   /** Resolves once the engine is answerable for the job. */
   async enqueue<T, In>(queue: Queue<T, In>, job: NoInfer<In>, options: EnqueueOptions = {}): Promise<void> {
-    const connecting = this.#use(queue);
+    const connecting = this.#beforeSend(queue);
     if (connecting !== undefined) await connecting;
-    await this.#workQueue.enqueue(queue, job, options);
+    await this.#components.sender.send(queue, job, options);
   }
 
   /** Resolves with the answer. Rejects with `TIMED_OUT`, `ABORTED`, `REMOTE` (a `RemoteError`), or what a send may reject with. */
@@ -134,7 +127,7 @@ export class Bus implements BusVerbs {
     value: NoInfer<ReqIn>,
     options: RequestOptions = {},
   ): Promise<Rep> {
-    const connecting = this.#use(call, options);
+    const connecting = this.#beforeSend(call, options);
     if (connecting !== undefined) await connecting;
     return await this.#requests.request(call, value, options);
   }
@@ -145,8 +138,8 @@ export class Bus implements BusVerbs {
     value: NoInfer<ReqIn>,
     options: GatherOptions = {},
   ): Promise<Gathered<Rep>> {
-    await this.#use(call, options);
-    return await gather(this.#requests, call, value, options);
+    await this.#beforeSend(call, options);
+    return await gather(this.#components, this.#requests, call, value, options);
   }
 
   /**
@@ -158,7 +151,7 @@ export class Bus implements BusVerbs {
     value: NoInfer<ReqIn>,
     options: StreamOptions = {},
   ): AsyncIterableIterator<Item> {
-    const connecting = this.#use(call, options);
+    const connecting = this.#beforeSend(call, options);
     connecting?.catch(() => {}); // The first `next` reports it, and may come late or never.
     return this.#streams.read(call, value, options, connecting);
   }
@@ -173,7 +166,7 @@ export class Bus implements BusVerbs {
     parts: Items<NoInfer<PartIn>>,
     options: RequestOptions = {},
   ): Promise<Rep> {
-    await this.#use(call, options);
+    await this.#beforeSend(call, options);
     return await this.#streams.upload(call, value, parts, options);
   }
 
@@ -182,7 +175,7 @@ export class Bus implements BusVerbs {
    * Throws `MISUSE` when a name has two meanings.
    */
   declare(contracts: readonly Contract[]): void {
-    for (const contract of contracts) this.#parts.channels.claim(contract);
+    for (const contract of contracts) this.#components.channels.claim(contract);
     this.#declared.push(...contracts);
   }
 
@@ -191,23 +184,35 @@ export class Bus implements BusVerbs {
     topic: Topic<T, In>,
     handler: BatchHandler<NoInfer<T>>,
     options: SubscribeOptions & Batched,
-  ): HandlerLane;
-  subscribe<T, In>(topic: Topic<T, In>, handler: SubscribeHandler<NoInfer<T>>, options?: SubscribeOptions): HandlerLane;
-  subscribe(topic: Topic<unknown>, handler: Handler, options: SubscribeOptions & Partial<Batched> = {}): HandlerLane {
-    this.#parts.channels.claim(topic);
-    const which = options.broadcast === true ? ' broadcast' : options.group === undefined ? '' : ` ${options.group}`;
-    return this.#register(`subscribe ${topic.name}${which}`, 'give one of them a group', () => {
-      return this.#pubSub.lane(topic, handler, options);
+  ): RegisteredHandler;
+  subscribe<T, In>(
+    topic: Topic<T, In>,
+    handler: SubscribeHandler<NoInfer<T>>,
+    options?: SubscribeOptions,
+  ): RegisteredHandler;
+  subscribe(
+    topic: Topic<unknown>,
+    handler: Handler,
+    options: SubscribeOptions & Partial<Batched> = {},
+  ): RegisteredHandler {
+    this.#components.channels.claim(topic);
+    const suffix = options.broadcast === true ? ' broadcast' : options.group === undefined ? '' : ` ${options.group}`;
+    return this.#register(`subscribe ${topic.name}${suffix}`, 'give one of them a group', () => {
+      return createSubscriber(this.#components, topic, handler, options);
     });
   }
 
   /** With `batch` in the options the handler gets jobs and messages in lists. */
-  work<T, In>(queue: Queue<T, In>, handler: BatchHandler<NoInfer<T>>, options: WorkOptions & Batched): HandlerLane;
-  work<T, In>(queue: Queue<T, In>, handler: WorkHandler<NoInfer<T>>, options?: WorkOptions): HandlerLane;
-  work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): HandlerLane {
-    this.#parts.channels.claim(queue);
+  work<T, In>(
+    queue: Queue<T, In>,
+    handler: BatchHandler<NoInfer<T>>,
+    options: WorkOptions & Batched,
+  ): RegisteredHandler;
+  work<T, In>(queue: Queue<T, In>, handler: WorkHandler<NoInfer<T>>, options?: WorkOptions): RegisteredHandler;
+  work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): RegisteredHandler {
+    this.#components.channels.claim(queue);
     return this.#register(`work ${queue.name}`, 'raise its concurrency instead', () => {
-      return this.#workQueue.lane(queue, handler, options);
+      return createWorker(this.#components, queue, handler, options);
     });
   }
 
@@ -216,36 +221,36 @@ export class Bus implements BusVerbs {
    * falls due meanwhile: it comes late, once. A time that comes while the handler still runs is left out. Retried and
    * dead-lettered as a job. Not promised: exactly once; a process that dies in the middle of a run leaves it to another.
    */
-  schedule(name: string, when: Recurrence, handler: ScheduleHandler, options: ScheduleOptions = {}): HandlerLane {
-    const { clock, channels } = this.#parts;
+  schedule(name: string, when: Recurrence, handler: ScheduleHandler, options: ScheduleOptions = {}): RegisteredHandler {
+    const { channels } = this.#components;
     const channel = `${this.service}.${channelName(`schedule "${name}"`, name)}.schedule`;
-    const schedule = new Schedule(channel, when, handler, this.#workQueue, clock);
+    const schedule = new Schedule(channel, when, handler, this.#components);
     channels.claim(schedule.contract);
-    return this.#register(`schedule ${name}`, 'choose another name', () => schedule.lane(options));
+    return this.#register(`schedule ${name}`, 'choose another name', () => schedule.createConsumer(options));
   }
 
   respond<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     handler: RespondHandler<NoInfer<Req>, NoInfer<RepIn>>,
     options: RespondOptions = {},
-  ): HandlerLane {
-    return this.#answer(call, () => new Responder(this.#sender, this.#control, call, handler, options).lane);
+  ): RegisteredHandler {
+    return this.#registerResponder(call, () => new Responder(this.#components, call, handler, options).consumer);
   }
 
   respondStream<Req, Item, ReqIn, ItemIn>(
     call: StreamCall<Req, Item, ReqIn, ItemIn>,
     handler: StreamHandler<NoInfer<Req>, NoInfer<ItemIn>>,
     options: RespondOptions = {},
-  ): HandlerLane {
-    return this.#answer(call, () => streamLane(this.#answering, call, handler, options));
+  ): RegisteredHandler {
+    return this.#registerResponder(call, () => createStreamConsumer(this.#components, call, handler, options));
   }
 
   respondUpload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
     call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
     handler: UploadHandler<NoInfer<Req>, NoInfer<Part>, NoInfer<RepIn>>,
     options: RespondOptions = {},
-  ): HandlerLane {
-    return this.#answer(call, () => uploadLane(this.#answering, call, handler, options));
+  ): RegisteredHandler {
+    return this.#registerResponder(call, () => createUploadConsumer(this.#components, call, handler, options));
   }
 
   /**
@@ -257,8 +262,8 @@ export class Bus implements BusVerbs {
     of: Topic<T, In> | Queue<T, In>,
     options: HistoryOptions = {},
   ): AsyncGenerator<PastMessage<T>, void, undefined> {
-    await this.#use(of);
-    yield* pastMessages(this.#parts, of, options);
+    await this.#beforeSend(of);
+    yield* decodedHistory(this.#components, of, options);
   }
 
   /**
@@ -266,9 +271,9 @@ export class Bus implements BusVerbs {
    * soon after when it is asked for later: `await table.ready()`, then `table.get(key)`. Needs `replay`.
    */
   table<T, In>(topic: Topic<T | null, In>, options: TableOptions = {}): Table<T> {
-    this.#parts.channels.claim(topic);
-    const table = new Table<T>(this.#parts, topic, options);
-    this.#register(table.lane.name, 'share one', () => table.lane);
+    this.#components.channels.claim(topic);
+    const table = new Table<T>(this.#components, topic, options);
+    this.#register(table.consumer.name, 'share one', () => table.consumer);
     return table;
   }
 
@@ -277,7 +282,7 @@ export class Bus implements BusVerbs {
    * has one.
    */
   deadLetters(group: string): DeadLetterBox {
-    return new DeadLetterBox(this.#parts, group);
+    return new DeadLetterBox(this.#components, group);
   }
 
   /**
@@ -285,7 +290,7 @@ export class Bus implements BusVerbs {
    * the service, and behind a dot the subscriber's own group if it has one; missing: this service. Throws `MISUSE`.
    */
   group(contract: Contract, name?: string): HandlerGroup {
-    return new HandlerGroup(this.#parts, this.#inbox, contract, name);
+    return new HandlerGroup(this.#components, this.#components.inbox, contract, name);
   }
 
   /**
@@ -296,12 +301,12 @@ export class Bus implements BusVerbs {
   native(type?: ClassOf<unknown>): unknown {
     const { state } = this.#lifecycle;
     if (state === 'new' || state === 'closed') throw this.#lifecycle.notRunning('native');
-    return nativeOf(this.#parts.engine, type);
+    return nativeOf(this.#components.engine, type);
   }
 
   /** A handler of this process by its name in `health()`, such as `work email.send`; undefined when there is none. */
-  lane(name: string): HandlerLane | undefined {
-    return this.#lanes.get(name) ?? [...this.#lanes.values()].find((lane) => lane.name === name);
+  handler(name: string): RegisteredHandler | undefined {
+    return this.#consumers.get(name) ?? [...this.#consumers.values()].find((consumer) => consumer.name === name);
   }
 
   /**
@@ -328,50 +333,73 @@ export class Bus implements BusVerbs {
   }
 
   health(): BusHealth {
-    const openStreams = this.#streams.open + this.#answering.slots.taken;
-    const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#inbox.late };
+    const openStreams = this.#streams.open + this.#components.streamSlots.inUse;
+    const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#components.inbox.late };
     const { state, reason } = this.#lifecycle;
-    const own = [this.#control, this.#pauses, this.#parts.delays];
-    const health = healthOf(state, [...this.#lanes.values()], own, this.#inbox, counts, this.prepared.stalled);
+    const internal = [this.#components.cancellations, this.#pauses, this.#components.delays];
+    const health = healthOf(
+      state,
+      [...this.#consumers.values()],
+      internal,
+      this.#components.inbox,
+      counts,
+      this.prepared.stalled,
+    );
     return reason === undefined ? health : { ...health, reason };
   }
 
   /** What this process handles, has declared, or has sent to so far; the ticks of its schedules too. */
   get contracts(): readonly Contract[] {
-    return this.#parts.channels.contracts;
+    return this.#components.channels.contracts;
   }
 
   /** Counts and durations since the start of this process: what metrics are made of. */
-  figures(): BusFigures {
+  metrics(): BusMetrics {
     const { service } = this;
-    const handlers = [...this.#lanes.values()].map((lane) => lane.figures());
-    return { service, engine: this.#parts.engine.name, health: this.health(), sends: this.#sender.figures, handlers };
+    const handlers = [...this.#consumers.values()].map((consumer) => consumer.metrics());
+    return {
+      service,
+      engine: this.#components.engine.name,
+      health: this.health(),
+      sends: this.#components.sendPipeline.metrics,
+      handlers,
+    };
   }
 
-  #use(contract: Contract, options?: RequestOptions): Promise<void> | undefined {
+  /** @deprecated Use {@link handler}. */
+  lane(name: string): RegisteredHandler | undefined {
+    return this.handler(name);
+  }
+
+  /** @deprecated Use {@link metrics}. */
+  figures(): BusMetrics {
+    return this.metrics();
+  }
+
+  #beforeSend(contract: Contract, options?: RequestOptions): Promise<void> | undefined {
     if (options !== undefined) checkRequestOptions(contract.name, options);
-    this.#parts.channels.claim(contract);
+    this.#components.channels.claim(contract);
     return this.#lifecycle.beforeSend(contract, options);
   }
 
-  #answer(call: Contract, make: () => Lane): HandlerLane {
-    this.#parts.channels.claim(call);
-    return this.#register(`respond ${call.name}`, 'a call has one responder in a service', make);
+  #registerResponder(call: Contract, create: () => HandlerConsumer): RegisteredHandler {
+    this.#components.channels.claim(call);
+    return this.#register(`respond ${call.name}`, 'a call has one responder in a service', create);
   }
 
-  #register(name: string, advice: string, make: () => Lane): HandlerLane {
-    if (this.#lanes.has(name)) {
+  #register(name: string, advice: string, create: () => HandlerConsumer): RegisteredHandler {
+    if (this.#consumers.has(name)) {
       throw new TrunklineError('MISUSE', `${name}: registered twice in the service ${this.service}; ${advice}`);
     }
     const { state } = this.#lifecycle;
     if (state !== 'new' && state !== 'running' && state !== 'starting') throw this.#lifecycle.notRunning(name);
-    const lane = make();
-    this.#lanes.set(name, lane);
+    const consumer = create();
+    this.#consumers.set(name, consumer);
     // Subscribers of one topic would share a name in health, so they take their registered names, which include the group.
-    const namesakes = [...this.#lanes].filter(([, other]) => other.spec.name === lane.spec.name);
-    if (namesakes.length > 1) for (const [registered, other] of namesakes) other.name = registered;
-    lane.onClose(() => this.#lanes.delete(name));
-    this.#lifecycle.add(lane);
-    return lane;
+    const sameName = [...this.#consumers].filter(([, other]) => other.spec.name === consumer.spec.name);
+    if (sameName.length > 1) for (const [registered, other] of sameName) other.name = registered;
+    consumer.onClose(() => this.#consumers.delete(name));
+    this.#lifecycle.add(consumer);
+    return consumer;
   }
 }

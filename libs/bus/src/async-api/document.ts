@@ -1,6 +1,6 @@
-import type { Codec, JsonSchema } from '../codec.js';
-import { type Contract, type DeclaredError, isCall } from '../contract.js';
-import { HEADER } from '../headers.js';
+import type { Codec, JsonSchema } from '../core/codec.js';
+import { type Contract, type DeclaredError, isCall } from '../core/contract.js';
+import { HEADER } from '../core/headers.js';
 
 /** What a document is made of. */
 export interface AsyncApiOptions {
@@ -44,7 +44,7 @@ export interface AsyncApiOperation {
   readonly reply?: { readonly address: { readonly location: string }; readonly channel: { readonly $ref: string } };
 }
 
-const VERBS = {
+const OPERATIONS = {
   topic: 'publish',
   queue: 'enqueue',
   call: 'request',
@@ -52,7 +52,7 @@ const VERBS = {
   upload: 'upload',
 } as const;
 
-const KINDS = {
+const DESCRIPTIONS = {
   topic: 'A topic: each group of subscribers gets each message.',
   queue: 'A queue: one worker does each job.',
   call: 'A call: a question with one answer.',
@@ -73,12 +73,12 @@ export function asyncApi({ title, version, description, contracts, handled = [] 
       message: messageOf(request, reply !== undefined),
       ...(contract.kind === 'upload' && { part: messageOf(contract.part, true) }),
     };
-    channels[name] = { address: name, description: KINDS[kind], messages };
-    if (reply !== undefined) channels[replyTo(name)] = { address: null, messages: answersOf(contract, reply) };
-    operations[`${VERBS[kind]}.${name}`] = {
+    channels[name] = { address: name, description: DESCRIPTIONS[kind], messages };
+    if (reply !== undefined) channels[replyTo(name)] = { address: null, messages: repliesOf(contract, reply) };
+    operations[`${OPERATIONS[kind]}.${name}`] = {
       action: handled.includes(name) ? 'receive' : 'send',
       channel: { $ref: `#/channels/${name}` },
-      summary: KINDS[kind],
+      summary: DESCRIPTIONS[kind],
       ...(reply !== undefined && {
         reply: {
           address: { location: '$message.header#/tl-reply-to' },
@@ -113,7 +113,7 @@ function messageOf({ contentType, jsonSchema }: Codec<unknown, never>, isOfCall:
   return { contentType, payload: jsonSchema?.() ?? {}, ...(isOfCall && { correlationId: CORRELATION }) };
 }
 
-function answersOf(contract: Contract, reply: Codec<unknown, never>): Readonly<Record<string, AsyncApiMessage>> {
+function repliesOf(contract: Contract, reply: Codec<unknown, never>): Readonly<Record<string, AsyncApiMessage>> {
   const errors = isCall(contract) ? contract.errors : [];
   const failed = errors.map((error) => [`error.${error.code}`, errorOf(error)] as const);
   return { message: messageOf(reply, true), ...Object.fromEntries(failed) };

@@ -1,0 +1,177 @@
+import { fromUtf8, sleep, utf8 } from '@trunkline/kernel';
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER, headerNumber } from '../core/headers.js';
+import { headerText } from '../core/message.js';
+import { readHistory } from '../engine-kit/read-history.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import type { DeadLetter, RedriveOptions, RedriveReport } from './dead-letter.js';
+
+/** A letter that came back so often stays where it is. */
+const DEFAULT_MAX_REDRIVES = 3;
+/** Sent and marked together: what is sent and not marked when the process dies is sent again next time. */
+const BATCH_SIZE = 100;
+const RATE_MAX = 1_000_000;
+
+/** Headers that say why it died; a letter that goes back starts anew. */
+const FAILURE_HEADERS = Object.values(HEADER).filter((name) => /^tl-(error|origin)-/.test(name));
+
+interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock'> {
+  readonly channels: Channels;
+  readonly batcher: SendBatcher;
+}
+
+/**
+ * The dead letters of one group: `<group>.dead`, and beside it `<group>.redriven`, which marks those that went back. The
+ * letters themselves are never changed; they go with the retention of their channel.
+ */
+export class DeadLetterBox {
+  readonly channel: string;
+  readonly #markerChannel: string;
+
+  constructor(
+    private readonly deps: BoxDependencies,
+    readonly group: string,
+  ) {
+    if (!/^[a-zA-Z0-9._-]{3,240}$/.test(group)) {
+      throw new TrunklineError(
+        'MISUSE',
+        `dead letters of "${group.slice(0, 240)}": give a group, as email.send.workers`,
+      );
+    }
+    this.channel = `${group}.dead`;
+    this.#markerChannel = `${group}.redriven`;
+  }
+
+  /** @deprecated Internal to the bus. */
+  get parts(): BoxDependencies {
+    return this.deps;
+  }
+
+  /** The oldest first. Not held in memory: read as far as is needed. */
+  async *list(): AsyncGenerator<DeadLetter, void, undefined> {
+    await this.#createChannels();
+    const redriven = await this.#redrivenOffsets();
+    for await (const delivery of readHistory(this.deps, this.channel)) {
+      yield toDeadLetter(delivery, redriven.has(delivery.offset));
+    }
+  }
+
+  /**
+   * Sends letters back to where they failed, for the group that failed alone. Letters that went back already are passed
+   * over, so that a redrive that was interrupted goes on where it was; at least once, as everything.
+   */
+  async redrive(options: RedriveOptions = {}): Promise<RedriveReport> {
+    const { where = () => true, limit = Infinity, dryRun = false, signal } = options;
+    const maxRedrives = options.maxRedrives ?? options.redrivesMax ?? DEFAULT_MAX_REDRIVES;
+    const pace = this.#createPacer(options.perSecond);
+    const report = { matched: 0, redriven: 0, quarantined: 0, isDryRun: dryRun };
+    let batch: DeadLetter[] = [];
+    const flush = async (): Promise<void> => {
+      await this.#send(batch);
+      report.redriven += batch.length;
+      batch = [];
+    };
+    for await (const letter of this.list()) {
+      if (letter.isRedriven || !where(letter)) continue;
+      if (signal?.aborted === true || report.matched === limit) break;
+      report.matched += 1;
+      if (letter.redrives >= maxRedrives || letter.truncatedFromBytes !== undefined) {
+        report.quarantined += 1;
+        continue;
+      }
+      if (dryRun) continue;
+      batch.push(letter);
+      const delayMs = pace();
+      if (batch.length < BATCH_SIZE && delayMs === 0) continue;
+      await flush();
+      await sleep(this.deps.clock, delayMs);
+    }
+    await flush();
+    return report;
+  }
+
+  /** How long to wait after one more letter, ms. */
+  #createPacer(perSecond: number | undefined): () => number {
+    if (perSecond === undefined) return () => 0;
+    if (!(perSecond > 0 && perSecond <= RATE_MAX)) {
+      throw new TrunklineError(
+        'MISUSE',
+        `${this.group}: perSecond is ${perSecond}; give more than 0, up to ${RATE_MAX}`,
+      );
+    }
+    const { clock } = this.deps;
+    let dueMs = clock.monotonicMs();
+    return () => {
+      dueMs = Math.max(dueMs, clock.monotonicMs()) + 1_000 / perSecond;
+      return Math.max(0, dueMs - clock.monotonicMs());
+    };
+  }
+
+  async #send(letters: readonly DeadLetter[]): Promise<void> {
+    const { batcher } = this.deps;
+    await Promise.all(letters.map((letter) => batcher.send(this.#redrivenMessage(letter))));
+    await Promise.all(letters.map((letter) => batcher.send(this.#marker(letter))));
+  }
+
+  #redrivenMessage({ key, value, headers, origin, redrives }: DeadLetter): OutgoingMessage {
+    const copy = new Map(headers);
+    for (const name of FAILURE_HEADERS) copy.delete(name);
+    copy.set(HEADER.forGroup, utf8(this.group));
+    copy.set(HEADER.redrives, utf8(String(redrives + 1)));
+    return { channel: origin.channel, value, headers: copy, isCopy: true, ...(key !== null && { key }) };
+  }
+
+  #marker({ offset }: DeadLetter): OutgoingMessage {
+    return { channel: this.#markerChannel, value: utf8(String(offset)), headers: new Map() };
+  }
+
+  async #redrivenOffsets(): Promise<ReadonlySet<number>> {
+    const offsets = new Set<number>();
+    for await (const { value } of readHistory(this.deps, this.#markerChannel)) {
+      if (value !== null) offsets.add(Number(fromUtf8(value)));
+    }
+    return offsets;
+  }
+
+  async #createChannels(): Promise<void> {
+    const { engine, channels } = this.deps;
+    if (!engine.features.replay) {
+      throw new TrunklineError('UNSUPPORTED', `${this.channel}: the engine ${engine.name} lacks replay`);
+    }
+    await channels.create([this.channel, this.#markerChannel].map((channel) => ({ channel, partitions: 1 })));
+  }
+}
+
+function toDeadLetter({ offset, key, value, headers, timestampMs }: Delivery, isRedriven: boolean): DeadLetter {
+  const text = (name: string): string => headerText(headers, name) ?? '';
+  const number = (name: string): number => headerNumber(headers, name) ?? 0;
+  const stack = headerText(headers, HEADER.errorStack);
+  const truncatedFromBytes = headerNumber(headers, HEADER.truncatedFrom);
+  return {
+    offset,
+    key,
+    value,
+    headers: new Map(headers),
+    ...(truncatedFromBytes !== undefined && { truncatedFromBytes }),
+    diedAtMs: timestampMs,
+    isRedriven,
+    redrives: number(HEADER.redrives),
+    attempts: number(HEADER.errorAttempts),
+    error: {
+      code: text(HEADER.errorCode),
+      name: text(HEADER.errorClass),
+      text: text(HEADER.errorText),
+      ...(stack !== undefined && { stack }),
+    },
+    origin: {
+      channel: text(HEADER.originChannel),
+      partition: number(HEADER.originPartition),
+      offset: number(HEADER.originOffset),
+    },
+    firstFailedMs: number(HEADER.errorFirst),
+    lastFailedMs: number(HEADER.errorLast),
+  };
+}

@@ -1,0 +1,141 @@
+// What applications use. The `trunkline` package re-exports exactly this list.
+export { DeadLetterBox } from './admin/dead-letter-box.js';
+export type { DeadLetter, RedriveOptions, RedriveReport } from './admin/dead-letter.js';
+export type { HistoryOptions, PastMessage } from './admin/decoded-history.js';
+export { type DrainOptions, HandlerGroup } from './admin/handler-group.js';
+export type { ClassOf } from './admin/native.js';
+export { breakingChanges } from './async-api/changes.js';
+export {
+  type AsyncApiChannel,
+  type AsyncApiDocument,
+  type AsyncApiMessage,
+  type AsyncApiOperation,
+  type AsyncApiOptions,
+  asyncApi,
+} from './async-api/document.js';
+export type { BusApi } from './bus-api.js';
+export { Bus } from './bus.js';
+export { BatchFailed } from './consume/batches.js';
+export { idempotent } from './consume/idempotent.js';
+export { MemoryDedupeStore } from './consume/memory-dedupe-store.js';
+export type { BusOptions } from './core/bus-options.js';
+export { type CallError, callError } from './core/call-error.js';
+export type { ClaimCheck, ClaimTicket } from './core/claims.js';
+export {
+  type Codec,
+  type JsonMapping,
+  type JsonSchema,
+  type PayloadIssue,
+  bytes,
+  invalidPayload,
+  json,
+  schema,
+  text,
+} from './core/codec.js';
+export {
+  type Call,
+  type CallOptions,
+  type ChannelOptions,
+  type Contract,
+  type DeclaredError,
+  type Queue,
+  type QueueOptions,
+  type StreamCall,
+  type StreamCallOptions,
+  type Topic,
+  type TopicOptions,
+  type UploadCall,
+  type UploadCallOptions,
+  call,
+  queue,
+  topic,
+} from './core/contract.js';
+export type { Claim, DedupeStore } from './core/dedupe-store.js';
+export type {
+  Delivery,
+  DeliveryOrder,
+  Engine,
+  EngineFeatures,
+  MessageHeaders,
+  OutgoingMessage,
+} from './core/engine.js';
+export {
+  type ErrorCode,
+  type RemoteFailure,
+  type TrunklineErrorOptions,
+  CallFailed,
+  ERROR_CODES,
+  Reject,
+  RemoteError,
+  RetryLater,
+  TrunklineError,
+} from './core/error.js';
+export type {
+  BatchHandler,
+  BatchOptions,
+  Batched,
+  HandlerOptions,
+  IdempotentOptions,
+  RateLimit,
+  RegisteredHandler,
+  RespondHandler,
+  RespondOptions,
+  ScheduleHandler,
+  ScheduleOptions,
+  ScheduledRun,
+  StreamHandler,
+  SubscribeHandler,
+  SubscribeOptions,
+  UploadHandler,
+  WorkHandler,
+  WorkOptions,
+} from './core/handler-options.js';
+export { HEADER } from './core/headers.js';
+export type { BusHealth, HandlerHealth } from './core/health.js';
+export {
+  type Exchange,
+  type HandlerKind,
+  type Interceptor,
+  type Next,
+  type SendExchange,
+  type SendInterceptor,
+  type SendKind,
+  type SendNext,
+  compose,
+  timeout,
+} from './core/interceptor.js';
+export type { Items } from './core/iterators.js';
+export { type BusLimits, type LimitOptions, DEFAULT_BUS_LIMITS } from './core/limits.js';
+export { type Message, type UploadMessage, headerText } from './core/message.js';
+export {
+  type BusMetrics,
+  type Durations,
+  type HandlerMetrics,
+  type Outcomes,
+  type SendMetrics,
+  DURATION_BOUNDS_S,
+  errorType,
+} from './core/metrics.js';
+export type { BusObserver, HandledBy } from './core/observer.js';
+export {
+  type Backoff,
+  type ErrorClass,
+  type RetryPolicy,
+  ATTEMPTS_MAX,
+  DEFAULT_RETRY,
+  exponential,
+  fixed,
+} from './core/retry.js';
+export type {
+  EnqueueOptions,
+  GatherOptions,
+  Gathered,
+  PublishOptions,
+  RequestOptions,
+  SendOptions,
+  StreamOptions,
+} from './core/send-options.js';
+export { type Recurrence, every } from './queues/recurrence.js';
+export type { PreparedMessage } from './send/message-builder.js';
+export type { PreparedMessages } from './send/prepared.js';
+export { type TableOptions, Table } from './topics/table.js';

@@ -1,0 +1,55 @@
+import type { BusContext } from '../core/context.js';
+import { type Call, checkedTimeout, isBroadcastCall } from '../core/contract.js';
+import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import type { Delivery } from '../core/engine.js';
+import { type RemoteError, TrunklineError, abortedError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import { headerText } from '../core/message.js';
+import type { GatherOptions, Gathered } from '../core/send-options.js';
+import { remoteError } from './frames.js';
+import type { Requests } from './requests.js';
+
+/**
+ * Asks everybody who answers a call, and takes what comes until there are `replies` of them or the time is over. Rejects
+ * only when the question could not be asked, or its signal is aborted.
+ */
+export async function gather<Req, Rep, ReqIn, RepIn>(
+  deps: DecoderSettings & Pick<BusContext, 'clock'>,
+  requests: Requests,
+  call: Call<Req, Rep, ReqIn, RepIn>,
+  value: ReqIn,
+  options: GatherOptions,
+): Promise<Gathered<Rep>> {
+  if (!isBroadcastCall(call)) {
+    throw new TrunklineError('MISUSE', `${call.name}: one responder answers it; make the call with everyone: true`);
+  }
+  const { replies: wanted = Infinity, signal } = options;
+
+  const timeoutMs = checkedTimeout(`gather ${call.name}`, options.timeoutMs ?? call.timeoutMs);
+  const replies: Rep[] = [];
+  const failures: RemoteError[] = [];
+  const decoding: Promise<void>[] = [];
+  const collect = async (frame: Delivery): Promise<void> => {
+    if (headerText(frame.headers, HEADER.frame) === 'error') failures.push(remoteError(call.name, frame));
+    else replies.push(await decodePayload(call.reply, frame, deps));
+  };
+  let end = (): void => {};
+  const enough = new Promise<void>((resolve) => (end = resolve));
+  const timer = deps.clock.after(timeoutMs, end);
+  signal?.addEventListener('abort', end, { once: true });
+  const forget = await requests.broadcast(call, value, options, timeoutMs, (frame) => {
+    if (decoding.length >= wanted) return; // They are on their way together.
+    decoding.push(collect(frame));
+    if (decoding.length >= wanted) end();
+  });
+  try {
+    await enough;
+    if (signal?.aborted === true) throw abortedError(call.name, signal);
+    await Promise.all(decoding);
+  } finally {
+    forget();
+    timer.cancel();
+    signal?.removeEventListener('abort', end);
+  }
+  return { replies, failures };
+}

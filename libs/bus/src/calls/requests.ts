@@ -1,0 +1,205 @@
+import { EMPTY_BYTES, InFlightMap, utf8 } from '@trunkline/kernel';
+import { type Channels, controlChannel } from '../core/channels.js';
+import { isPromise } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
+import { type Call, checkedTimeout, isBroadcastCall } from '../core/contract.js';
+import { decodePayload } from '../core/decoding.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError, abortedError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import { headerText } from '../core/message.js';
+import type { RequestOptions } from '../core/send-options.js';
+import { IdleWaiter } from '../core/waiting.js';
+import { type PayloadEncoder, keyBytes } from '../send/payload-encoder.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import { checkMessage } from '../send/send-checks.js';
+import type { SendPipeline } from '../send/send-pipeline.js';
+import { cancelFrame, remoteError } from './frames.js';
+import type { Inbox } from './inbox.js';
+import { type RequestHost, PendingRequest } from './pending-request.js';
+import { ResponderMonitor } from './responder-monitor.js';
+
+export interface CallerDependencies extends Pick<
+  BusContext,
+  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+> {
+  readonly channels: Channels;
+  readonly sendPipeline: SendPipeline;
+  readonly encoder: PayloadEncoder;
+  readonly batcher: SendBatcher;
+  readonly inbox: Inbox;
+}
+
+/** The caller's side of calls with one reply. */
+export class Requests {
+  readonly #pending = new InFlightMap<string, PendingRequest>();
+  readonly #empty = new IdleWaiter(() => this.#pending.size === 0);
+  readonly #host: RequestHost = {
+    settled: (id) => {
+      this.#pending.delete(id);
+      this.deps.inbox.forget(id);
+      this.#empty.changed();
+    },
+    abandon: (pending, error) => this.#abandon(pending, error),
+  };
+
+  readonly #monitor: ResponderMonitor<PendingRequest>;
+  /** The last one written: requests of one millisecond share it. */
+  #deadline = { atMs: -1, bytes: EMPTY_BYTES };
+
+  constructor(private readonly deps: CallerDependencies) {
+    const waiting = (): Iterable<PendingRequest> => this.#pending.values();
+    this.#monitor = new ResponderMonitor(this.deps, waiting, (pending, error) => this.#abandon(pending, error));
+  }
+
+  get pending(): number {
+    return this.#pending.size;
+  }
+
+  /** Throws or rejects, as `PubSub.publish` does. */
+  request<Req, Rep, ReqIn, RepIn>(
+    call: Call<Req, Rep, ReqIn, RepIn>,
+    value: ReqIn,
+    options: RequestOptions,
+  ): Promise<Rep> {
+    const timeoutMs = checkedTimeout(`request ${call.name}`, options.timeoutMs ?? call.timeoutMs);
+    const result = this.deps.sendPipeline.run('request', call, value, options, async ({ payload, headers }) => {
+      const packed = this.deps.encoder.pack(call.request, call.name, payload as ReqIn, headers);
+      const bytes = isPromise(packed) ? await packed : packed;
+      const frame = await this.#exchange(call, bytes, headers, timeoutMs, options);
+      if (headerText(frame.headers, HEADER.frame) === 'error') throw remoteError(call.name, frame);
+      return decodePayload(call.reply, frame, this.deps);
+    });
+    return result as Promise<Rep>;
+  }
+
+  /** Asks once and lets `receive` have every answer, until the function that it resolves with is called. */
+  async broadcast<Req, Rep, ReqIn, RepIn>(
+    call: Call<Req, Rep, ReqIn, RepIn>,
+    value: ReqIn,
+    options: RequestOptions,
+    timeoutMs: number,
+    receive: (frame: Delivery) => void,
+  ): Promise<() => void> {
+    const { deps } = this;
+    const id = deps.uniqueId();
+    await Promise.all([this.deps.inbox.open() ?? DONE, deps.channels.ready(call) ?? DONE]);
+    this.deps.inbox.receive(id, receive);
+    try {
+      await this.deps.sendPipeline.run('request', call, value, options, async ({ payload, headers }) => {
+        const bytes = await this.deps.encoder.pack(call.request, call.name, payload as ReqIn, headers);
+        this.#address(headers, id, timeoutMs);
+        const message = { channel: call.name, value: bytes, headers };
+        checkMessage(message, deps.limits);
+        await deps.batcher.send(message);
+      });
+    } catch (reason) {
+      this.deps.inbox.forget(id);
+      throw reason;
+    }
+    return () => this.deps.inbox.forget(id);
+  }
+
+  /** Resolves when no request waits for its answer. */
+  idle(): Promise<void> {
+    return this.#empty.wait();
+  }
+
+  /** Ends every request that waits: the bus closes. */
+  close(): void {
+    this.#monitor.close();
+    for (const pending of this.#pending.values()) {
+      pending.fail(new TrunklineError('CLOSED', `${pending.call}: the bus was closed before the answer came`));
+    }
+  }
+
+  #exchange(
+    call: Call<unknown, unknown, never, never>,
+    value: Uint8Array,
+    headers: Map<string, Uint8Array>,
+    timeoutMs: number,
+    options: RequestOptions,
+  ): Promise<Delivery> {
+    const { deps } = this;
+    const { maxPendingRequests } = deps.limits;
+    if (this.#pending.size >= maxPendingRequests) {
+      const detail = `${call.name}: ${maxPendingRequests} requests wait for an answer (limits.maxPendingRequests)`;
+      return Promise.reject(new TrunklineError('OVERLOADED', detail));
+    }
+    const { signal } = options;
+    if (signal?.aborted === true) return Promise.reject(abortedError(call.name, signal));
+    return new Promise<Delivery>((resolve, reject) => {
+      const id = deps.uniqueId();
+      this.#address(headers, id, timeoutMs);
+      const key = keyBytes(options.key);
+      const { name: channel } = call;
+      const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
+      checkMessage(message, deps.limits);
+      const startedMs = deps.clock.monotonicMs();
+      const pending = new PendingRequest(
+        id,
+        call.name,
+        startedMs,
+        isBroadcastCall(call),
+        signal,
+        this.#host,
+        resolve,
+        reject,
+      );
+      this.#pending.set(pending.id, pending);
+      this.deps.inbox.receive(pending.id, pending.onReply);
+      pending.startTimer(deps.clock, timeoutMs);
+      this.#monitor.watch(call.name);
+      const opening = this.deps.inbox.open();
+      const creating = deps.channels.ready(call);
+      if (opening === undefined && creating === undefined) this.#send(pending, message);
+      else void this.#sendLater(pending, message, opening, creating);
+    });
+  }
+
+  /** Where the answer goes, and until when. */
+  #address(headers: Map<string, Uint8Array>, id: string, timeoutMs: number): void {
+    headers.set(HEADER.correlationId, utf8(id));
+    headers.set(HEADER.replyTo, this.deps.inbox.address);
+    const atMs = Math.ceil(this.deps.clock.nowMs() + timeoutMs);
+    if (atMs !== this.#deadline.atMs) this.#deadline = { atMs, bytes: utf8(String(atMs)) };
+    headers.set(HEADER.deadline, this.#deadline.bytes);
+  }
+
+  /** When the inbox is not open yet, or the channel not made. */
+  async #sendLater(
+    pending: PendingRequest,
+    message: OutgoingMessage,
+    opening: Promise<void> | undefined,
+    creating: Promise<void> | undefined,
+  ): Promise<void> {
+    try {
+      await Promise.all([opening ?? DONE, creating ?? DONE]);
+      const headers = new Map(message.headers).set(HEADER.replyTo, this.deps.inbox.address); // Opening may change it.
+      this.#send(pending, { ...message, headers });
+    } catch (reason) {
+      pending.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+    }
+  }
+
+  #send(pending: PendingRequest, message: OutgoingMessage): void {
+    if (!this.#pending.has(pending.id)) return;
+    pending.wasSent = true;
+    this.deps.batcher.post(message, pending.onSent);
+  }
+
+  /** Tells the responders too; whether that arrives is not waited for. */
+  #abandon(pending: PendingRequest, error: TrunklineError): void {
+    pending.fail(error);
+    if (!pending.wasSent) return;
+    const frame = cancelFrame({ channel: controlChannel(pending.call) }, pending.id);
+    this.deps.batcher.send(frame).catch((reason: unknown) => {
+      const message = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      this.deps.logger.debug(`${pending.call}: a responder could not be told that its caller gave up`, {
+        error: message,
+      });
+    });
+  }
+}
+
+const DONE = Promise.resolve();

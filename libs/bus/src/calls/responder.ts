@@ -1,0 +1,128 @@
+import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
+import { type Handle, withInterceptors } from '../consume/intercepted-handler.js';
+import { channelsOf } from '../core/channels.js';
+import { isPromise } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
+import { type Call, RESPONDERS, groupName, isBroadcastCall } from '../core/contract.js';
+import { decodePayload } from '../core/decoding.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import type { RespondHandler, RespondOptions } from '../core/handler-options.js';
+import { caught } from '../core/thrown-value.js';
+import type { PayloadEncoder } from '../send/payload-encoder.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import type { SendValidator } from '../send/send-validator.js';
+import {
+  type AcceptedRequest,
+  type CancellationWatch,
+  acceptRequest,
+  replyHeaders,
+  watchCancellation,
+} from './accepted-request.js';
+import type { CancellationListener } from './cancellation-listener.js';
+import { errorFrame } from './frames.js';
+
+/** Requests that run at once in a lane that does not say; they wait for others more than they compute. */
+export const REQUEST_CONCURRENCY = 64;
+
+export interface ResponderDependencies
+  extends ConsumerDependencies, Pick<BusContext, 'limits' | 'claims' | 'interceptors'> {
+  readonly encoder: PayloadEncoder;
+  readonly validator: SendValidator | undefined;
+  readonly batcher: SendBatcher;
+  readonly cancellations: CancellationListener;
+}
+
+/** The responder's side of calls with one reply. The reply is written before the request is acknowledged. */
+export class Responder<Req, Rep, ReqIn, RepIn> {
+  readonly consumer: HandlerConsumer;
+  readonly #handle: Handle;
+
+  constructor(
+    private readonly deps: ResponderDependencies,
+    readonly call: Call<Req, Rep, ReqIn, RepIn>,
+    handler: RespondHandler<Req, RepIn>,
+    options: RespondOptions,
+  ) {
+    const interceptors = [...deps.interceptors, ...(options.interceptors ?? [])];
+    const group = groupName(call, RESPONDERS);
+    this.#handle = withInterceptors({ kind: 'respond', channel: call.name, group }, interceptors, handler);
+    this.consumer = new HandlerConsumer(
+      deps,
+      {
+        name: `respond ${call.name}`,
+        channel: call.name,
+        mode: isBroadcastCall(call) ? { kind: 'broadcast' } : { kind: 'group', group },
+        order: 'none',
+        concurrency: options.concurrency ?? REQUEST_CONCURRENCY,
+        from: 'earliest',
+        channels: channelsOf(call),
+        control: [call.name],
+      },
+      (delivery) => this.#deliver(delivery),
+    );
+  }
+
+  async #deliver(delivery: Delivery): Promise<void> {
+    const request = acceptRequest(this.deps, this.consumer, this.call.name, delivery);
+    if (request === undefined) return;
+    const { message, id } = request;
+    const reply = await this.#reply(request);
+    if (message.aborted?.code === 'CLOSED') throw message.aborted; // Not answered: another responder gets it.
+    if (message.aborted !== undefined) {
+      this.consumer.counters.expired += 1;
+      return this.deps.logger.debug(`${this.consumer.name}: not answered, the caller gave up`, { id });
+    }
+    try {
+      await this.deps.batcher.send(reply);
+    } catch (reason) {
+      this.#onReplyFailed(delivery, reply, TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+    }
+    this.consumer.counters.handled += 1;
+  }
+
+  /**
+   * Throws when the request should be delivered again: the engine may take the reply later. What the engine refuses for
+   * good, or does not take in five attempts, is given up: its caller times out.
+   */
+  #onReplyFailed({ attempt }: Delivery, { channel: to }: OutgoingMessage, error: TrunklineError): void {
+    if (error.retriable && attempt < REPLY_ATTEMPTS_MAX) throw error;
+    this.deps.logger.error(`${this.consumer.name}: a reply cannot be written`, { to, error: error.message });
+  }
+
+  /** The answer, or the error that there is none. Never rejects. */
+  async #reply(request: AcceptedRequest): Promise<OutgoingMessage> {
+    const { idBytes, to, message } = request;
+    const { call } = this;
+    const headers = replyHeaders(message, idBytes);
+    const { outcomes } = this.consumer;
+    const startedMs = this.deps.clock.monotonicMs();
+    // Nothing can abort what is done within this turn: only who waits needs a timer.
+    let watching: CancellationWatch | undefined;
+    const watched = <T>(waited: Promise<T>): Promise<T> => {
+      watching ??= watchCancellation(this.deps, this.consumer, request);
+      return waited;
+    };
+    try {
+      const decoded = decodePayload(call.request, message.delivery, this.deps);
+      const payload = isPromise(decoded) ? await watched(decoded) : decoded;
+      const running = this.#handle(payload, message);
+      const result = isPromise(running) ? await watched(running) : running;
+      const checking = this.deps.validator?.check(call.reply, call.name, result);
+      const checked = isPromise(checking) ? await watched(checking) : checking;
+      const packed = this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
+      const value = isPromise(packed) ? await watched(packed) : packed;
+      outcomes.add(startedMs);
+      return { channel: to.channel, partition: to.partition, value, headers };
+    } catch (thrown) {
+      const reason = caught(thrown);
+      outcomes.add(startedMs, reason);
+      this.consumer.failureLog.requestFailed(message, reason);
+      return errorFrame(to, headers, reason);
+    } finally {
+      watching?.end();
+    }
+  }
+}
+
+const REPLY_ATTEMPTS_MAX = 5;

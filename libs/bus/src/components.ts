@@ -1,0 +1,57 @@
+import { CancellationListener } from './calls/cancellation-listener.js';
+import { Inbox } from './calls/inbox.js';
+import type { BusOptions } from './core/bus-options.js';
+import { Channels } from './core/channels.js';
+import { type BusContext, booleanOption, createContext } from './core/context.js';
+import { Delays } from './send/delays/delays.js';
+import { MessageBuilder } from './send/message-builder.js';
+import { PayloadEncoder } from './send/payload-encoder.js';
+import { SendBatcher } from './send/send-batcher.js';
+import { SendPipeline } from './send/send-pipeline.js';
+import { SendValidator } from './send/send-validator.js';
+import { Sender } from './send/sender.js';
+import { Semaphore } from './streams/semaphore.js';
+
+/** The long-lived components of one bus, together with its context. */
+export interface Components extends BusContext {
+  readonly channels: Channels;
+  readonly batcher: SendBatcher;
+  readonly encoder: PayloadEncoder;
+  /** Undefined unless `validateOnSend` is set. */
+  readonly validator: SendValidator | undefined;
+  readonly sendPipeline: SendPipeline;
+  readonly delays: Delays;
+  readonly sender: Sender;
+  readonly inbox: Inbox;
+  readonly cancellations: CancellationListener;
+  /** Limits the streams and uploads that this process responds to. */
+  readonly streamSlots: Semaphore;
+}
+
+/** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
+export function createComponents(options: BusOptions): Components {
+  const context = createContext(options);
+  const { engine, clock, limits } = context;
+  const channels = new Channels(engine);
+  const batcher = new SendBatcher(engine, limits);
+  const encoder = new PayloadEncoder(context);
+  const validator = booleanOption('validateOnSend', options.validateOnSend)
+    ? new SendValidator(clock, limits)
+    : undefined;
+  const sendPipeline = new SendPipeline({ ...context, validator });
+  const builder = new MessageBuilder({ ...context, encoder });
+  const delays = new Delays({ ...context, channels, batcher });
+  return {
+    ...context,
+    channels,
+    batcher,
+    encoder,
+    validator,
+    sendPipeline,
+    delays,
+    sender: new Sender({ channels, sendPipeline, builder, batcher, delays }),
+    inbox: new Inbox({ ...context, channels }),
+    cancellations: new CancellationListener(context),
+    streamSlots: new Semaphore(limits.maxOpenStreams),
+  };
+}

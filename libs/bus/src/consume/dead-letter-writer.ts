@@ -1,0 +1,133 @@
+import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { addTicket } from '../core/claims.js';
+import type { BusContext } from '../core/context.js';
+import type { Delivery, MessageHeaders } from '../core/engine.js';
+import { errorStack } from '../core/error-text.js';
+import { Reject, TrunklineError } from '../core/error.js';
+import { HEADER, boundedText, headerProblem } from '../core/headers.js';
+import type { BusLimits } from '../core/limits.js';
+import { errorMessage, errorName } from '../core/thrown-value.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+
+/** Why a message goes to the dead letters. */
+export interface FinalFailure {
+  readonly reason: unknown;
+  /** How often its handler ran; 0 when it could not be decoded. */
+  readonly attempts: number;
+  readonly firstFailedMs: number;
+  readonly lastFailedMs: number;
+}
+
+/** The parts of the failed message that a dead letter stores. */
+interface Content {
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: Map<string, Uint8Array>;
+}
+
+const TEXT_LENGTH_MAX = 2_000;
+const NAME_LENGTH_MAX = 100;
+/** Bytes that a truncated dead letter keeps of each of key, value and headers. */
+const TRUNCATED_BYTES = 4_096;
+
+export interface DeadLetterDependencies extends Pick<BusContext, 'claims' | 'limits' | 'logger'> {
+  readonly batcher: SendBatcher;
+}
+
+/** Writes messages to the dead letters of a group, as the bytes that came, with what went wrong in the headers. */
+export class DeadLetterWriter {
+  /** `<name>.<group>.dead`. */
+  readonly channel: string;
+
+  constructor(
+    private readonly deps: DeadLetterDependencies,
+    readonly group: string,
+  ) {
+    this.channel = `${group}.dead`;
+  }
+
+  /**
+   * Resolves once the engine has stored the dead letter. If the server rejects it as too large, the value goes to the
+   * claim store. As a last resort it is truncated: otherwise the message would block its key indefinitely.
+   */
+  async write(delivery: Delivery, failure: FinalFailure): Promise<void> {
+    const { claims, limits, logger } = this.deps;
+    const { key, value, channel, partition, offset } = delivery;
+    const headers = headersWithin(delivery.headers, limits);
+    const fits = (content: Content): Promise<boolean> =>
+      this.#send(delivery, failure, content).then(() => true, ifTooLarge);
+    if (await fits({ key, value, headers })) return;
+    if (claims !== undefined && value !== null && value.byteLength > 0) {
+      const withTicket = new Map(headers);
+      addTicket(withTicket, await claims.put(value));
+      if (await fits({ key, value: EMPTY_BYTES, headers: withTicket })) return;
+    }
+    await this.#send(delivery, failure, truncated(delivery, limits));
+    const fields = { place: `${channel}/${partition}/${offset}`, bytes: value?.byteLength ?? 0 };
+    const advice = 'copy the original before it expires, and raise max.message.bytes of this topic';
+    logger.error(`${this.channel}: a dead letter was too large and is stored truncated; ${advice}`, fields);
+  }
+
+  async #send(delivery: Delivery, failure: FinalFailure, { key, value, headers: original }: Content): Promise<void> {
+    const headers = new Map(original);
+    this.#addFailure(headers, delivery, failure);
+    const letter = { channel: this.channel, ...(key !== null && { key }), value, headers, isCopy: true };
+    const { transaction } = delivery;
+    if (transaction === undefined) return await this.deps.batcher.send(letter);
+    await transaction.restart(); // Discards what the handler sent before it failed.
+    await transaction.publish([letter]);
+  }
+
+  #addFailure(headers: Map<string, Uint8Array>, delivery: Delivery, failure: FinalFailure): void {
+    headers.set(HEADER.originChannel, utf8(delivery.channel));
+    headers.set(HEADER.originPartition, utf8(String(delivery.partition)));
+    headers.set(HEADER.originOffset, utf8(String(delivery.offset)));
+    headers.set(HEADER.originTimestamp, utf8(String(delivery.timestampMs)));
+    headers.set(HEADER.originGroup, utf8(this.group));
+    headers.set(HEADER.errorAttempts, utf8(String(failure.attempts)));
+    headers.set(HEADER.errorFirst, utf8(String(failure.firstFailedMs)));
+    headers.set(HEADER.errorLast, utf8(String(failure.lastFailedMs)));
+    const { reason } = failure;
+    headers.set(HEADER.errorCode, boundedText(codeOf(reason), NAME_LENGTH_MAX));
+    headers.set(HEADER.errorClass, boundedText(errorName(reason), NAME_LENGTH_MAX));
+    headers.set(HEADER.errorText, boundedText(errorMessage(reason), TEXT_LENGTH_MAX));
+    const stack = errorStack(reason);
+    if (stack === undefined) headers.delete(HEADER.errorStack);
+    else headers.set(HEADER.errorStack, utf8(stack));
+  }
+}
+
+function ifTooLarge(reason: unknown): false {
+  if (reason instanceof TrunklineError && reason.code === 'MESSAGE_TOO_LARGE') return false;
+  throw reason;
+}
+
+function truncated({ key, value, headers }: Delivery, limits: BusLimits): Content {
+  const kept = headersWithin(headers, { ...limits, maxHeaderBytes: TRUNCATED_BYTES });
+  kept.set(HEADER.truncatedFrom, utf8(String(value?.byteLength ?? 0)));
+  return {
+    key: key?.slice(0, TRUNCATED_BYTES) ?? null,
+    value: value?.slice(0, TRUNCATED_BYTES) ?? null,
+    headers: kept,
+  };
+}
+
+/** The headers that fit the limits: a message may be dead-lettered because it has too many. */
+function headersWithin(headers: MessageHeaders, limits: BusLimits): Map<string, Uint8Array> {
+  if (headerProblem(headers, limits) === undefined) return new Map(headers);
+  const kept = new Map<string, Uint8Array>();
+  let bytes = 0;
+  for (const [name, value] of headers) {
+    if (kept.size === limits.maxHeaders) break;
+    const size = name.length + value.byteLength;
+    if (bytes + size > limits.maxHeaderBytes) continue;
+    bytes += size;
+    kept.set(name, value);
+  }
+  return kept;
+}
+
+function codeOf(reason: unknown): string {
+  if (reason instanceof TrunklineError) return errorMessage(reason.code);
+  return reason instanceof Reject ? 'REJECTED' : 'HANDLER_FAILED';
+}

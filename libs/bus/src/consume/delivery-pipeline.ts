@@ -1,0 +1,224 @@
+import { type Codec, isPromise } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
+import { decodePayload } from '../core/decoding.js';
+import { RedeliverAfter } from '../core/engine-errors.js';
+import type { Delivery, Failures } from '../core/engine.js';
+import { errorSummary } from '../core/error-text.js';
+import { type ErrorCode, Reject, RetryLater, TrunklineError } from '../core/error.js';
+import { HEADER, headerNumber } from '../core/headers.js';
+import type { Interceptor } from '../core/interceptor.js';
+import { DeliveredMessage, equalsAscii } from '../core/message.js';
+import type { HandledBy } from '../core/observer.js';
+import { type RetryPolicy, exponential, retryDelayMs } from '../core/retry.js';
+import { caught } from '../core/thrown-value.js';
+import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
+import type { HandlerConsumer } from './handler-consumer.js';
+import { type Handle, type Handler, withInterceptors } from './intercepted-handler.js';
+import type { RateLimiter } from './rate-limiter.js';
+
+/** What a pipeline is made of. */
+export interface PipelineOptions {
+  readonly by: HandledBy;
+  readonly codec: Codec<unknown, never>;
+  readonly tombstones: boolean;
+  readonly retry: RetryPolicy;
+  readonly interceptors: readonly Interceptor[];
+  readonly handler: Handler;
+  readonly deadLetters: DeadLetterWriter;
+  readonly rate: RateLimiter | undefined;
+}
+
+/** Deliveries of one message at most, however often its handler says `RetryLater`. */
+const DELIVERIES_MAX = 1_000;
+
+/**
+ * Processes that may die with the same message, at least: with engines that count them. The first of its partition stands
+ * for all that were under way, so it is not given up as soon as one that fails.
+ */
+const CRASHES_MAX = 5;
+
+const HAS_WAITED: RedeliveryState = { hasWaited: true };
+
+/** Dead letters that cannot be written, and payloads that cannot be fetched, are tried again in such pauses. */
+const OUTAGE_BACKOFF = exponential(200, 30_000);
+
+/** What a delivery leaves for the next of the same message in this process. */
+interface RedeliveryState {
+  /** This attempt has waited for its rate. */
+  readonly hasWaited?: boolean;
+  /** Set when it is for the dead letters and only the writing of that failed: the handler is not run again. */
+  readonly failure?: FinalFailure;
+}
+
+export type PipelineDependencies = Pick<
+  BusContext,
+  'clock' | 'random' | 'logger' | 'limits' | 'claims' | 'interceptors' | 'observer'
+>;
+
+/**
+ * From a delivery to its outcome: decode, validate, interceptors, handler. Resolving acknowledges; rejecting asks for
+ * the message again. It is acknowledged only after the handler resolved or its dead letter was written.
+ */
+export class DeliveryPipeline {
+  readonly #deps: PipelineDependencies;
+  readonly #options: PipelineOptions;
+  readonly #handle: Handle;
+
+  constructor(deps: PipelineDependencies, options: PipelineOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.#handle = withInterceptors(options.by, [...deps.interceptors, ...options.interceptors], options.handler);
+  }
+
+  async deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
+    const memory = memoryOf(delivery);
+    if (memory?.failure !== undefined) return await this.#deadLetter(delivery, memory.failure, consumer);
+    if (this.#isForOtherGroup(delivery)) return;
+    const { deaths: crashes = 0, failures } = delivery;
+    if (failures !== undefined && failures.count >= this.#options.retry.attempts) {
+      const reason = new TrunklineError('HANDLER_FAILED', `it failed ${failures.count} times in another process`);
+      return await this.#deadLetter(delivery, this.#finalFailure(delivery, reason, failures.count), consumer);
+    }
+    if (crashes >= Math.max(CRASHES_MAX, this.#options.retry.attempts)) {
+      const reason = new TrunklineError(
+        'HANDLER_FAILED',
+        `${crashes} runs in a row were interrupted: the process crashed or blocked its event loop`,
+      );
+      return await this.#deadLetter(delivery, this.#finalFailure(delivery, reason, crashes), consumer);
+    }
+    if (this.#isExpired(delivery)) {
+      consumer.counters.expired += 1;
+      return;
+    }
+    const message = new DeliveredMessage(delivery);
+    let payload: unknown;
+    try {
+      const decoded = this.#decode(delivery);
+      payload = isPromise(decoded) ? await decoded : decoded;
+    } catch (reason) {
+      if (isStoreUnavailable(reason))
+        return await this.#failed(delivery, this.#outageRetry(delivery, reason), message, consumer);
+      return await this.#deadLetter(delivery, this.#finalFailure(delivery, reason, 0), consumer);
+    }
+    let postponement: RedeliverAfter | undefined;
+    try {
+      const waiting = this.#options.rate?.admit(message, memory?.hasWaited === true, HAS_WAITED);
+      postponement = isPromise(waiting) ? await waiting : waiting;
+    } catch (reason) {
+      return await this.#failed(delivery, caught(reason), message, consumer); // The text of its rate is code of the application.
+    }
+    if (postponement !== undefined) throw postponement;
+    consumer.track(message);
+    const startedMs = this.#deps.clock.monotonicMs();
+    try {
+      const running = this.#handle(payload, message);
+      if (isPromise(running)) await running;
+      consumer.outcomes.add(startedMs);
+    } catch (thrown) {
+      const reason = caught(thrown);
+      consumer.outcomes.add(startedMs, reason);
+      return await this.#failed(delivery, reason, message, consumer);
+    } finally {
+      consumer.untrack(message);
+    }
+    consumer.counters.handled += 1;
+  }
+
+  #decode(delivery: Delivery): unknown {
+    const { codec, tombstones } = this.#options;
+    if (delivery.value === null && tombstones) return null;
+    return decodePayload(codec, delivery, this.#deps);
+  }
+
+  /** Its payload cannot be fetched now: that is no attempt of the handler. */
+  #outageRetry(delivery: Delivery, cause: TrunklineError): RetryLater {
+    return new RetryLater(retryDelayMs(OUTAGE_BACKOFF, delivery.attempt, this.#deps.random), cause.message, { cause });
+  }
+
+  /** Sent back from the dead letters of another group. */
+  #isForOtherGroup({ headers }: Delivery): boolean {
+    const group = headers.get(HEADER.forGroup);
+    return group !== undefined && !equalsAscii(group, this.#options.deadLetters.group);
+  }
+
+  #isExpired({ headers }: Delivery): boolean {
+    const expiresAt = headerNumber(headers, HEADER.expiresAt);
+    return expiresAt !== undefined && expiresAt <= this.#deps.clock.nowMs();
+  }
+
+  async #failed(
+    delivery: Delivery,
+    reason: unknown,
+    message: DeliveredMessage,
+    consumer: HandlerConsumer,
+  ): Promise<void> {
+    if (message.aborted !== undefined) {
+      consumer.failureLog.interrupted(message, reason);
+      throw message.aborted; // The handler is closing; the message is redelivered with its remaining attempts.
+    }
+    const { retry } = this.#options;
+    const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
+    const attempts = (delivery.failures?.count ?? 0) + (requestedDelayMs === undefined ? 1 : 0); // Those that count.
+    const isLast = attempts >= retry.attempts || delivery.attempt >= DELIVERIES_MAX;
+    const isFinal =
+      reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
+    if (isFinal === true || isLast) {
+      return await this.#deadLetter(delivery, this.#finalFailure(delivery, reason, delivery.attempt), consumer);
+    }
+    consumer.counters.retried += 1;
+    const failures: Failures = { count: attempts, firstMs: this.#firstFailedMs(delivery) };
+    const delayMs = requestedDelayMs ?? retryDelayMs(retry.backoff, attempts, this.#deps.random);
+    consumer.failureLog.retrying(message, reason, delayMs);
+    this.#deps.observer?.retried(this.#options.by, delivery, reason, delayMs);
+    throw new RedeliverAfter(delayMs, { cause: reason, failures });
+  }
+
+  async #deadLetter(delivery: Delivery, failure: FinalFailure, consumer: HandlerConsumer): Promise<void> {
+    const position = positionOf(delivery);
+    try {
+      await this.#options.deadLetters.write(delivery, failure);
+      consumer.blockers.clear(position);
+    } catch (reason) {
+      const memory: RedeliveryState = { failure };
+      const failures: Failures = { count: failure.attempts, firstMs: failure.firstFailedMs };
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      const fields = { place: position, error, reason: errorSummary(failure.reason) };
+      this.#deps.logger.error(`${consumer.name}: a dead letter cannot be written`, fields);
+      consumer.blockers.set(position, `the dead letter of ${position} cannot be written: ${error}`, delivery);
+      const delayMs = retryDelayMs(OUTAGE_BACKOFF, delivery.attempt, this.#deps.random);
+      throw new RedeliverAfter(delayMs, { cause: reason, memory, failures });
+    }
+    consumer.counters.deadLettered += 1;
+    this.#deps.observer?.deadLettered(this.#options.by, delivery, failure.reason);
+    const { channel } = this.#options.deadLetters;
+    consumer.failureLog.deadLettered(new DeliveredMessage(delivery), failure.reason, failure.attempts, channel);
+  }
+
+  #finalFailure(delivery: Delivery, reason: unknown, attempts: number): FinalFailure {
+    return { reason, attempts, firstFailedMs: this.#firstFailedMs(delivery), lastFailedMs: this.#deps.clock.nowMs() };
+  }
+
+  #firstFailedMs(delivery: Delivery): number {
+    return delivery.failures?.firstMs ?? this.#deps.clock.nowMs();
+  }
+}
+
+/** Nobody but the pipeline leaves something. */
+function memoryOf({ memory }: Delivery): RedeliveryState | undefined {
+  return memory as RedeliveryState | undefined;
+}
+
+function isStoreUnavailable(reason: unknown): reason is TrunklineError {
+  return reason instanceof TrunklineError && reason.code === 'STORE_UNAVAILABLE';
+}
+
+/** Errors that the same payload can only end with again. */
+const PERMANENT_CODES: readonly ErrorCode[] = ['INVALID_PAYLOAD', 'DECODE_FAILED', 'PAYLOAD_LOST', 'PAYLOAD_REMOVED'];
+
+function isPermanent(reason: unknown): boolean {
+  return reason instanceof TrunklineError && PERMANENT_CODES.includes(reason.code);
+}
+
+function positionOf({ channel, partition, offset }: Delivery): string {
+  return `${channel}/${partition}/${offset}`;
+}

@@ -1,0 +1,76 @@
+import { type LogFields, type Logger, printable } from '@trunkline/kernel';
+import { errorStack, errorSummary } from '../core/error-text.js';
+import { CallFailed, Reject, RetryLater } from '../core/error.js';
+import type { DeliveredMessage } from '../core/message.js';
+import { propertyOf } from '../core/thrown-value.js';
+
+/**
+ * Logs the failures of one handler: one line for each failed attempt. The stack trace is logged once, when the failure is
+ * final.
+ */
+export class FailureLog {
+  /** All messages of a batch fail with the same error object; its stack is logged with the first of them. */
+  #lastTraced: unknown;
+
+  /** `handler` is the verb and the contract: `work email.send`. */
+  constructor(
+    private readonly logger: Logger,
+    private readonly handler: string,
+    private readonly group: string | undefined,
+  ) {}
+
+  /** The message will be delivered again. A plain `RetryLater` is not a failure; one with a cause is. */
+  retrying(message: DeliveredMessage, reason: unknown, delayMs: number): void {
+    const fields = { ...this.#fields(message), delayMs };
+    if (reason instanceof RetryLater && reason.cause === undefined) {
+      this.logger.debug(`${this.handler}: attempt ${message.attempt} postponed: ${errorSummary(reason)}`, fields);
+    } else {
+      this.logger.warn(this.#attemptFailed(message, reason), fields);
+    }
+  }
+
+  /** The handler threw after its signal was aborted. The message is delivered again elsewhere. */
+  interrupted(message: DeliveredMessage, reason: unknown): void {
+    if (!isAbort(message, reason)) this.logger.warn(this.#attemptFailed(message, reason), this.#fields(message));
+  }
+
+  /** The dead letter is stored in `channel`. `attempts` is 0 if the handler never ran. */
+  deadLettered(message: DeliveredMessage, reason: unknown, attempts: number, channel: string): void {
+    const when = attempts === 0 ? 'before its handler ran' : `after attempt ${attempts} failed`;
+    const fields = { ...this.#fields(message), deadLetters: channel, ...this.#stack(reason) };
+    this.logger.error(`${this.handler}: message dead-lettered ${when}: ${errorSummary(reason)}`, fields);
+  }
+
+  /** The caller receives the error. `CallFailed` and `Reject` are deliberate responses, so they have no stack trace. */
+  requestFailed(message: DeliveredMessage, reason: unknown): void {
+    if (isAbort(message, reason)) return;
+    const line = this.#attemptFailed(message, reason);
+    if (reason instanceof CallFailed || reason instanceof Reject) this.logger.warn(line, this.#fields(message));
+    else this.logger.error(line, { ...this.#fields(message), ...this.#stack(reason) });
+  }
+
+  #attemptFailed({ attempt }: DeliveredMessage, reason: unknown): string {
+    return `${this.handler}: attempt ${attempt} failed: ${errorSummary(reason)}`;
+  }
+
+  #fields({ id, channel, partition, offset }: DeliveredMessage): LogFields {
+    const { group } = this;
+    return {
+      messageId: printable(id),
+      ...(group !== undefined && { group }),
+      place: `${channel}/${partition}/${offset}`,
+    };
+  }
+
+  #stack(reason: unknown): LogFields {
+    const stack = reason === this.#lastTraced ? undefined : errorStack(reason);
+    this.#lastTraced = reason;
+    return stack === undefined ? {} : { stack };
+  }
+}
+
+/** Whether the handler only stopped because its signal told it to. */
+function isAbort({ aborted }: DeliveredMessage, reason: unknown): boolean {
+  if (aborted === undefined) return false;
+  return reason === aborted || propertyOf(reason, 'name') === 'AbortError';
+}

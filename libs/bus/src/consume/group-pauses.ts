@@ -1,0 +1,143 @@
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER, parseReplyTo } from '../core/headers.js';
+import { type LogPosition, isNewer } from '../core/log-position.js';
+import { readHistory } from '../engine-kit/read-history.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import type { HandlerConsumer } from './handler-consumer.js';
+
+/** Which groups are paused: the key is the group, the value {@link PAUSED}, or null once it goes on. */
+export const PAUSES: ChannelSpec = { channel: 'trunkline.pauses', partitions: 1, compact: true, isInternal: true };
+export const PAUSED = utf8('paused');
+
+/** Beyond that the oldest are forgotten, for handlers that are registered later. */
+const GROUPS_MAX = 10_000;
+const GROUP_BYTES_MAX = 249;
+
+/** What was said last of a group. */
+interface PauseState extends LogPosition {
+  readonly isPaused: boolean;
+}
+
+interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+  readonly channels: Channels;
+  readonly batcher: SendBatcher;
+}
+
+/**
+ * Makes the lanes of this process obey when their group is paused, by whomever: it hears of it from now on, and reads what
+ * was said before, so that a process that starts anew obeys as well.
+ */
+export class GroupPauses {
+  readonly #groups = new Map<string, PauseState>();
+  #subscription: Subscription | undefined;
+  #listening: Promise<void> | undefined;
+
+  constructor(
+    private readonly deps: PauseDependencies,
+    readonly consumers: () => Iterable<HandlerConsumer>,
+  ) {}
+
+  /** What must be there before these lanes are told. */
+  channelsFor(consumers: readonly HandlerConsumer[]): readonly ChannelSpec[] {
+    return consumers.some((consumer) => groupOf(consumer) !== undefined) ? [PAUSES] : [];
+  }
+
+  /** Tells lanes that are about to start how it stands with their groups. Those in none need not know. */
+  async apply(consumers: readonly HandlerConsumer[]): Promise<void> {
+    const inGroups = consumers.filter((consumer) => groupOf(consumer) !== undefined);
+    if (inGroups.length === 0) return;
+    this.#listening ??= this.#listen();
+    await this.#listening;
+    for (const consumer of inGroups) consumer.setGroupPaused(this.#groups.get(groupOf(consumer)!)?.isPaused ?? false);
+  }
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    return this.#subscription?.status() ?? { state: 'running' };
+  }
+
+  async close(): Promise<void> {
+    await this.#subscription?.close(0);
+  }
+
+  async #listen(): Promise<void> {
+    const { engine, channels } = this.deps;
+    try {
+      await channels.create([PAUSES]);
+      this.#subscription = await engine.subscribe(
+        {
+          channels: [PAUSES.channel],
+          mode: { kind: 'broadcast' },
+          order: 'partition',
+          concurrency: 1,
+          from: 'latest',
+          recreated: () => this.#reset(),
+        },
+        (delivery) => this.#receive(delivery),
+      );
+      if (!engine.features.replay) return;
+      for await (const delivery of readHistory(this.deps, PAUSES.channel)) await this.#receive(delivery);
+    } catch (reason) {
+      const subscription = this.#subscription;
+      this.#subscription = undefined;
+      this.#listening = undefined; // The next handler tries again.
+      await subscription?.close(0);
+      throw reason;
+    }
+  }
+
+  #receive({ key, value, offset, epoch = 0, headers }: Delivery): Promise<void> {
+    if (key === null || key.byteLength > GROUP_BYTES_MAX) return DONE;
+    const group = fromUtf8(key);
+    // What was said before is read while something new may be heard.
+    if (!isNewer({ offset, epoch }, this.#groups.get(group))) return DONE;
+    const isPaused = value !== null;
+    this.#remember(group, { offset, epoch, isPaused });
+    for (const consumer of this.consumers()) {
+      if (groupOf(consumer) !== group) continue;
+      consumer.setGroupPaused(isPaused);
+      if (consumer.isDrained) this.#reportDrained(headers);
+    }
+    return DONE;
+  }
+
+  /** The pauses were deleted with their channel, so a process that starts now would not be paused either. */
+  #reset(): void {
+    this.#groups.clear();
+    for (const consumer of this.consumers()) consumer.setGroupPaused(false);
+  }
+
+  #remember(group: string, state: PauseState): void {
+    this.#groups.delete(group);
+    this.#groups.set(group, state);
+    if (this.#groups.size <= GROUPS_MAX) return;
+    const [oldest] = this.#groups.keys();
+    if (oldest !== undefined) this.#groups.delete(oldest);
+  }
+
+  /** Who drains the group counts the members that are through. It asks again, so an answer may be lost. */
+  #reportDrained(headers: Delivery['headers']): void {
+    const to = parseReplyTo(headers);
+    const id = headers.get(HEADER.correlationId);
+    const sequence = headers.get(HEADER.sequence);
+    if (to === undefined || id === undefined || sequence === undefined) return;
+    const replyHeaders = new Map([
+      [HEADER.correlationId, id],
+      [HEADER.sequence, sequence],
+    ]);
+    this.deps.batcher.send({ ...to, value: NOTHING, headers: replyHeaders }).catch((reason: unknown) => {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      this.deps.logger.debug('who drains a group could not be answered', { error });
+    });
+  }
+}
+
+function groupOf({ spec: { mode } }: HandlerConsumer): string | undefined {
+  return mode.kind === 'group' ? mode.group : undefined;
+}
+
+const NOTHING = new Uint8Array(0);
+const DONE = Promise.resolve();

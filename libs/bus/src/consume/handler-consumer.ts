@@ -1,0 +1,307 @@
+import { InFlight } from '@trunkline/kernel';
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import type { ChannelSpec, Delivery, DeliveryOrder, Subscription, SubscriptionMode } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import type { RegisteredHandler } from '../core/handler-options.js';
+import type { HandlerHealth } from '../core/health.js';
+import type { DeliveredMessage } from '../core/message.js';
+import { type HandlerMetrics, Outcomes } from '../core/metrics.js';
+import type { StartRetrier } from '../core/start-retrier.js';
+import { waitAtMost } from '../core/waiting.js';
+import { Blockers } from './blockers.js';
+import { FailureLog } from './failure-log.js';
+
+/** What a lane subscribes to. */
+export interface ConsumerSpec {
+  readonly name: string;
+  readonly channel: string;
+  /** Read beside it, and started first. */
+  readonly preferred?: readonly string[];
+  readonly mode: SubscriptionMode;
+  readonly order: DeliveryOrder;
+  readonly concurrency: number;
+  readonly from: 'earliest' | 'latest';
+  readonly transactional?: boolean;
+  /** Whether another handler begins anew what this one has not finished when its partition goes: then it is told. */
+  readonly isRedelivered?: boolean;
+  /** See `SubscriptionOptions`. */
+  readonly isWork?: boolean;
+  /** Runs no application code, so it keeps reading until the bus closes. */
+  readonly isTable?: boolean;
+  /** See `SubscriptionOptions`. */
+  readonly recreated?: (channel: string) => void;
+  /** Channels that must be there before it reads. */
+  readonly channels: readonly ChannelSpec[];
+  /** Calls whose callers may give up. */
+  readonly control?: readonly string[];
+  /** What else must be there: the inbox of a responder of streams. */
+  readonly prepare?: () => Promise<void> | void;
+}
+
+/** Counts of a lane since the start of the process. */
+export interface HandlerCounters {
+  handled: number;
+  retried: number;
+  deadLettered: number;
+  expired: number;
+}
+
+const ABORT_SETTLES_MS = 1_000;
+/** Who asks for figures has others to read, too. */
+const LAG_TIMEOUT_MS = 2_000;
+
+export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+  readonly channels: Channels;
+}
+
+/** A registered handler: its own subscription, concurrency, order, retry and pause button. A slow one blocks no other. */
+export class HandlerConsumer implements RegisteredHandler {
+  /** The name of its spec, unless the bus extends it to tell two subscribers of one topic apart. */
+  name: string;
+  readonly counters: HandlerCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
+  /** How long its handler ran, and how that ended. */
+  readonly outcomes: Outcomes;
+  readonly failureLog: FailureLog;
+  readonly blockers: Blockers;
+  readonly #running = new InFlight<DeliveredMessage>();
+  readonly #closeListeners: (() => void)[] = [];
+  #subscription: Subscription | undefined;
+  readonly #markStarted: () => void;
+  readonly #started: Promise<void>;
+  #starting: Promise<void> | undefined;
+  #retries: AbortController | undefined;
+  #failure: Error | undefined;
+  #paused = false;
+  #isGroupPaused = false;
+  #isHeld = false;
+  #deferredStart: (() => Promise<void>) | undefined;
+  #closed = false;
+
+  constructor(
+    private readonly deps: ConsumerDependencies,
+    readonly spec: ConsumerSpec,
+    readonly deliver: (delivery: Delivery) => Promise<void>,
+    /** What has to settle beside the deliveries when the lane closes: open streams. */
+    readonly settle: () => Promise<void> = () => Promise.resolve(),
+  ) {
+    let markStarted = (): void => {};
+    this.#started = new Promise((resolve) => (markStarted = resolve));
+    this.#markStarted = markStarted;
+    this.name = spec.name;
+    this.outcomes = new Outcomes(deps.clock);
+    this.blockers = new Blockers(deps.clock);
+    const { concurrency, name, mode } = spec;
+    this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined);
+    if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
+      throw new TrunklineError('MISUSE', `${name}: concurrency is ${concurrency}; give a whole number from 1 to 10000`);
+    }
+  }
+
+  /** Reads when it resolves. With a `retrier`, failed attempts are repeated until the lane is closed. */
+  start(retrier?: StartRetrier): Promise<void> {
+    this.#markStarted();
+    // A held group member would block its partitions. Only a lane that would otherwise miss messages subscribes, paused.
+    if (this.#isHeld && this.spec.mode.kind === 'group' && this.spec.from === 'earliest') {
+      this.#deferredStart = () => this.start(retrier);
+      return Promise.resolve();
+    }
+    this.#starting ??= retrier === undefined ? this.#start() : this.#startWithRetries(retrier);
+    return this.#starting;
+  }
+
+  /** Delivers nothing until `ready` is called. Has no effect on a lane that has started. */
+  hold(): void {
+    if (this.#starting === undefined) this.#isHeld = true;
+  }
+
+  /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
+  checkTransactions(): void {
+    const { features, name } = this.deps.engine;
+    if (this.spec.transactional === true && !features.transactions) throw withoutTransactions(this.name, name);
+  }
+
+  async ready(): Promise<void> {
+    this.#release();
+    await this.#started;
+    await this.#starting;
+  }
+
+  /** It could not begin. */
+  fail(error: Error): void {
+    this.#failure ??= error;
+    this.#starting ??= Promise.reject(error);
+    this.#starting.catch(() => {});
+    this.#markStarted();
+  }
+
+  pause(): void {
+    this.#paused = true;
+    this.#subscription?.pause();
+  }
+
+  resume(): void {
+    this.#paused = false;
+    if (!this.#mustPause) this.#subscription?.resume();
+  }
+
+  /** Its group was paused everywhere, or is no more. Its own button stays as it is. */
+  setGroupPaused(isPaused: boolean): void {
+    this.#isGroupPaused = isPaused;
+    if (isPaused) this.#subscription?.pause();
+    else if (!this.#mustPause) this.#subscription?.resume();
+  }
+
+  /** Whether it reads, is paused, and nothing of it runs any more. */
+  get isDrained(): boolean {
+    const status = this.#subscription?.status();
+    return status?.state === 'paused' && status.inFlight === 0 && this.#running.size === 0;
+  }
+
+  /** Whether it is running and has at least one partition. */
+  get isConsuming(): boolean {
+    const status = this.#subscription?.status();
+    return status?.state === 'running' && status.assigned.length > 0;
+  }
+
+  /** Calls `listener` when closing starts. */
+  onClose(listener: () => void): void {
+    this.#closeListeners.push(listener);
+  }
+
+  /** Remembers what runs, so that a drain that waits no longer can abort it. */
+  track(message: DeliveredMessage): void {
+    this.#running.add(message);
+  }
+
+  untrack(message: DeliveredMessage): void {
+    this.#running.delete(message);
+  }
+
+  async close(deadlineMs: number): Promise<void> {
+    if (this.#closed) return;
+    this.#closed = true;
+    for (const listener of this.#closeListeners) listener();
+    this.#retries?.abort();
+    await this.#starting?.catch(() => {});
+    const abort = this.deps.clock.after(deadlineMs, () => {
+      for (const message of this.#running)
+        message.abort(new TrunklineError('CLOSED', `${this.name}: the bus is closing`));
+    });
+    try {
+      // What was aborted at the deadline gets a moment to say so to its caller.
+      const settled = waitAtMost(this.deps.clock, deadlineMs + ABORT_SETTLES_MS, this.settle());
+      await Promise.all([this.#subscription?.close(deadlineMs), settled]);
+    } finally {
+      abort.cancel();
+    }
+  }
+
+  health(): HandlerHealth {
+    const { channel, mode } = this.spec;
+    const status = this.#subscription?.status();
+    const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
+    const failure = this.#failure?.message ?? blocked;
+    const current = this.#isHeld ? 'waiting' : (status?.state ?? this.#stateBeforeSubscribing());
+    const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
+    const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused everywhere' : undefined;
+    const reason = failure ?? status?.reason ?? pausedBy;
+    return {
+      name: this.name,
+      channel,
+      ...(mode.kind === 'group' && { group: mode.group }),
+      state,
+      ...(reason !== undefined && { reason }),
+      inFlight: status?.inFlight ?? 0,
+      stalledMs: status?.stalledMs ?? 0,
+      assigned: status?.assigned ?? [],
+      ...this.counters,
+    };
+  }
+
+  metrics(): HandlerMetrics {
+    return { health: this.health(), outcomes: this.outcomes, lag: () => this.#lag() };
+  }
+
+  async #lag(): Promise<number | undefined> {
+    const { channel, preferred = [], mode } = this.spec;
+    if (mode.kind !== 'group' || this.#subscription === undefined) return undefined;
+    const { engine, clock } = this.deps;
+    let lag: number | undefined;
+    const lookups = Promise.all([channel, ...preferred].map((each) => engine.lag(each, mode.group)));
+    const summed = lookups.then((lags) => (lag = lags.reduce((sum, each) => sum + each, 0)));
+    await waitAtMost(clock, LAG_TIMEOUT_MS, summed);
+    return lag;
+  }
+
+  readonly #onPartitionLost = (channel: string, partition: number): void => {
+    for (const message of this.#running) {
+      if (message.partition !== partition || message.channel !== channel) continue;
+      const detail = `${this.name}: ${channel}/${partition} has moved, and its offset ${message.offset} is handled anew there`;
+      message.abort(new TrunklineError('ABORTED', detail));
+    }
+  };
+
+  get #mustPause(): boolean {
+    return this.#paused || this.#isGroupPaused || this.#isHeld;
+  }
+
+  #release(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    if (!this.#mustPause && !this.#closed) this.#subscription?.resume();
+    this.#deferredStart?.().catch(() => {}); // `ready` reports it.
+  }
+
+  #stateBeforeSubscribing(): 'waiting' | 'starting' {
+    return this.#starting === undefined ? 'waiting' : 'starting';
+  }
+
+  async #startWithRetries(retrier: StartRetrier): Promise<void> {
+    this.#retries = new AbortController();
+    try {
+      await retrier.run(() => this.#start(), this.#retries.signal);
+    } catch (reason) {
+      if (!this.#closed) throw reason;
+    }
+  }
+
+  async #start(): Promise<void> {
+    if (this.#closed) return;
+    const { channel, preferred = [], mode, order, concurrency, from, channels, transactional = false } = this.spec;
+    const { isRedelivered = false, isWork = false } = this.spec;
+    const redelivery = isRedelivered && { lost: this.#onPartitionLost, countsDeaths: mode.kind === 'group', isWork };
+    try {
+      await this.spec.prepare?.();
+      await this.deps.channels.create(channels);
+      const paused = this.#mustPause;
+      const { engine } = this.deps;
+      this.checkTransactions();
+      const base = {
+        channels: [channel, ...preferred],
+        preferred,
+        mode,
+        order,
+        concurrency,
+        from,
+        paused,
+        ...redelivery,
+        ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
+      };
+      const options = transactional ? { ...base, transactional } : base;
+      this.#subscription = await engine.subscribe(options, this.deliver);
+      if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
+      this.#failure = undefined;
+      if (this.#mustPause) this.#subscription.pause();
+      else if (paused) this.#subscription.resume();
+    } catch (reason) {
+      this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      throw this.#failure;
+    }
+  }
+}
+
+function withoutTransactions(name: string, engine: string): TrunklineError {
+  const detail = `${name}: the engine ${engine}, or its broker, has no transactions, which transactional: true needs`;
+  return new TrunklineError('UNSUPPORTED', `${detail}; run it on Apache Kafka, or say idempotent instead`);
+}

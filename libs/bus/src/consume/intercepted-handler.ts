@@ -1,0 +1,34 @@
+import { type Exchange, type Interceptor, type Next, compose } from '../core/interceptor.js';
+import { type Message, DeliveredMessage } from '../core/message.js';
+import type { HandledBy } from '../core/observer.js';
+
+/** Any handler, of single messages or of batches; what it takes is checked where it is registered. */
+export type Handler = (payload: never, message: never) => unknown;
+
+/** A handler inside its interceptors. */
+export type Handle = (payload: unknown, message: Message) => unknown;
+
+/** The handler inside its interceptors, as one function. */
+export function withInterceptors(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
+  const run = handler as Handle;
+  if (interceptors.length === 0) return run;
+  const first = compose<Next>(interceptors, async ({ payload, message, signal }) => {
+    const same = !(message instanceof DeliveredMessage) || message.signal === signal;
+    return await run(payload, same ? message : message.withSignal(signal));
+  });
+  return (payload, message) => first(exchangeOf(by, payload, message));
+}
+
+/** What interceptors see. The signal is made only when somebody asks for it. */
+function exchangeOf({ kind, channel, group }: HandledBy, payload: unknown, message: Message): Exchange {
+  return {
+    kind,
+    channel,
+    group,
+    payload,
+    message,
+    get signal() {
+      return message.signal;
+    },
+  };
+}

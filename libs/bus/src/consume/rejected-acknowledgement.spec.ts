@@ -1,0 +1,39 @@
+import { describe, expect, it } from '@jest/globals';
+import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
+import { VirtualClock, nodeRandom } from '@trunkline/platform';
+import { Bus } from '../bus.js';
+import { text } from '../core/codec.js';
+import { queue } from '../core/contract.js';
+import type { Engine } from '../core/engine.js';
+
+const Jobs = queue('jobs', text());
+/** More than attempts, and than processes that may die with a job. */
+const REFUSALS = 8;
+
+/** Its handler is through, and the engine could not commit that: a broker was away. */
+function refusing(engine: Engine, refusals: number): void {
+  const subscribe = engine.subscribe.bind(engine);
+  let left = refusals;
+  engine.subscribe = (options, deliver) =>
+    subscribe(options, async (delivery) => {
+      await deliver(delivery);
+      if (delivery.channel === Jobs.name && left-- > 0) throw new Error('the commit failed');
+    });
+}
+
+describe('a job whose acknowledgement the engine refuses', () => {
+  it('is delivered again, and is no dead letter however often that happens', async () => {
+    const [clock, store] = [new VirtualClock(), new MemoryStore()];
+    const engine = new MemoryEngine({ store, clock });
+    refusing(engine, REFUSALS);
+    const bus = new Bus({ service: 'worker', engine, clock, random: nodeRandom });
+    const attempts: number[] = [];
+    bus.work(Jobs, (_, { attempt }) => void attempts.push(attempt));
+    await bus.start();
+    await bus.enqueue(Jobs, 'a');
+    await clock.pass(120_000);
+    expect(attempts).toEqual(Array.from({ length: REFUSALS + 1 }, (_, at) => at + 1));
+    expect(store.partitionsOf('jobs.workers.dead')[0]?.endOffset).toBe(0);
+    await bus.close();
+  });
+});

@@ -1,0 +1,148 @@
+import { channelsOf, highChannel } from '../core/channels.js';
+import type { Codec } from '../core/codec.js';
+import type { Contract } from '../core/contract.js';
+import type { DeliveryOrder, RatePlace, SubscriptionMode } from '../core/engine.js';
+import { TrunklineError, unsupportedFeature } from '../core/error.js';
+import type { BatchHandler, Batched, RateLimit, WorkOptions } from '../core/handler-options.js';
+import type { HandlerKind, Interceptor } from '../core/interceptor.js';
+import type { HandledBy } from '../core/observer.js';
+import type { RetryPolicy } from '../core/retry.js';
+import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
+import { BatchCollector } from './batches.js';
+import { type DeadLetterDependencies, DeadLetterWriter } from './dead-letter-writer.js';
+import { type PipelineDependencies, DeliveryPipeline } from './delivery-pipeline.js';
+import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
+import { idempotent } from './idempotent.js';
+import type { Handler } from './intercepted-handler.js';
+import { MemoryDedupeStore } from './memory-dedupe-store.js';
+import { RateLimiter } from './rate-limiter.js';
+
+/** What the lanes of subscribers and workers have in common. */
+export interface ConsumerDefinition {
+  readonly kind: HandlerKind;
+  readonly contract: Contract;
+  readonly codec: Codec<unknown, never>;
+  readonly tombstones: boolean;
+  readonly mode: SubscriptionMode;
+  /** `<name>.<group>`: the dead letters' channel is this and `.dead`. */
+  readonly group: string;
+  readonly retry: RetryPolicy;
+  readonly handler: Handler;
+  readonly options: WorkOptions & Partial<Batched>;
+  /** What must be done before it reads. */
+  readonly prepare?: () => Promise<void> | void;
+}
+
+export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
+
+/** A lane whose messages are retried and dead-lettered. */
+export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
+  const { kind, contract, codec, tombstones, mode, group, retry, options } = spec;
+  const name = `${kind} ${contract.name}`;
+  const defaultOrder = deps.engine.features.orderedByKey ? 'key' : 'none';
+  const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
+  if (options.transactional === true) checkTransactional(name, order, spec);
+  if (order === 'key' && !deps.engine.features.orderedByKey)
+    throw unsupportedFeature(deps.engine, name, `order: 'key'`, 'orderedByKey');
+  if (options.from === 'earliest' && !deps.engine.features.replay)
+    throw unsupportedFeature(deps.engine, name, `from: 'earliest'`, 'replay');
+  const deadLetters = new DeadLetterWriter(deps, group);
+  const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];
+  const channel = contract.name;
+  const by = { kind, channel, group: mode.kind === 'group' ? group : undefined };
+  const { handler, concurrency } = singleMessageHandler(deps, name, by, spec);
+  const rate = createRateLimiter(deps, name, group, options.rate);
+  const pipelineOptions = { by, codec, tombstones, retry, interceptors, handler, deadLetters, rate };
+  const pipeline = new DeliveryPipeline(deps, pipelineOptions);
+  const hasPriorities = contract.kind === 'queue' && contract.priorities;
+  const consumer: HandlerConsumer = new HandlerConsumer(
+    deps,
+    {
+      name,
+      channel,
+      mode,
+      order,
+      concurrency,
+      ...(hasPriorities && { preferred: [highChannel(channel)] }),
+      from: options.from ?? 'earliest',
+      transactional: options.transactional ?? false,
+      isRedelivered: true,
+      isWork: contract.kind === 'queue',
+      channels: [...channelsOf(contract), { channel: deadLetters.channel, partitions: 1 }],
+      ...(spec.prepare !== undefined && { prepare: spec.prepare }),
+    },
+    (delivery) => pipeline.deliver(delivery, consumer),
+  );
+  return consumer;
+}
+
+function createRateLimiter(
+  deps: RetryingConsumerDependencies,
+  handlerName: string,
+  group: string,
+  limit: RateLimit | undefined,
+): RateLimiter | undefined {
+  if (limit === undefined) return undefined;
+  const { engine, clock, logger } = deps;
+  const { count, perMs } = limit;
+  if (limit.global === true) {
+    if (!engine.features.globalRates || engine.takePlace === undefined)
+      throw unsupportedFeature(deps.engine, handlerName, 'rate: { global: true }', 'globalRates');
+    const takePlace = engine.takePlace.bind(engine);
+    return new RateLimiter(limit, {
+      handlerName,
+      clock,
+      logger,
+      acquire: (name) => takePlace({ group, name, count, perMs }),
+    });
+  }
+  const limiter = new SlidingWindowRates();
+  const take = (name: string): RatePlace => limiter.take({ group, name, count, perMs }, clock.monotonicMs());
+  return new RateLimiter(limit, { handlerName, clock, logger, acquire: take });
+}
+
+function checkTransactional(name: string, order: DeliveryOrder, { mode, options }: ConsumerDefinition): void {
+  const problem =
+    mode.kind !== 'group'
+      ? 'broadcast remembers nothing; leave one of the two out'
+      : order !== 'partition'
+        ? `a position cannot pass messages that are not handled; leave order: '${order}' out`
+        : options.batch !== undefined
+          ? 'each message has a transaction of its own; leave batch out'
+          : undefined;
+  if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true: ${problem}`);
+}
+
+/** A handler of single messages, and how many of them run at once. A batch is one handler that has several. */
+function singleMessageHandler(
+  deps: RetryingConsumerDependencies,
+  name: string,
+  by: HandledBy,
+  { handler, options }: ConsumerDefinition,
+): { readonly handler: Handler; readonly concurrency: number } {
+  const { batch, concurrency } = options;
+  if (batch === undefined) return { handler, concurrency: concurrency ?? deps.limits.concurrency };
+  const batches = new BatchCollector(name, batch, observed(deps, by, handler as BatchHandler<never>), deps.clock);
+  return { handler: (payload, message) => batches.add(payload, message), concurrency: (concurrency ?? 1) * batch.size };
+}
+
+function observed(
+  { observer }: PipelineDependencies,
+  by: HandledBy,
+  handler: BatchHandler<never>,
+): BatchHandler<never> {
+  if (observer === undefined) return handler;
+  return (payloads, messages) => observer.batch(by, messages, async () => await handler(payloads, messages));
+}
+
+function dedupeInterceptors(
+  deps: RetryingConsumerDependencies,
+  name: string,
+  { idempotent: options }: WorkOptions,
+): Interceptor[] {
+  if (options === undefined) return [];
+  if (!(options.ttlMs >= 1))
+    throw new TrunklineError('MISUSE', `${name}: idempotent.ttlMs is ${options.ttlMs}; give 1 or more`);
+  const store = options.store ?? new MemoryDedupeStore(deps.clock);
+  return [idempotent({ ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) })];
+}

@@ -1,0 +1,130 @@
+import { type Contract, isCall } from './contract.js';
+import type { ChannelSpec, Engine } from './engine.js';
+import { TrunklineError } from './error.js';
+
+/** Knows which channels exist, and which contract each name stands for in this process. */
+export class Channels {
+  readonly #contracts = new Map<string, Contract>();
+  readonly #ready = new Set<string>();
+  readonly #creating = new Map<string, Promise<void>>();
+
+  constructor(readonly engine: Engine) {}
+
+  /** Throws `MISUSE` when the name stands for something else already. */
+  claim(contract: Contract): void {
+    const known = this.#contracts.get(contract.name);
+    if (known === contract) return;
+    if (known === undefined) {
+      this.#contracts.set(contract.name, contract);
+      return;
+    }
+    const difference = differenceBetween(known, contract);
+    if (difference === undefined) return;
+    throw new TrunklineError('MISUSE', `${contract.name}: ${difference}; use one contract value, or another name`);
+  }
+
+  contractOf(name: string): Contract | undefined {
+    return this.#contracts.get(name);
+  }
+
+  /** Those that were claimed so far. */
+  get contracts(): readonly Contract[] {
+    return [...this.#contracts.values()];
+  }
+
+  /** Makes the channels of a contract when they are missing; undefined when that was done already. */
+  ready(contract: Contract): Promise<void> | undefined {
+    return this.#ready.has(contract.name) ? undefined : this.create(channelsOf(contract));
+  }
+
+  /** Makes channels when they are missing; those that were made once are not asked for again. */
+  async create(specs: readonly ChannelSpec[]): Promise<void> {
+    const missing = specs.filter(({ channel }) => !this.#ready.has(channel) && !this.#creating.has(channel));
+    if (missing.length > 0) {
+      const creating = this.#create(missing);
+      for (const { channel } of missing) this.#creating.set(channel, creating);
+    }
+    await Promise.all(specs.flatMap(({ channel }) => this.#creating.get(channel) ?? []));
+  }
+
+  async #create(specs: readonly ChannelSpec[]): Promise<void> {
+    try {
+      await this.engine.ensure(specs);
+      for (const { channel } of specs) this.#ready.add(channel);
+    } finally {
+      for (const { channel } of specs) this.#creating.delete(channel);
+    }
+  }
+}
+
+/** Requests are worth nothing once their callers gave up. */
+const REQUEST_RETENTION_MS = 3_600_000;
+
+/**
+ * The channels of a contract, as they are made when they are missing. Those of calls are flushed by the operating system:
+ * a request that a power cut took is a timeout to its caller.
+ */
+export function channelsOf(contract: Contract): readonly ChannelSpec[] {
+  const { name, partitions, retentionMs, kind } = contract;
+  const isCallChannel = isCall(contract);
+  const effectiveRetentionMs = retentionMs ?? (isCallChannel ? REQUEST_RETENTION_MS : undefined);
+  const primary: ChannelSpec = {
+    channel: name,
+    ...(partitions !== undefined && { partitions }),
+    ...(effectiveRetentionMs !== undefined && { retentionMs: effectiveRetentionMs }),
+    ...(kind === 'topic' && contract.compact && { compact: true }),
+    ...(kind === 'queue' && { isWork: true }),
+    flush: isCallChannel ? 'os' : 'default',
+  };
+  if (kind === 'queue' && contract.priorities) return [primary, { ...primary, channel: highChannel(name) }];
+  if (!isCallChannel) return [primary];
+  const control = {
+    channel: controlChannel(name),
+    partitions: 1,
+    retentionMs: REQUEST_RETENTION_MS,
+    flush: 'os' as const,
+    isInternal: true,
+  };
+  return [primary, control];
+}
+
+/** Where the urgent jobs of a queue wait. */
+export function highChannel(queue: string): string {
+  return `${queue}.high`;
+}
+
+/** Where a call's responders listen for callers that gave up. Used only then: the normal path costs no message more. */
+export function controlChannel(call: string): string {
+  return `${call}.control`;
+}
+
+const KIND_NAMES = {
+  topic: 'a topic',
+  queue: 'a queue',
+  call: 'a call',
+  stream: 'a call with a stream',
+  upload: 'a call with an upload',
+} as const;
+
+function differenceBetween(known: Contract, other: Contract): string | undefined {
+  if (known.kind !== other.kind) {
+    return `is ${KIND_NAMES[known.kind]} in one place and ${KIND_NAMES[other.kind]} in another`;
+  }
+  const before = contentTypes(known);
+  const after = contentTypes(other);
+  return before === after ? undefined : `carries ${before} in one place and ${after} in another`;
+}
+
+function contentTypes(contract: Contract): string {
+  switch (contract.kind) {
+    case 'topic':
+    case 'queue':
+      return contract.codec.contentType;
+    case 'call':
+      return `${contract.request.contentType} -> ${contract.reply.contentType}`;
+    case 'stream':
+      return `${contract.request.contentType} -> ${contract.item.contentType}`;
+    case 'upload':
+      return `${contract.request.contentType}, ${contract.part.contentType} -> ${contract.reply.contentType}`;
+  }
+}

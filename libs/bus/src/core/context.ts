@@ -1,0 +1,57 @@
+import { type Clock, type Logger, type Random, silentLogger } from '@trunkline/kernel';
+import type { BusOptions } from './bus-options.js';
+import type { ClaimCheck } from './claims.js';
+import { channelName } from './contract.js';
+import type { Engine } from './engine.js';
+import { TrunklineError } from './error.js';
+import type { Interceptor, SendInterceptor } from './interceptor.js';
+import { type BusLimits, resolveLimits } from './limits.js';
+import type { BusObserver } from './observer.js';
+import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './retry.js';
+
+/** The ports and validated settings of one bus. Each component picks the ones that it uses. */
+export interface BusContext {
+  readonly service: string;
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly limits: BusLimits;
+  readonly claims: ClaimCheck | undefined;
+  readonly interceptors: readonly Interceptor[];
+  readonly sendInterceptors: readonly SendInterceptor[];
+  readonly observer: BusObserver | undefined;
+  readonly retry: RetryPolicy;
+  /** The prefix of every id that `uniqueId` returns. */
+  readonly idPrefix: string;
+  /** Returns an id that is unique across processes. */
+  readonly uniqueId: () => string;
+}
+
+/** Validates the options and applies their defaults. Throws `MISUSE` for an invalid name, limit or retry policy. */
+export function createContext(options: BusOptions): BusContext {
+  const { engine, clock, random } = options;
+  const idPrefix = `${random.uuid()}.`;
+  let ids = 0;
+  return {
+    service: channelName(`service "${options.service}"`, options.service),
+    engine,
+    clock,
+    random,
+    logger: options.logger ?? silentLogger,
+    limits: resolveLimits(options.limits, engine),
+    claims: options.claims,
+    interceptors: options.interceptors ?? [],
+    sendInterceptors: options.sendInterceptors ?? [],
+    observer: options.observer,
+    retry: retryPolicy(options.retry, DEFAULT_RETRY, 'bus options'),
+    idPrefix,
+    uniqueId: () => idPrefix + String(ids++),
+  };
+}
+
+/** Throws `MISUSE` for anything but a boolean: the string "false" from an environment variable would be truthy. */
+export function booleanOption(name: string, value: unknown = false): boolean {
+  if (typeof value === 'boolean') return value;
+  throw new TrunklineError('MISUSE', `${name} must be true or false, got ${JSON.stringify(value)}`);
+}

@@ -1,0 +1,177 @@
+import { describe, expect, it } from '@jest/globals';
+import { ManualClock } from '@trunkline/testing';
+import fc from 'fast-check';
+import { RedeliverAfter } from '../core/engine-errors.js';
+import type { Delivery } from '../core/engine.js';
+import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
+import type { Progress } from './progress.js';
+
+/** A process that reads one partition. The log and the clock outlive it. */
+class Reader {
+  readonly running = new Map<number, { readonly delivery: Delivery; readonly settle: (failure?: Error) => void }>();
+  readonly told: string[] = [];
+  readonly partition: AssignedPartition;
+  readonly #dispatcher: PartitionDispatcher;
+
+  constructor(
+    readonly clock: ManualClock,
+    position = 0,
+    known?: Progress,
+    options: Partial<DispatcherOptions> = {},
+  ) {
+    this.#dispatcher = new PartitionDispatcher({
+      order: 'none',
+      concurrency: 10,
+      clock,
+      deliver: (delivery) =>
+        new Promise((resolve, reject) => {
+          const settle = (failure?: Error): void => {
+            this.running.delete(delivery.offset);
+            if (failure === undefined) resolve();
+            else reject(failure);
+          };
+          this.running.set(delivery.offset, { delivery, settle });
+        }),
+      events: {
+        full: () => void this.told.push('full'),
+        moved: ({ position: at }) => void this.told.push(`moved to ${at}`),
+        progressed: () => void this.told.push('progressed'),
+      },
+      ...options,
+    });
+    this.partition = this.#dispatcher.assign('c', 0, position, known);
+  }
+
+  get offsets(): readonly number[] {
+    return [...this.running.keys()];
+  }
+
+  offer(...offsets: readonly number[]): void {
+    for (const offset of offsets) {
+      const [key, value, headers] = [null, new Uint8Array(1), new Map<string, Uint8Array>()];
+      this.partition.offer({ channel: 'c', partition: 0, offset, key, value, headers, timestampMs: 0, attempt: 1 });
+    }
+  }
+
+  async end(offset: number, failure?: Error): Promise<void> {
+    this.running.get(offset)!.settle(failure);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  /** In order, as far as that goes: what runs does not finish. */
+  async restart(): Promise<Reader> {
+    const released = this.partition.release(0);
+    this.clock.advance(0);
+    const position = await released;
+    return new Reader(this.clock, position, this.partition.progress);
+  }
+}
+
+describe('whoever has a partition next', () => {
+  it('repeats nothing that was finished behind an unfinished message', async () => {
+    const first = new Reader(new ManualClock());
+    first.offer(0, 1, 2, 4, 5);
+    for (const offset of [1, 2, 5]) await first.end(offset);
+    expect(first.partition.progress).toEqual({
+      finished: [
+        { from: 1, until: 4 },
+        { from: 5, until: 6 },
+      ],
+      retries: [],
+    });
+    expect(first.told).toEqual(['progressed', 'progressed', 'progressed']);
+    const second = await first.restart();
+    second.offer(0, 1, 2, 4);
+    expect(second.offsets).toEqual([0, 4]);
+    expect(second.partition.progress).toEqual(first.partition.progress); // Also what it has not read yet.
+    second.offer(5, 6);
+    expect(second.offsets).toEqual([0, 4, 6]);
+    await second.end(0);
+    expect(second.told).toEqual(['moved to 4']);
+  });
+
+  it('goes on with the attempt, the pause and the failures', async () => {
+    const clock = new ManualClock();
+    const first = new Reader(clock);
+    first.offer(0, 1);
+    const failures = { count: 1, firstMs: 7 };
+    await first.end(0, new RedeliverAfter(5_000, { failures }));
+    clock.advance(2_000);
+    const second = await first.restart();
+    second.offer(0, 1);
+    expect(second.offsets).toEqual([1]);
+    clock.advance(2_999);
+    expect(second.offsets).toEqual([1]);
+    clock.advance(1);
+    expect(second.running.get(0)?.delivery).toMatchObject({ attempt: 2, failures });
+    const third = await second.restart();
+    third.offer(0);
+    expect(third.running.get(0)?.delivery.attempt).toBe(2); // It was not through.
+  });
+
+  it('hears of what failed while the partition was let go, and not of what had to stop for that', async () => {
+    const clock = new ManualClock();
+    const first = new Reader(clock);
+    first.offer(0, 1);
+    const released = first.partition.release(1_000);
+    await first.end(0, new RedeliverAfter(100));
+    await first.end(1, new Error('stopped'));
+    await released;
+    expect(first.partition.progress.retries).toEqual([{ offset: 0, attempt: 2, dueMs: clock.nowMs() + 100 }]);
+  });
+});
+
+it('messages that are finished hold up their partition only when there are very many', async () => {
+  const reader = new Reader(new ManualClock(), 0, undefined, { lookAheadMax: 5, lookAheadSpanMax: 50 });
+  for (let offset = 0; offset < 49; offset++) {
+    reader.offer(offset);
+    if (offset > 0) await reader.end(offset);
+  }
+  expect(reader.partition.full).toBe(false);
+  reader.offer(49);
+  expect(reader.partition.full).toBe(true);
+  await reader.end(0);
+  expect(reader.partition.full).toBe(false);
+});
+
+type Step = { readonly what: 'finish' | 'fail' | 'read' | 'restart'; readonly which: number };
+const step: fc.Arbitrary<Step> = fc.record({
+  what: fc.constantFrom('finish', 'finish', 'finish', 'fail', 'read', 'restart'),
+  which: fc.nat(9),
+});
+
+it('whatever finishes in whatever order, over restarts every message is finished once, and none is skipped', async () => {
+  const run = async (gaps: readonly number[], steps: readonly Step[]): Promise<void> => {
+    let end = 0;
+    const log = gaps.map((gap) => (end += 1 + gap) - 1);
+    const attempts = new Map(log.map((offset) => [offset, 1]));
+    let reader = new Reader(new ManualClock());
+    let read = 0;
+    const settle = async (which: number, isFinished: boolean): Promise<void> => {
+      const offset = reader.offsets[which % reader.running.size];
+      if (offset === undefined) return;
+      expect(reader.running.get(offset)?.delivery.attempt).toBe(attempts.get(offset)); // Never one that is finished.
+      if (isFinished) attempts.delete(offset);
+      else attempts.set(offset, attempts.get(offset)! + 1);
+      await reader.end(offset, isFinished ? undefined : new RedeliverAfter(10));
+    };
+    for (const { what, which } of steps) {
+      if (what === 'read') reader.offer(...log.slice(read, (read += which)));
+      else if (what === 'restart') {
+        reader = await reader.restart();
+        const { position } = reader.partition;
+        read = log.filter((offset) => offset < position).length;
+      } else await settle(which, what === 'finish');
+      expect(reader.partition.position).toBeLessThanOrEqual(Math.min(...attempts.keys()));
+    }
+    reader.offer(...log.slice(read));
+    while (attempts.size > 0) {
+      reader.clock.advance(10);
+      expect(reader.running.size).toBeGreaterThan(0);
+      await settle(0, true);
+    }
+    expect(reader.partition.position).toBe(end);
+  };
+  const gaps = fc.array(fc.nat(2), { minLength: 1, maxLength: 30 });
+  await fc.assert(fc.asyncProperty(gaps, fc.array(step, { maxLength: 80 }), run), { numRuns: 200 });
+});

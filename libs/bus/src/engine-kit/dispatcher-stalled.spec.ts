@@ -1,0 +1,95 @@
+import { describe, expect, it } from '@jest/globals';
+import { VirtualClock } from '@trunkline/platform';
+import { RedeliverAfter } from '../core/engine-errors.js';
+import type { Delivery } from '../core/engine.js';
+import { type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
+
+const delivery = (offset: number, key: string | null): Delivery => ({
+  channel: 'c',
+  partition: 0,
+  offset,
+  key: key === null ? null : new TextEncoder().encode(key),
+  value: new Uint8Array(1),
+  headers: new Map(),
+  timestampMs: 0,
+  attempt: 1,
+});
+
+function setUp(options: Partial<DispatcherOptions>) {
+  const clock = new VirtualClock();
+  const running = new Map<number, (outcome?: Error) => void>();
+  const deliver = ({ offset }: Delivery): Promise<void> =>
+    new Promise((resolve, reject) => {
+      running.set(offset, (failure) => (failure === undefined ? resolve() : reject(failure)));
+    });
+  const dispatcher = new PartitionDispatcher({ order: 'key', concurrency: 2, clock, deliver, ...options });
+  const partition = dispatcher.assign('c', 0, 0);
+  const end = async (offset: number, failure?: Error): Promise<void> => {
+    running.get(offset)?.(failure);
+    await new Promise((resolve) => setImmediate(resolve));
+  };
+  return { clock, dispatcher, partition, end };
+}
+
+describe('a dispatcher says for how long a message has kept others waiting', () => {
+  it('with its key, or for its place', async () => {
+    const { clock, dispatcher, partition, end } = setUp({});
+    partition.offer(delivery(0, 'a'));
+    await clock.pass(1_000);
+    expect(dispatcher.stalledMs).toBe(0); // It is alone.
+    partition.offer(delivery(1, 'a'));
+    expect(dispatcher.stalledMs).toBe(1_000);
+    await end(0);
+    expect(dispatcher.stalledMs).toBe(0);
+    partition.offer(delivery(2, 'b'));
+    await clock.pass(500);
+    expect(dispatcher.stalledMs).toBe(0); // Two run, and nobody waits.
+    partition.offer(delivery(3, 'c'));
+    expect(dispatcher.stalledMs).toBe(500);
+    await end(1, new RedeliverAfter(10_000));
+    await clock.pass(200);
+    expect(dispatcher.stalledMs).toBe(0); // A pause is no standstill.
+  });
+
+  it('in its partition, when no more is read before it is finished', async () => {
+    const { clock, dispatcher, partition, end } = setUp({ order: 'none', concurrency: 4, lookAheadSpanMax: 3 });
+    for (let offset = 0; offset < 3; offset++) partition.offer(delivery(offset, null));
+    await end(1);
+    await end(2);
+    await clock.pass(700);
+    expect([partition.full, dispatcher.stalledMs]).toEqual([true, 700]);
+  });
+
+  it('in its partition, when no more is read before another attempt', async () => {
+    const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 3 });
+    for (let offset = 0; offset < 3; offset++) partition.offer(delivery(offset, 'a'));
+    await clock.pass(100);
+    await end(0, new RedeliverAfter(60_000));
+    await clock.pass(700);
+    expect([partition.full, dispatcher.stalledMs]).toEqual([true, 800]);
+    await clock.pass(60_000);
+    await end(0, new RedeliverAfter(60_000)); // In vain: they wait on.
+    expect(dispatcher.stalledMs).toBe(60_800);
+    await clock.pass(60_000);
+    await end(0);
+    expect([partition.full, dispatcher.stalledMs]).toEqual([true, 0]);
+  });
+
+  it('in one partition, though there is enough to do in another', async () => {
+    const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 2 });
+    for (let offset = 0; offset < 2; offset++) partition.offer(delivery(offset, 'a'));
+    await end(0, new RedeliverAfter(60_000));
+    await clock.pass(700);
+    const other = dispatcher.assign('c', 1, 0);
+    for (let offset = 10; offset < 20; offset++) other.offer(delivery(offset, null));
+    expect(dispatcher.stalledMs).toBe(700);
+  });
+
+  it('and not while messages wait for their turn at a rate', async () => {
+    const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 2 });
+    for (let offset = 0; offset < 2; offset++) partition.offer(delivery(offset, 'a'));
+    await end(0, new RedeliverAfter(1, { until: (again) => clock.after(60_000, again) }));
+    await clock.pass(700);
+    expect([partition.full, dispatcher.stalledMs]).toEqual([true, 0]);
+  });
+});

@@ -1,0 +1,26 @@
+import { PublishFailed } from '../core/engine-errors.js';
+import type { TrunklineError } from '../core/error.js';
+
+/** One call of an engine's `publish`: settles when each of its messages has. */
+export class PublishCall {
+  readonly settled: Promise<void>;
+  #resolve: () => void = () => {};
+  #reject: (reason: Error) => void = () => {};
+  #failed: Map<number, TrunklineError> | undefined;
+
+  constructor(private remaining: number) {
+    this.settled = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    if (remaining === 0) this.#resolve();
+  }
+
+  done(index: number, error?: TrunklineError): void {
+    if (error !== undefined) (this.#failed ??= new Map()).set(index, error);
+    this.remaining -= 1;
+    if (this.remaining > 0) return;
+    if (this.#failed === undefined) this.#resolve();
+    else this.#reject(new PublishFailed(this.#failed));
+  }
+}

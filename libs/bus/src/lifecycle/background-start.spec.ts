@@ -1,0 +1,147 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { MemoryEngine } from '@trunkline/engine-memory';
+import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import type { Bus } from '../bus.js';
+import { json } from '../core/codec.js';
+import { call, queue } from '../core/contract.js';
+import { type ErrorCode, TrunklineError } from '../core/error.js';
+import type { LimitOptions } from '../core/limits.js';
+
+const Jobs = queue('jobs', json<number>());
+const Double = call('double', { request: json<number>(), reply: json<number>() });
+
+/** An engine whose steps fail while they are listed in `failing`. */
+class FlakyEngine extends MemoryEngine {
+  readonly canRetryStart = true;
+  readonly failing = new Set(['start']);
+  code: ErrorCode = 'ENGINE_UNAVAILABLE';
+
+  override async start() {
+    this.#step('start');
+    await super.start();
+  }
+
+  override async ensure(...given: Parameters<MemoryEngine['ensure']>) {
+    this.#step('ensure');
+    await super.ensure(...given);
+  }
+
+  override async subscribe(...given: Parameters<MemoryEngine['subscribe']>) {
+    this.#step(given[0].mode.kind);
+    return await super.subscribe(...given);
+  }
+
+  #step(name: string): void {
+    if (this.failing.has(name)) throw new TrunklineError(this.code, `${name} failed`);
+  }
+}
+
+let world: BusWorld;
+let engine: FlakyEngine;
+let logger: RecordingLogger;
+beforeEach(() => {
+  world = new BusWorld();
+  engine = new FlakyEngine({ store: world.store, clock: world.clock });
+  logger = new RecordingLogger();
+});
+afterEach(() => world.close());
+
+const create = (limits: LimitOptions = {}): Bus =>
+  world.bus('shop', { engine, logger, limits, connectInBackground: true });
+
+it.each(['start', 'ensure', 'broadcast', 'history', 'group'])('is down while %s fails, then recovers', async (step) => {
+  engine.failing.clear();
+  engine.failing.add(step);
+  const bus = create();
+  bus.respond(Double, (n) => 2 * n);
+  await bus.start();
+  await world.pass(90_000);
+  expect(bus.health()).toMatchObject({
+    status: 'down',
+    state: 'starting',
+    reason: expect.stringContaining(`${step} failed`),
+  });
+  expect(logger.messages('warn')).toHaveLength(2);
+
+  engine.failing.clear();
+  await world.pass(5_000);
+  expect(bus.health()).toMatchObject({ status: 'up', lanes: [{ state: 'running' }] });
+  expect(bus.health()).not.toHaveProperty('reason');
+  expect(logger.messages('info')).toEqual(['Connected to the memory engine']);
+  expect(await bus.request(Double, 2)).toBe(4);
+});
+
+it('holds sends in order, and never sends one that it has rejected', async () => {
+  const bus = create({ connectWaitMs: 20_000 });
+  const seen: number[] = [];
+  bus.work(Jobs, (n) => void seen.push(n));
+  await bus.start();
+  const early = Promise.allSettled([bus.enqueue(Jobs, 0, { key: 'k' })]);
+  await world.pass(20_000);
+  const reason = { code: 'ENGINE_UNAVAILABLE', message: expect.stringMatching(/jobs: not sent .*start failed/) };
+  expect(await early).toMatchObject([{ reason }]);
+
+  const held = Promise.all([1, 2, 3].map((n) => bus.enqueue(Jobs, n, { key: 'k' })));
+  engine.failing.clear();
+  await world.pass(5_000);
+  await held;
+  expect(seen).toEqual([1, 2, 3]);
+});
+
+it('ends a wait at the timeout of a request, at its signal, at the limit and on close', async () => {
+  const bus = create({ maxPendingSends: 3 });
+  await bus.start();
+  const abort = new AbortController();
+  const sends = Promise.allSettled([
+    bus.request(Double, 1, { timeoutMs: 100 }),
+    bus.request(Double, 1, { signal: abort.signal }),
+    bus.enqueue(Jobs, 1),
+    bus.enqueue(Jobs, 2),
+  ]);
+  abort.abort();
+  await world.pass(100);
+  await bus.close();
+  const codes = ['ENGINE_UNAVAILABLE', 'ABORTED', 'CLOSED', 'OVERLOADED'];
+  expect(await sends).toMatchObject(codes.map((code) => ({ reason: { code } })));
+});
+
+it.each(['start', 'group'])('closes without waiting while %s fails', async (step) => {
+  engine.failing.clear();
+  engine.failing.add(step);
+  const bus = create();
+  const lane = bus.work(Jobs, () => {});
+  await bus.start();
+  await world.pass(1_000);
+  await lane.close(10_000); // The clock does not move, so any wait would be endless.
+  await bus.drain(10_000);
+  expect(bus.health().state).toBe('closed');
+  expect(logger.messages('error')).toEqual([]);
+  expect(world.clock.pending).toBe(0);
+});
+
+it('fails start-up for a feature that the engine is known to lack', async () => {
+  const bus = create();
+  bus.work(Jobs, () => {}, { transactional: true });
+  await expect(bus.start()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+});
+
+it('stops at an error that no retry can fix, and reports it', async () => {
+  const bus = create();
+  const lane = bus.work(Jobs, () => {});
+  await bus.start();
+  engine.code = 'UNSUPPORTED';
+  await world.pass(1_000);
+  expect(bus.health()).toMatchObject({
+    status: 'down',
+    state: 'failed',
+    reason: expect.stringContaining('start failed'),
+  });
+  expect(logger.messages('error')).toEqual([expect.stringContaining('will not be retried')]);
+  await expect(lane.ready()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+});
+
+it('starts as usual on an engine that cannot retry its start', async () => {
+  const bus = world.bus('shop', { connectInBackground: true });
+  await bus.start();
+  expect(bus.health().status).toBe('up');
+});

@@ -1,0 +1,30 @@
+import type { Inbox } from '../calls/inbox.js';
+import type { SubscriptionStatus } from '../core/engine.js';
+import type { BusHealth, HandlerHealth } from '../core/health.js';
+
+type Counts = Pick<BusHealth, 'pendingRequests' | 'openStreams' | 'lateReplies'>;
+
+/** A bus is up when it runs, and every part of it reads or was paused on purpose. */
+export function healthOf(
+  state: BusHealth['state'],
+  handlers: readonly { health(): HandlerHealth }[],
+  internal: readonly { status(): Pick<SubscriptionStatus, 'state' | 'reason'> }[],
+  replyInbox: Inbox,
+  counts: Counts,
+  stalledRelays: ReadonlyMap<object, string>,
+): BusHealth {
+  const lanes = handlers.map((handler) => handler.health());
+  const inbox = replyInbox.isOpened ? { ...replyInbox.status(), partition: replyInbox.partition } : undefined;
+  const inactive = internal.map((component) => component.status()).find(isInactive);
+  const [stalled] = stalledRelays.values();
+  const reason = inactive
+    ? `the bus's own channels are ${inactive.state}: ${inactive.reason ?? 'no reason known'}`
+    : stalled;
+  const isStuck = reason !== undefined || lanes.some(isInactive) || (inbox !== undefined && isInactive(inbox));
+  const details = { ...(inbox !== undefined && { inbox }), ...(reason !== undefined && { reason }) };
+  return { status: state === 'running' && !isStuck ? 'up' : 'down', state, lanes, ...details, ...counts };
+}
+
+function isInactive({ state }: Pick<HandlerHealth, 'state'>): boolean {
+  return state !== 'running' && state !== 'paused';
+}

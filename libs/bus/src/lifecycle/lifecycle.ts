@@ -1,0 +1,248 @@
+import type { CancellationListener } from '../calls/cancellation-listener.js';
+import type { Inbox } from '../calls/inbox.js';
+import type { GroupPauses } from '../consume/group-pauses.js';
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import { type Channels, channelsOf } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import { type Contract, isCall } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import type { BusHealth } from '../core/health.js';
+import type { RequestOptions } from '../core/send-options.js';
+import type { RetrierDependencies } from '../core/start-retrier.js';
+import { waitAtMost } from '../core/waiting.js';
+import { engineLogger } from '../engine-kit/engine-logger.js';
+import type { Delays } from '../send/delays/delays.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import type { SendValidator } from '../send/send-validator.js';
+import { BackgroundStart } from './background-start.js';
+
+/** Sends that are in flight get at least this long to be acknowledged, even after the deadline has passed. */
+const SENDS_SETTLE_MS = 5_000;
+
+interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 'service' | 'limits'> {
+  readonly channels: Channels;
+  readonly delays: Delays;
+  readonly batcher: SendBatcher;
+  readonly validator: SendValidator | undefined;
+}
+
+/** The components that start and close with a bus. The bus keeps adding to `lanes` and `declared`. */
+export interface ManagedComponents {
+  readonly consumers: ReadonlyMap<string, HandlerConsumer>;
+  readonly declared: readonly Contract[];
+  readonly cancellations: CancellationListener;
+  readonly pauses: GroupPauses;
+  readonly inbox: Inbox;
+  /** The caller's side of requests and streams. */
+  readonly callers: readonly { idle(): Promise<void>; close(): void }[];
+}
+
+/** Lets a framework run handlers for a shorter time than the bus is connected. */
+export interface HandlerControl {
+  /**
+   * Keeps handlers from consuming until `release`, including those registered later; `start` does not wait for them. A
+   * handler that the application waits for, through `ready()` or a request from this bus, is released early.
+   */
+  hold(): void;
+  /** Resolves when every handler is consuming, and rejects as `start` does. Does not wait with `connectInBackground`. */
+  release(): Promise<void>;
+  /** Closes every handler, waiting at most `deadlineMs` for running ones. Sending and tables keep working. */
+  stop(deadlineMs: number): Promise<void>;
+}
+
+/** The state of a bus. Connects its engine, starts its handlers, and closes them again. */
+export class Lifecycle implements HandlerControl {
+  readonly #deps: LifecycleDependencies;
+  readonly #components: ManagedComponents;
+  readonly #background: BackgroundStart | undefined;
+  #state: BusHealth['state'] = 'new';
+  #connected: Promise<void> | undefined;
+  #started: Promise<void> | undefined;
+  #closed: Promise<void> | undefined;
+  /** Set while handlers are held. */
+  #held: { readonly released: Promise<void>; readonly release: () => void } | undefined;
+
+  constructor(deps: LifecycleDependencies, components: ManagedComponents, connectInBackground: boolean) {
+    this.#deps = deps;
+    this.#components = components;
+    if (connectInBackground && deps.engine.canRetryStart === true) this.#background = new BackgroundStart(deps);
+  }
+
+  get state(): BusHealth['state'] {
+    return this.#state;
+  }
+
+  /** Why a background start has not finished. */
+  get reason(): string | undefined {
+    return this.#state === 'starting' || this.#state === 'failed' ? this.#background?.reason : undefined;
+  }
+
+  start(): Promise<void> {
+    this.#started ??= this.#start();
+    return this.#started;
+  }
+
+  hold(): void {
+    let release = (): void => {};
+    const released = new Promise<void>((resolve) => (release = resolve));
+    this.#held ??= { released, release };
+    for (const consumer of this.#components.consumers.values()) consumer.hold();
+  }
+
+  async release(): Promise<void> {
+    const held = this.#held;
+    if (held === undefined) return;
+    if (this.#deps.engine.negotiatesTransactions !== true) this.#checkTransactions();
+    this.#held = undefined;
+    held.release();
+    const consuming = this.#allReady();
+    if (this.#background === undefined) await consuming;
+    else consuming.catch(() => {}); // The background start reports it.
+  }
+
+  async stop(deadlineMs: number): Promise<void> {
+    const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
+    await Promise.allSettled(handlers.map((consumer) => consumer.close(deadlineMs)));
+  }
+
+  /** Takes on a new handler, and starts it if `start` has already begun. */
+  add(consumer: HandlerConsumer): void {
+    if (this.#held !== undefined) consumer.hold();
+    if (this.#state === 'new') return;
+    this.#startConsumers([consumer], []).catch((reason: unknown) => {
+      consumer.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+      if (this.#closed !== undefined) return;
+      this.#deps.logger.error(`${consumer.name}: does not read`, { error: String(reason) });
+    });
+  }
+
+  close(deadlineMs: number): Promise<void> {
+    this.#closed ??= this.#close(deadlineMs);
+    return this.#closed;
+  }
+
+  /** The promise that a send must wait for, or undefined if it can proceed. Throws `CLOSED` if the bus is not running. */
+  beforeSend(contract: Contract, options: RequestOptions | undefined): Promise<void> | undefined {
+    if (this.#held !== undefined && isCall(contract)) {
+      // Otherwise a start-up hook would wait for a response that can only come after the hook.
+      const responding = this.#components.consumers.get(`respond ${contract.name}`)?.ready();
+      if (responding !== undefined && this.#state === 'running') return responding;
+      responding?.catch(() => {}); // The start reports it.
+    }
+    if (this.#state === 'running' || this.#state === 'draining') return undefined;
+    if (this.#state !== 'starting') throw this.notRunning(contract.name);
+    if (this.#background === undefined) return this.#connected;
+    const timeoutMs = options?.timeoutMs ?? (isCall(contract) ? contract.timeoutMs : Infinity);
+    return this.#background.sends.wait(contract.name, timeoutMs, options?.signal);
+  }
+
+  notRunning(what: string): TrunklineError {
+    const state = this.#state === 'new' ? 'has not started; await bus.start() first' : `is ${this.#state}`;
+    return new TrunklineError('CLOSED', `${what}: the bus of ${this.#deps.service} ${state}`);
+  }
+
+  async #start(): Promise<void> {
+    if (this.#state !== 'new') throw new TrunklineError('CLOSED', `the bus of ${this.#deps.service} is ${this.#state}`);
+    this.#state = 'starting';
+    if (this.#background === undefined) return await this.#connectAndBind();
+    try {
+      if (this.#deps.engine.negotiatesTransactions !== true) this.#checkTransactions();
+    } catch (reason) {
+      this.#state = 'failed';
+      this.#background.watch(Promise.reject(reason));
+      throw reason;
+    }
+    this.#background.watch(this.#connectAndBind());
+  }
+
+  async #connectAndBind(): Promise<void> {
+    const { engine, logger } = this.#deps;
+    const options = { logger: engineLogger(logger), willRetry: this.#background !== undefined };
+    const wasHeld = this.#held !== undefined;
+    try {
+      this.#connected = this.#step(() => engine.start(options));
+      await this.#connected;
+      if (this.#background !== undefined) this.#checkTransactions();
+      this.#background?.sends.open();
+      await this.#startConsumers([...this.#components.consumers.values()], this.#components.declared);
+      if (this.#background !== undefined && wasHeld) {
+        // No caller waits for the held handlers of a background start, so their errors are reported here.
+        await this.#step(async () => await this.#held?.released);
+        await this.#allReady();
+      }
+      if (this.#state === 'starting') this.#state = 'running';
+    } catch (reason) {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      if (this.#state === 'starting') this.#state = 'failed';
+      if (this.#background !== undefined) this.#abandonHandlers(error);
+      throw error;
+    }
+  }
+
+  /**
+   * The process outlives a background start that ended early. `ready()` of the handlers reports the error. After a failure
+   * the bus cannot send, so the handlers that did start leave their messages to other processes.
+   */
+  #abandonHandlers(error: TrunklineError): void {
+    for (const consumer of this.#components.consumers.values()) {
+      if (consumer.health().state === 'waiting') consumer.fail(error);
+      if (this.#state === 'failed') consumer.close(0).catch(() => {});
+    }
+  }
+
+  async #allReady(): Promise<void> {
+    await Promise.all([...this.#components.consumers.values()].map((consumer) => consumer.ready()));
+  }
+
+  #checkTransactions(): void {
+    for (const consumer of this.#components.consumers.values()) consumer.checkTransactions();
+  }
+
+  /** Runs a step of start-up: once, or in the background until it succeeds. */
+  #step(step: () => Promise<void>): Promise<void> {
+    return this.#background === undefined ? step() : this.#background.retrier.run(step);
+  }
+
+  async #startConsumers(consumers: readonly HandlerConsumer[], declared: readonly Contract[]): Promise<void> {
+    await this.#connected;
+    const { cancellations, pauses } = this.#components;
+    const internal = pauses.channelsFor(consumers);
+    const channels = [...declared.flatMap(channelsOf), ...consumers.flatMap(({ spec }) => spec.channels), ...internal];
+    await this.#step(() => this.#deps.channels.create(channels));
+    const controlled = consumers.flatMap(({ spec }) => spec.control ?? []);
+    await Promise.all([this.#step(() => cancellations.listen(controlled)), this.#step(() => pauses.apply(consumers))]);
+    await Promise.all(consumers.map((consumer) => consumer.start(this.#background?.retrier)));
+  }
+
+  async #close(deadlineMs: number): Promise<void> {
+    if (this.#started === undefined) {
+      this.#state = 'closed';
+      return;
+    }
+    if (this.#state !== 'failed') this.#state = 'draining';
+    this.#background?.stop();
+    await this.#started.catch(() => {});
+    await this.#background?.settled;
+    try {
+      await this.#drain(deadlineMs);
+    } finally {
+      await this.#deps.engine.close();
+    }
+    this.#state = 'closed';
+  }
+
+  /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
+  async #drain(deadlineMs: number): Promise<void> {
+    const { clock, delays, batcher, validator } = this.#deps;
+    const { cancellations, pauses, inbox, callers } = this.#components;
+    const consumers = [...this.#components.consumers.values()];
+    const untilMs = clock.monotonicMs() + deadlineMs;
+    const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
+    await Promise.allSettled([...consumers, delays].map((each) => each.close(deadlineMs)));
+    if (validator !== undefined) await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), validator.idle());
+    await waitAtMost(clock, remainingMs(), Promise.all(callers.map((each) => each.idle())));
+    for (const each of callers) each.close();
+    await Promise.allSettled([cancellations, pauses, inbox].map((each) => each.close()));
+    await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), batcher.idle());
+  }
+}

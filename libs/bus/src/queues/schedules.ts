@@ -1,0 +1,133 @@
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import { json } from '../core/codec.js';
+import { type Queue, queue } from '../core/contract.js';
+import { RetryLater } from '../core/error.js';
+import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../core/handler-options.js';
+import { type Message, DeliveredMessage } from '../core/message.js';
+import { errorMessage } from '../core/thrown-value.js';
+import { DELAY_MS_MAX } from '../send/delays/delays.js';
+import type { Sender } from '../send/sender.js';
+import type { Recurrence } from './recurrence.js';
+import { type WatchedSchedule, ScheduleWatchdog } from './schedule-watchdog.js';
+import { type WorkerDependencies, createWorker } from './worker.js';
+
+/** Runs under way and ticks that are left out beside them. */
+const TICK_CONCURRENCY = 8;
+/** A tick that has to wait does so for this much longer each time: its thousand deliveries last for days. */
+const RETRY_STEP_MS = 500;
+const BLOCKER_ID = 'next tick';
+
+interface ScheduleDependencies extends WorkerDependencies {
+  readonly sender: Sender;
+}
+
+/**
+ * A schedule is a queue of ticks, each of which sends the next one, delayed: so it outlives every process, and each tick is
+ * with one worker of the service. A process that starts sends the next tick too, since it cannot know whether there is one;
+ * a worker skips a duplicate tick. A {@link ScheduleWatchdog} replaces ticks that are lost.
+ */
+export class Schedule {
+  readonly #ticks: Queue<ScheduledRun>;
+  /** The newest tick whose successor was sent, or is being sent. */
+  #lastMs = 0;
+  /** The time of the newest tick that this process has sent. */
+  #sentMs = 0;
+  #consumer: HandlerConsumer | undefined;
+  #isRunning = false;
+  /** Offsets of ticks that come again because their successor could not be sent: they have not run. */
+  readonly #withoutSuccessor = new Set<number>();
+
+  constructor(
+    readonly name: string,
+    readonly recurrence: Recurrence,
+    readonly handler: ScheduleHandler,
+    private readonly deps: ScheduleDependencies,
+  ) {
+    this.#ticks = queue(name, json<ScheduledRun>(), { partitions: 1 });
+  }
+
+  get contract(): Queue<ScheduledRun> {
+    return this.#ticks;
+  }
+
+  createConsumer(options: ScheduleOptions): HandlerConsumer {
+    const all = { ...options, order: 'none', concurrency: TICK_CONCURRENCY } as const;
+    const tick: ScheduleHandler = (run, message) => this.#tick(run, message);
+    const consumer: HandlerConsumer = createWorker(this.deps, this.#ticks, tick, all, async () => {
+      await this.#sendNext(this.deps.clock.nowMs());
+      watchdog.start();
+    });
+    const watchdog = new ScheduleWatchdog(this.#watched(consumer), this.deps.clock);
+    consumer.onClose(() => watchdog.stop());
+    this.#consumer = consumer;
+    return consumer;
+  }
+
+  #watched(consumer: HandlerConsumer): WatchedSchedule {
+    return {
+      next: (afterMs) => this.recurrence.next(afterMs),
+      isConsuming: () => consumer.isConsuming,
+      wasSent: (atMs) => atMs <= this.#sentMs,
+      wasReceived: (atMs) => atMs <= this.#lastMs || this.#withoutSuccessor.size > 0,
+      send: (atMs) => this.#send(atMs),
+      failed: (reason) => this.deps.logger.error(`${consumer.name}: ${this.#reportBlocked(reason)}`),
+    };
+  }
+
+  /** Shows in health that the schedule cannot continue, and returns the reason. */
+  #reportBlocked(error: unknown): string {
+    const reason = `its next tick cannot be sent: ${errorMessage(error)}`;
+    this.#consumer?.blockers.set(BLOCKER_ID, reason, { channel: this.name, partition: 0 });
+    return reason;
+  }
+
+  /** Sends the next tick, delayed. */
+  async #sendNext(afterMs: number): Promise<void> {
+    const atMs = this.recurrence.next(afterMs);
+    if (atMs !== undefined) await this.#send(atMs);
+  }
+
+  async #send(atMs: number): Promise<void> {
+    if (atMs - this.deps.clock.nowMs() > DELAY_MS_MAX) return; // The watchdog sends it when it is near enough.
+    await this.deps.sender.send(this.#ticks, { atMs }, { at: new Date(atMs) });
+    this.#sentMs = Math.max(this.#sentMs, atMs);
+    this.#consumer?.blockers.clear(BLOCKER_ID);
+  }
+
+  /** Known before its successor is sent: the same tick, sent by another process, may come in the same moment. */
+  async #sendSuccessor(atMs: number, message: Message): Promise<void> {
+    const lastMs = this.#lastMs;
+    this.#lastMs = atMs;
+    try {
+      await this.#sendNext(Math.max(atMs, this.deps.clock.nowMs()));
+    } catch (reason) {
+      if (this.#lastMs === atMs) this.#lastMs = lastMs;
+      this.#withoutSuccessor.add(message.offset);
+      // No attempt of the handler: as a dead letter it would be the end of the schedule.
+      throw this.#postpone(message, this.#reportBlocked(reason), { cause: reason });
+    }
+  }
+
+  #postpone({ attempt }: Message, reason: string, options?: ErrorOptions): RetryLater {
+    return new RetryLater(attempt * RETRY_STEP_MS, `${this.name}: ${reason}`, options);
+  }
+
+  async #tick(run: ScheduledRun, message: Message): Promise<void> {
+    const { atMs } = run;
+    const mayHaveRun = !this.#withoutSuccessor.delete(message.offset) && message.attempt > 1;
+    const hasFailed = mayHaveRun && message instanceof DeliveredMessage && message.delivery.failures !== undefined;
+    const isRetry = hasFailed ? atMs <= this.#lastMs : mayHaveRun && atMs === this.#lastMs;
+    if (!isRetry) {
+      if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // Known, or of a former recurrence.
+      await this.#sendSuccessor(atMs, message);
+    }
+    if (this.#isRunning && hasFailed) throw this.#postpone(message, 'another run is under way');
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    try {
+      await this.handler(run, message);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+}

@@ -1,0 +1,38 @@
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { Handler } from '../consume/intercepted-handler.js';
+import { type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
+import { highChannel } from '../core/channels.js';
+import { type Queue, WORKERS, groupName } from '../core/contract.js';
+import type { Batched, WorkOptions } from '../core/handler-options.js';
+import { retryPolicy } from '../core/retry.js';
+import type { Delays } from '../send/delays/delays.js';
+
+export interface WorkerDependencies extends RetryingConsumerDependencies {
+  readonly delays: Delays;
+}
+
+/** Creates the consumer of a queue. Each job is with one worker at a time. `prepare` runs before it starts consuming. */
+export function createWorker(
+  deps: WorkerDependencies,
+  queue: Queue<unknown, never>,
+  handler: Handler,
+  options: WorkOptions & Partial<Batched>,
+  prepare?: () => Promise<void>,
+): HandlerConsumer {
+  const group = groupName(queue, WORKERS);
+  return createRetryingConsumer(deps, {
+    kind: 'work',
+    contract: queue,
+    codec: queue.codec,
+    tombstones: false,
+    mode: { kind: 'group', group },
+    group,
+    retry: retryPolicy(options.retry, queue.retry, `work ${queue.name}`),
+    handler,
+    options,
+    prepare: () => {
+      deps.delays.forward(queue.priorities ? [queue.name, highChannel(queue.name)] : [queue.name]);
+      return prepare?.();
+    },
+  });
+}

@@ -1,0 +1,40 @@
+import { utf8 } from '@trunkline/kernel';
+import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/headers.js';
+import { TIERS, nextTier } from './delay-tiers.js';
+
+/** The delay log that all services share. Engines without `partitionCount` use no other. */
+export const DELAY_CHANNEL = 'trunkline.delays';
+
+/** Longer than the last rung, and than all services may be down at once. */
+const RETENTION_MS = 14 * 86_400_000;
+
+/** The delay log of one queue. Its name starts with the queue's, so that a prefixed ACL covers both. */
+export function delayLogOf(channel: string): string {
+  return `${channel}.tl-delays`;
+}
+
+/** The consumer group that forwards the messages of a delay log. */
+export function forwardersOf(log: string): string {
+  return `${log}.keepers`;
+}
+
+export function delayLogSpec(log: string): ChannelSpec {
+  return { channel: log, partitions: TIERS, retentionMs: RETENTION_MS, isWork: true };
+}
+
+/** A copy of `message` that waits in partition `index` of a delay log until `readyAtMs`. */
+export function waitingIn(log: string, message: OutgoingMessage, index: number, readyAtMs: number): OutgoingMessage {
+  const headers = new Map(message.headers).set(HEADER.delayReady, utf8(String(Math.ceil(readyAtMs))));
+  return { ...message, channel: log, partition: index, headers };
+}
+
+/** A copy of `message` for its next rung in a delay log. */
+export function inNextTier(
+  log: string,
+  message: OutgoingMessage,
+  times: { readonly nowMs: number; readonly dueAtMs: number; readonly slackMs: number },
+): OutgoingMessage {
+  const { index, readyAtMs } = nextTier(times.nowMs, times.dueAtMs, times.slackMs);
+  return waitingIn(log, message, index, readyAtMs);
+}

@@ -1,0 +1,97 @@
+import { utf8 } from '@trunkline/kernel';
+import type { OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { HEADER } from '../../core/headers.js';
+import { DELAY_CHANNEL, delayLogOf, delayLogSpec, inNextTier } from './delay-log.js';
+import { type DelayDependencies, DelaySubscription } from './delay-subscription.js';
+import { slackOf } from './delay-tiers.js';
+
+/** A year and a day. */
+export const DELAY_MS_MAX = 366 * 86_400_000;
+
+/**
+ * Messages that are due later. On an engine without native delays they wait in a delay log, so they need no memory and
+ * outlive their sender. Each queue has its own log, which its workers and senders forward.
+ *
+ * Delivery is at least once: a process that crashes between forwarding and acknowledging a message causes a duplicate with
+ * the same `ce_id`.
+ */
+export class Delays {
+  readonly #subscriptions = new Map<string, DelaySubscription>();
+  /** By channel, the log that its delayed messages are written to. */
+  readonly #logs = new Map<string, Promise<string>>();
+  #isClosed = false;
+
+  constructor(private readonly deps: DelayDependencies) {}
+
+  /** Resolves once the engine has stored the message. A message that is already due is sent immediately. */
+  async send(message: OutgoingMessage, dueAtMs: number): Promise<void> {
+    const { clock, engine, batcher } = this.deps;
+    const delayMs = dueAtMs - clock.nowMs();
+    if (delayMs <= 0) return await batcher.send(message);
+    if (engine.features.nativeDelay) return await batcher.send({ ...message, notBeforeMs: dueAtMs });
+    const log = await this.#logFor(message.channel);
+    this.#subscriptionOf(log)?.joinNow();
+    const slackMs = slackOf(delayMs);
+    const headers = new Map(message.headers);
+    headers.set(HEADER.delayFor, utf8(message.channel));
+    headers.set(HEADER.notBefore, utf8(String(dueAtMs)));
+    headers.set(HEADER.delaySlack, utf8(String(Math.floor(slackMs))));
+    await batcher.send(inNextTier(log, { ...message, headers }, { nowMs: clock.nowMs(), dueAtMs, slackMs }));
+  }
+
+  /** Forwards the delayed messages of these channels and of the shared log, regardless of their sender. */
+  forward(channels: readonly string[]): void {
+    const { engine } = this.deps;
+    if (engine.features.nativeDelay) return;
+    const own = engine.partitionCount === undefined ? [] : channels.map(delayLogOf);
+    for (const log of [...own, DELAY_CHANNEL]) {
+      const subscription = this.#subscriptionOf(log);
+      if (subscription !== undefined) subscription.isRequired = true;
+    }
+  }
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    for (const { failure } of this.#subscriptions.values()) {
+      if (failure !== undefined) return { state: 'failed', reason: failure };
+    }
+    return { state: 'running' };
+  }
+
+  async close(deadlineMs: number): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#subscriptions.values()].map((subscription) => subscription.close(deadlineMs)));
+  }
+
+  #subscriptionOf(log: string): DelaySubscription | undefined {
+    if (this.#isClosed) return undefined;
+    if (!this.#subscriptions.has(log)) this.#subscriptions.set(log, new DelaySubscription(this.deps, log));
+    return this.#subscriptions.get(log);
+  }
+
+  #logFor(channel: string): Promise<string> {
+    let log = this.#logs.get(channel);
+    if (log === undefined) {
+      log = this.#createLog(channel);
+      this.#logs.set(channel, log);
+      log.catch(() => this.#logs.delete(channel)); // The next send tries again.
+    }
+    return log;
+  }
+
+  /** Falls back to the shared log where ACLs cover that one, but not the queue's own. */
+  async #createLog(channel: string): Promise<string> {
+    const { engine, channels, logger } = this.deps;
+    const log = engine.partitionCount === undefined ? DELAY_CHANNEL : delayLogOf(channel);
+    try {
+      await channels.create([delayLogSpec(log)]);
+      return log;
+    } catch (reason) {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      if (log === DELAY_CHANNEL || error.code !== 'ENGINE_REFUSED') throw error;
+      await channels.create([delayLogSpec(DELAY_CHANNEL)]).catch(() => Promise.reject(error));
+      logger.warn(`cannot use ${log}; delayed jobs for ${channel} wait in ${DELAY_CHANNEL}`, { error: error.message });
+      return DELAY_CHANNEL;
+    }
+  }
+}

@@ -1,0 +1,87 @@
+import { type Clock, utf8 } from '@trunkline/kernel';
+import { highChannel } from '../core/channels.js';
+import type { Queue } from '../core/contract.js';
+import type { Dedupe, Engine } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import { typeName, wrongType } from '../core/input-types.js';
+import type { EnqueueOptions } from '../core/send-options.js';
+import { DELAY_MS_MAX } from './delays/delays.js';
+
+const DEDUPE_ID_LENGTH_MAX = 256;
+
+/** Throws `MISUSE` for an option of the wrong type. Ranges are checked where the options are used. */
+export function checkJobOptions(queue: string, options: EnqueueOptions): void {
+  const { dedupeId, delayMs, at, expiresAt } = options;
+  const priority: unknown = options.priority ?? 'normal';
+  if (dedupeId !== undefined && typeof dedupeId !== 'string')
+    throw wrongType(`${queue}: dedupeId`, 'a string', dedupeId);
+  if (typeof (delayMs ?? 0) !== 'number') throw wrongType(`${queue}: delayMs`, 'a number', delayMs);
+  if (at !== undefined && typeName(at) !== 'Date') throw wrongType(`${queue}: at`, 'a Date', at);
+  if (expiresAt !== undefined && typeName(expiresAt) !== 'Date') {
+    throw wrongType(`${queue}: expiresAt`, 'a Date', expiresAt);
+  }
+  if (priority !== 'high' && priority !== 'normal') {
+    throw new TrunklineError('MISUSE', `${queue}: priority must be 'high' or 'normal', got ${String(priority)}`);
+  }
+}
+
+/** Where a job goes by its priority. Throws `MISUSE` when the queue has none. */
+export function channelFor({ name, priorities }: Queue<unknown, never>, { priority }: EnqueueOptions): string {
+  if (priority !== 'high') return name;
+  if (!priorities)
+    throw new TrunklineError('MISUSE', `${name}: has no priorities; make the queue with priorities: true`);
+  return highChannel(name);
+}
+
+/** When a job is due; undefined for now. Throws `MISUSE` for what is no time. */
+export function dueAt(name: string, { delayMs, at }: EnqueueOptions, clock: Clock): number | undefined {
+  if (delayMs === undefined && at === undefined) return undefined;
+  if (delayMs !== undefined && at !== undefined)
+    throw new TrunklineError('MISUSE', `${name}: give delayMs or at, not both`);
+  const nowMs = clock.nowMs();
+  const dueAtMs = at === undefined ? nowMs + (delayMs ?? 0) : at.getTime();
+  if (!(dueAtMs - nowMs <= DELAY_MS_MAX) || (delayMs ?? 0) < 0) {
+    const given = at === undefined ? `delayMs is ${delayMs}` : `at is ${String(at)}`;
+    throw new TrunklineError(
+      'MISUSE',
+      `${name}: ${given}; give a time from now up to ${DELAY_MS_MAX} ms (366 days) ahead`,
+    );
+  }
+  return Math.ceil(dueAtMs);
+}
+
+export function addJobHeaders(
+  headers: Map<string, Uint8Array>,
+  name: string,
+  { dedupeId, expiresAt }: EnqueueOptions,
+): void {
+  if (dedupeId !== undefined) {
+    if (dedupeId.length === 0 || dedupeId.length > DEDUPE_ID_LENGTH_MAX) {
+      throw new TrunklineError(
+        'MISUSE',
+        `${name}: dedupeId has ${dedupeId.length} characters; give 1 to ${DEDUPE_ID_LENGTH_MAX}`,
+      );
+    }
+    headers.set(HEADER.dedupeId, utf8(dedupeId));
+  }
+  if (expiresAt === undefined) return;
+  const atMs = expiresAt.getTime();
+  if (!Number.isSafeInteger(atMs) || atMs < 0) throw new TrunklineError('MISUSE', `${name}: expiresAt is not a time`);
+  headers.set(HEADER.expiresAt, utf8(String(atMs)));
+}
+
+/** Throws `MISUSE` for a window that is none, and `UNSUPPORTED` where the engine takes every job. */
+export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, engine: Engine): Dedupe | undefined {
+  if (dedupeMs === undefined) return undefined;
+  if (dedupeId === undefined) throw new TrunklineError('MISUSE', `${name}: dedupeMs needs a dedupeId`);
+  if (!(Number.isInteger(dedupeMs) && dedupeMs >= 1 && dedupeMs <= DELAY_MS_MAX)) {
+    const detail = `${name}: dedupeMs is ${dedupeMs}; give whole milliseconds from 1 to ${DELAY_MS_MAX} (366 days)`;
+    throw new TrunklineError('MISUSE', detail);
+  }
+  if (!engine.features.dedupes) {
+    const detail = `${name}: the engine ${engine.name} lacks dedupes, which dedupeMs needs; leave it out, and let workers say idempotent`;
+    throw new TrunklineError('UNSUPPORTED', detail);
+  }
+  return { id: `${name} ${dedupeId}`, windowMs: dedupeMs };
+}

@@ -1,0 +1,117 @@
+import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { isPromise } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
+import type { Queue, Topic } from '../core/contract.js';
+import { requirePayload } from '../core/encoding.js';
+import type { OutgoingMessage } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import type { SendExchange } from '../core/interceptor.js';
+import type { EnqueueOptions } from '../core/send-options.js';
+import { addJobHeaders, channelFor, dedupeOf, dueAt } from './job-options.js';
+import { type PayloadEncoder, cachedUtf8, keyBytes } from './payload-encoder.js';
+import { checkHeaders, checkKeySize } from './send-checks.js';
+
+/** A contract whose messages get no reply. */
+export type OneWayContract = Topic<unknown, never> | Queue<unknown, never>;
+
+/** A message that is built but not yet sent. It consists of bytes, numbers and strings, so it can be stored. */
+export interface PreparedMessage {
+  /** Its `ce_id` header stays the same however often it is sent. */
+  readonly message: OutgoingMessage;
+  /** The earliest time of delivery, in milliseconds since the epoch. */
+  readonly dueAtMs?: number;
+}
+
+interface BuilderDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'limits' | 'uniqueId'> {
+  readonly encoder: PayloadEncoder;
+}
+
+const CE_SPEC_VERSION = utf8('1.0');
+/** Upper bounds for the headers that the bus adds to an event or job, apart from its content type and claim ticket. */
+const OWN_HEADERS_MAX = 16;
+const OWN_HEADER_BYTES_MAX = 2_048;
+
+/** Builds the complete message for an event or job: key, CloudEvents headers, job options and encoded payload. */
+export class MessageBuilder {
+  readonly #eventTypes = new Map<string, Uint8Array>();
+  readonly #source: Uint8Array;
+  #timeMs = -1;
+  #time: Uint8Array = EMPTY_BYTES;
+
+  constructor(private readonly deps: BuilderDependencies) {
+    this.#source = utf8(`/${deps.service}`);
+  }
+
+  /** Returns a promise only if the payload goes to the claim store. Throws or rejects for invalid input. */
+  build(
+    contract: OneWayContract,
+    { payload, headers }: SendExchange,
+    options: EnqueueOptions,
+  ): PreparedMessage | Promise<PreparedMessage> {
+    const { name, codec } = contract;
+    const { encoder, clock, engine } = this.deps;
+    const key = keyBytes(options.key);
+    const needsCheck = headers.size > 0 || !this.#ownHeadersFit(codec.contentType);
+    this.#addCloudEvent(headers, name);
+    const message: Draft = { channel: name, value: null, headers };
+    if (key !== undefined) message.key = key;
+    let dueAtMs: number | undefined;
+    if (contract.kind === 'queue') {
+      addJobHeaders(headers, name, options);
+      message.channel = channelFor(contract, options);
+      const dedupe = dedupeOf(name, options, engine);
+      if (dedupe !== undefined) message.dedupe = dedupe;
+      dueAtMs = dueAt(name, options, clock);
+    } else if (key === undefined) {
+      checkKeyless(contract, payload);
+    }
+    const isTombstone = payload === null && contract.kind === 'topic' && contract.tombstones;
+    const packed = isTombstone ? null : encoder.pack(codec, name, payload as never, headers);
+    if (!isPromise(packed)) return this.#complete(name, message, packed, dueAtMs, needsCheck);
+    return packed.then((value) => this.#complete(name, message, value, dueAtMs, true));
+  }
+
+  #complete(
+    name: string,
+    message: Draft,
+    value: Uint8Array | null,
+    dueAtMs: number | undefined,
+    needsCheck: boolean,
+  ): PreparedMessage {
+    requirePayload(name, value);
+    message.value = value;
+    if (needsCheck) checkHeaders(message, this.deps.limits, dueAtMs !== undefined);
+    checkKeySize(message, this.deps.limits);
+    return dueAtMs === undefined ? { message } : { message, dueAtMs };
+  }
+
+  /** Most messages have only the bus's own headers. Under ordinary limits, those need not be measured for each message. */
+  #ownHeadersFit(contentType: string): boolean {
+    const { maxHeaders, maxHeaderBytes } = this.deps.limits;
+    return maxHeaders >= OWN_HEADERS_MAX && maxHeaderBytes >= OWN_HEADER_BYTES_MAX + 3 * contentType.length;
+  }
+
+  #addCloudEvent(headers: Map<string, Uint8Array>, type: string): void {
+    const nowMs = this.deps.clock.nowMs();
+    // Formatting the time costs more than all other headers together, so it is done once per millisecond.
+    if (nowMs !== this.#timeMs) {
+      this.#timeMs = nowMs;
+      this.#time = utf8(new Date(nowMs).toISOString());
+    }
+    headers.set(HEADER.ceSpecVersion, CE_SPEC_VERSION);
+    headers.set(HEADER.ceId, utf8(this.deps.uniqueId()));
+    headers.set(HEADER.ceType, cachedUtf8(this.#eventTypes, type));
+    headers.set(HEADER.ceSource, this.#source);
+    headers.set(HEADER.ceTime, this.#time);
+  }
+}
+
+type Draft = { -readonly [Field in keyof OutgoingMessage]: OutgoingMessage[Field] };
+
+function checkKeyless({ name, tombstones, compact }: Topic<unknown, never>, payload: unknown): void {
+  if (payload === null && tombstones) {
+    throw new TrunklineError('MISUSE', `${name}: a tombstone (null) deletes a key, so options.key is required`);
+  }
+  if (compact) throw new TrunklineError('MISUSE', `${name}: a compacted topic needs options.key in every message`);
+}

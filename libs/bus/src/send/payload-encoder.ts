@@ -1,0 +1,74 @@
+import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { addTicket } from '../core/claims.js';
+import type { Codec } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
+import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/encoding.js';
+import { tooLarge } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+
+const TRUE = utf8('true');
+
+/** Encodes payloads and sets the headers that describe them. */
+export class PayloadEncoder {
+  readonly #contentTypes = new Map<string, Uint8Array>();
+
+  constructor(private readonly settings: Pick<BusContext, 'claims' | 'limits'>) {}
+
+  /**
+   * Returns the message value for a payload. A large payload goes to the claim store first, if the bus has one: the value is
+   * then empty and the headers hold the ticket. Throws `ENCODE_FAILED` or `MESSAGE_TOO_LARGE`.
+   */
+  pack<In>(
+    codec: Codec<unknown, In>,
+    channel: string,
+    payload: In | EncodedPayload,
+    headers: Map<string, Uint8Array>,
+  ): Uint8Array | Promise<Uint8Array> {
+    const { claims, limits } = this.settings;
+    if (claims === undefined) return this.encode(codec, channel, payload, headers);
+    const value = this.#encode(codec, channel, payload, headers);
+    const isSmall = value.byteLength <= Math.min(claims.overBytes, limits.maxMessageBytes);
+    if (isSmall || value === UNDEFINED_PAYLOAD) return value;
+    return claims.put(value).then((ticket) => {
+      addTicket(headers, ticket);
+      return EMPTY_BYTES;
+    });
+  }
+
+  /** Like `pack`, but never uses the claim store. For stream items and upload parts. */
+  encode<In>(
+    codec: Codec<unknown, In>,
+    channel: string,
+    payload: In | EncodedPayload,
+    headers: Map<string, Uint8Array>,
+  ): Uint8Array {
+    const value = this.#encode(codec, channel, payload, headers);
+    const { maxMessageBytes } = this.settings.limits;
+    if (value.byteLength > maxMessageBytes) throw tooLarge(channel, value.byteLength, maxMessageBytes);
+    return value;
+  }
+
+  #encode<In>(
+    codec: Codec<unknown, In>,
+    channel: string,
+    payload: In | EncodedPayload,
+    headers: Map<string, Uint8Array>,
+  ): Uint8Array {
+    const value = payload instanceof EncodedPayload ? payload.bytes : encodePayload(codec, channel, payload);
+    if (value === UNDEFINED_PAYLOAD) headers.set(HEADER.isUndefined, TRUE);
+    headers.set(HEADER.contentType, cachedUtf8(this.#contentTypes, codec.contentType));
+    return value;
+  }
+}
+
+/** Encodes `text` once per cache. */
+export function cachedUtf8(cache: Map<string, Uint8Array>, text: string): Uint8Array {
+  let encoded = cache.get(text);
+  if (encoded === undefined) cache.set(text, (encoded = utf8(text)));
+  return encoded;
+}
+
+/** The bytes of a key; undefined when none was given. */
+export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | undefined {
+  return typeof key === 'string' ? utf8(key) : (key ?? undefined);
+}

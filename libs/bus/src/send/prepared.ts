@@ -1,0 +1,65 @@
+import { type Channels, channelsOf } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import type { Queue, Topic } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import type { EnqueueOptions, PublishOptions } from '../core/send-options.js';
+import type { Delays } from './delays/delays.js';
+import type { PreparedMessage } from './message-builder.js';
+import type { SendBatcher } from './send-batcher.js';
+import { checkPrepared } from './send-checks.js';
+import type { Sender } from './sender.js';
+
+interface PreparedDependencies extends Pick<BusContext, 'limits'> {
+  readonly channels: Channels;
+  readonly sender: Sender;
+  readonly batcher: SendBatcher;
+  readonly delays: Delays;
+}
+
+/** Messages that are made now and sent later, perhaps by another process: what an outbox in a database is made of. */
+export class PreparedMessages {
+  /** Why a relay cannot send its messages, by relay. The bus's health is `down` while there is an entry. */
+  readonly stalled = new Map<object, string>();
+
+  constructor(private readonly deps: PreparedDependencies) {}
+
+  /** What `publish` or `enqueue` would send, interceptors and claims included. Needs neither the engine nor a started bus. */
+  async make<T, In>(
+    contract: Topic<T, In> | Queue<T, In>,
+    value: NoInfer<In>,
+    options: PublishOptions | EnqueueOptions = {},
+  ): Promise<PreparedMessage> {
+    this.deps.channels.claim(contract);
+    let built: PreparedMessage | undefined;
+    await this.deps.sender.build(contract, value, options, async (prepared) => void (built = prepared));
+    if (built !== undefined) return built;
+    throw new TrunklineError(
+      'MISUSE',
+      `${contract.name}: an interceptor kept the message back; there is nothing to send`,
+    );
+  }
+
+  /**
+   * Sends them in their order and tells of each how it went: undefined once the engine is answerable for it. Rejects when
+   * their channels cannot be made.
+   */
+  async send(prepared: readonly PreparedMessage[]): Promise<readonly (TrunklineError | undefined)[]> {
+    const { channels, batcher, delays, limits } = this.deps;
+    const names = new Set(prepared.map(({ message }) => message.channel));
+    await channels.create([...names].flatMap((name) => specsOf(channels, name)));
+    const sent = prepared.map(async ({ message, dueAtMs }) => {
+      checkPrepared(message, dueAtMs, limits);
+      await (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs));
+    });
+    const results = await Promise.allSettled(sent);
+    return results.map((result) => {
+      return result.status === 'fulfilled' ? undefined : TrunklineError.from(result.reason, 'ENGINE_UNAVAILABLE');
+    });
+  }
+}
+
+/** As its contract says, where this process knows it; else as the engine makes channels. */
+function specsOf(channels: Channels, name: string): ReturnType<typeof channelsOf> {
+  const contract = channels.contractOf(name);
+  return contract === undefined ? [{ channel: name }] : channelsOf(contract);
+}

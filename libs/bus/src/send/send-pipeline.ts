@@ -1,0 +1,64 @@
+import type { BusContext } from '../core/context.js';
+import type { Contract } from '../core/contract.js';
+import { releaseStackFrames } from '../core/error.js';
+import { addUserHeaders, copyTraceContext } from '../core/headers.js';
+import { type SendKind, type SendNext, compose } from '../core/interceptor.js';
+import { type SendMetrics, Outcomes } from '../core/metrics.js';
+import type { SendOptions } from '../core/send-options.js';
+import { checkKey } from './send-checks.js';
+import type { SendValidator } from './send-validator.js';
+
+interface SendPipelineDependencies extends Pick<BusContext, 'clock' | 'sendInterceptors'> {
+  readonly validator: SendValidator | undefined;
+}
+
+/** The steps that every kind of send shares: the caller's headers, interceptors, validation and metrics. */
+export class SendPipeline {
+  readonly #metrics = new Map<string, SendMetrics>();
+
+  constructor(private readonly deps: SendPipelineDependencies) {}
+
+  /** One entry for each contract that was sent to. */
+  get metrics(): readonly SendMetrics[] {
+    return [...this.#metrics.values()];
+  }
+
+  /** Runs the send interceptors, then the validator, then `innermost`. Throws or rejects. */
+  run(
+    kind: SendKind,
+    contract: Contract,
+    payload: unknown,
+    options: SendOptions,
+    innermost: SendNext,
+  ): Promise<unknown> {
+    checkKey(contract.name, options.key);
+    const headers = new Map<string, Uint8Array>();
+    if (options.cause !== undefined) copyTraceContext(options.cause.headers, headers);
+    if (options.headers !== undefined) addUserHeaders(headers, options.headers);
+    const { sendInterceptors, clock, validator } = this.deps;
+    const inner = validator?.before(contract, innermost) ?? innermost;
+    const send = sendInterceptors.length === 0 ? inner : compose(sendInterceptors, inner);
+    const { outcomes } = this.#metrics.get(contract.name) ?? this.#addMetrics(kind, contract.name);
+    const startedMs = clock.monotonicMs();
+    const failed = (reason: unknown): void => {
+      releaseStackFrames(reason);
+      outcomes.add(startedMs, reason);
+    };
+    let sending: Promise<unknown>;
+    try {
+      sending = send({ kind, channel: contract.name, payload, headers, options });
+    } catch (reason) {
+      failed(reason);
+      throw reason;
+    }
+    // The caller gets the original promise, so that timing does not delay it.
+    sending.then(() => outcomes.add(startedMs), failed);
+    return sending;
+  }
+
+  #addMetrics(kind: SendKind, channel: string): SendMetrics {
+    const metrics = { kind, channel, outcomes: new Outcomes(this.deps.clock) };
+    this.#metrics.set(channel, metrics);
+    return metrics;
+  }
+}

@@ -1,0 +1,67 @@
+import type { Channels } from '../core/channels.js';
+import { isPromise } from '../core/codec.js';
+import { TrunklineError } from '../core/error.js';
+import { DeliveredMessage } from '../core/message.js';
+import type { EnqueueOptions, SendOptions } from '../core/send-options.js';
+import type { Delays } from './delays/delays.js';
+import { checkJobOptions } from './job-options.js';
+import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
+import type { SendBatcher } from './send-batcher.js';
+import type { SendPipeline } from './send-pipeline.js';
+
+interface SenderDependencies {
+  readonly channels: Channels;
+  readonly sendPipeline: SendPipeline;
+  readonly builder: MessageBuilder;
+  readonly batcher: SendBatcher;
+  readonly delays: Delays;
+}
+
+/**
+ * The send path of events and jobs: create the channel, run the send pipeline, build the message, and route it.
+ *
+ * The methods throw or reject. They are not `async`, because each `async` layer would cost a promise per message.
+ */
+export class Sender {
+  constructor(private readonly deps: SenderDependencies) {}
+
+  /** Resolves once the engine has stored the message. */
+  send(contract: OneWayContract, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    const route = (prepared: PreparedMessage): Promise<void> => this.#route(contract, prepared, options);
+    const creating = this.deps.channels.ready(contract);
+    if (creating === undefined) return this.build(contract, payload, options, route);
+    return creating.then(() => this.build(contract, payload, options, route));
+  }
+
+  /** Builds the message inside the send interceptors and passes it to `output`. Does not use the engine. */
+  build(
+    contract: OneWayContract,
+    payload: unknown,
+    options: EnqueueOptions,
+    output: (prepared: PreparedMessage) => Promise<void>,
+  ): Promise<unknown> {
+    const { sendPipeline, builder } = this.deps;
+    if (contract.kind === 'queue') checkJobOptions(contract.name, options);
+    return sendPipeline.run(
+      contract.kind === 'queue' ? 'enqueue' : 'publish',
+      contract,
+      payload,
+      options,
+      (exchange) => {
+        const built = builder.build(contract, exchange, options);
+        return isPromise(built) ? built.then(output) : output(built);
+      },
+    );
+  }
+
+  /** A message goes into the transaction of its cause, to the delay log, or into the next batch. */
+  #route({ name }: OneWayContract, { message, dueAtMs }: PreparedMessage, { cause }: SendOptions): Promise<void> {
+    const transaction = cause instanceof DeliveredMessage ? cause.delivery.transaction : undefined;
+    if (transaction === undefined) {
+      return dueAtMs === undefined ? this.deps.batcher.send(message) : this.deps.delays.send(message, dueAtMs);
+    }
+    if (dueAtMs === undefined) return transaction.publish([message]);
+    const detail = `${name}: a delayed job cannot be part of a transaction; omit cause to send it outside the transaction`;
+    throw new TrunklineError('UNSUPPORTED', detail);
+  }
+}

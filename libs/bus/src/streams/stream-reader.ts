@@ -1,0 +1,269 @@
+import { type Timer, utf8 } from '@trunkline/kernel';
+import { cancelFrame, remoteError } from '../calls/frames.js';
+import type { CallerDependencies } from '../calls/requests.js';
+import { controlChannel } from '../core/channels.js';
+import type { StreamCall } from '../core/contract.js';
+import { decodePayload } from '../core/decoding.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError, abortedError } from '../core/error.js';
+import { type ReplyAddress, HEADER } from '../core/headers.js';
+import type { StreamOptions } from '../core/send-options.js';
+import { keyBytes } from '../send/payload-encoder.js';
+import { checkMessage } from '../send/send-checks.js';
+import type { SendValidator } from '../send/send-validator.js';
+import { CreditWindow } from './credit-window.js';
+import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
+
+/** How often a responder may say that it will be heard, ms: that comes from outside. */
+const HEARTBEAT_BOUNDS_MS = { least: 100, most: 60_000 };
+
+export interface StreamCallerDependencies extends CallerDependencies {
+  readonly validator: SendValidator | undefined;
+}
+
+/** How a reader was asked to read. */
+export interface ReaderSpec<ReqIn> {
+  readonly value: ReqIn;
+  readonly options: StreamOptions;
+  readonly timeoutMs: number;
+  readonly creditItems: number;
+  /** Set while the bus is still connecting. */
+  readonly connecting: Promise<void> | undefined;
+}
+
+/** What the caller's side of a stream or an upload tells the one who made it. */
+export interface StreamEvents {
+  /** It is about to ask. Throws when too many streams are open. */
+  opening(): void;
+  /** A responder has it. */
+  responded(): void;
+  closed(): void;
+}
+
+/**
+ * The caller's side of one stream. Nothing is sent before the first `next`; leaving a `for await` early stops the
+ * responder. At most `creditItems` frames are held here.
+ */
+export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIterator<Item> {
+  readonly #id: string;
+  #state: 'new' | 'open' | 'ended' = 'new';
+  #frames: Delivery[] = [];
+  #failure: Error | undefined;
+  #wake: (() => void) | undefined;
+  #tail: Promise<unknown> = Promise.resolve();
+  #streamId: string | undefined;
+  #responder: ReplyAddress | undefined;
+  readonly #window: CreditWindow;
+  #keepAlive: Timer | undefined;
+  #livenessTimer: Timer | undefined;
+  #hasReceivedFrame = false;
+  #sent = false;
+
+  constructor(
+    private readonly deps: StreamCallerDependencies,
+    readonly call: StreamCall<Req, Item, ReqIn, ItemIn>,
+    readonly spec: ReaderSpec<ReqIn>,
+    readonly events: StreamEvents,
+  ) {
+    this.#id = this.deps.uniqueId();
+    this.#window = new CreditWindow(spec.creditItems);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<IteratorResult<Item>> {
+    const result = this.#tail.then(() => this.#next());
+    this.#tail = result.catch(() => {});
+    return result;
+  }
+
+  return(): Promise<IteratorResult<Item>> {
+    this.#stop(undefined);
+    return Promise.resolve({ done: true, value: undefined });
+  }
+
+  /** Ends it from outside: what waits is dropped, `next` rejects with the error. */
+  fail(error: TrunklineError): void {
+    this.#frames = [];
+    this.#stop(error);
+  }
+
+  async #next(): Promise<IteratorResult<Item>> {
+    if (this.#state === 'new') await this.#open();
+    while (true) {
+      const frame = this.#frames.shift();
+      if (frame !== undefined) return { done: false, value: await this.#decode(frame) };
+      if (this.#failure !== undefined) {
+        const failure = this.#failure;
+        this.#failure = undefined;
+        throw failure;
+      }
+      if (this.#state === 'ended') return { done: true, value: undefined };
+      await this.#wait();
+    }
+  }
+
+  async #open(): Promise<void> {
+    const { call, spec } = this;
+    const { signal } = spec.options;
+    if (signal?.aborted === true) {
+      this.#state = 'ended';
+      throw abortedError(call.name, signal);
+    }
+    this.events.opening();
+    this.#state = 'open';
+    signal?.addEventListener('abort', this.#onAbort, { once: true });
+    this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
+    try {
+      await this.deps.sendPipeline.run('requestStream', call, spec.value, spec.options, ({ payload, headers }) => {
+        const value = this.deps.encoder.encode(call.request, call.name, payload as ReqIn, headers);
+        return this.#sendRequest(value, headers);
+      });
+    } catch (reason) {
+      this.#stop(undefined);
+      throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+    }
+  }
+
+  async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
+    const { call, spec } = this;
+    const { inbox } = this.deps;
+    const { channels, batcher, clock } = this.deps;
+    await spec.connecting;
+    await inbox.open();
+    await channels.ready(call);
+    if (this.#state !== 'open') return;
+    headers.set(HEADER.correlationId, utf8(this.#id));
+    headers.set(HEADER.replyTo, inbox.address);
+    headers.set(HEADER.deadline, utf8(String(Math.ceil(clock.nowMs() + spec.timeoutMs))));
+    headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
+    headers.set(HEADER.credit, utf8(String(spec.creditItems)));
+    const key = keyBytes(spec.options.key);
+    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
+    checkMessage(message, this.deps.limits);
+    this.#sent = true;
+    await batcher.send(message);
+  }
+
+  readonly #onAbort = (): void => this.fail(abortedError(this.call.name, this.spec.options.signal));
+
+  /** Waits for a frame. Silence counts only while the caller waits. */
+  async #wait(): Promise<void> {
+    const { timeoutMs } = this.spec;
+    const timer = this.deps.clock.after(timeoutMs, () => {
+      const what = this.#streamId === undefined ? 'no answer' : 'nothing more';
+      const detail = `${this.call.name}: ${what} within ${timeoutMs} ms; is a responder running?`;
+      this.fail(new TrunklineError('TIMED_OUT', detail));
+    });
+    await new Promise<void>((resolve) => (this.#wake = resolve));
+    timer.cancel();
+  }
+
+  async #decode(frame: Delivery): Promise<Item> {
+    if (this.#window.consume() && this.#state === 'open') this.#sendCredit();
+    try {
+      return await decodePayload(this.call.item, frame, this.deps);
+    } catch (reason) {
+      this.#frames = [];
+      this.#stop(undefined);
+      throw reason;
+    }
+  }
+
+  #receive(delivery: Delivery): void {
+    if (!this.#hasReceivedFrame && streamIdOf(delivery) === this.#streamId) this.#hasReceivedFrame = true;
+    const frame = streamFrame(delivery);
+    if (frame === undefined || this.#state !== 'open') return;
+    if (this.#streamId === undefined) this.#bind(frame);
+    if (frame.streamId !== this.#streamId) return this.#cancelOtherResponder(frame);
+    if (this.#window.isDuplicate(frame)) return;
+    const problem = this.#window.receive(frame);
+    if (problem !== undefined) return this.#break(problem);
+    if (frame.kind === 'item') {
+      this.#frames.push(delivery);
+      this.#wake?.();
+    } else {
+      this.#end(frame.kind === 'error' ? remoteError(this.call.name, delivery) : undefined);
+    }
+  }
+
+  /** The first responder that is heard is the one; its first frame says where it listens. */
+  #bind(frame: StreamFrame): void {
+    this.#streamId = frame.streamId;
+    this.#responder = frame.responder;
+    this.events.responded();
+    this.#scheduleHeartbeat();
+    if (frame.aliveMs !== undefined)
+      this.#checkLiveness(Math.min(Math.max(frame.aliveMs, HEARTBEAT_BOUNDS_MS.least), HEARTBEAT_BOUNDS_MS.most), 0);
+  }
+
+  /**
+   * A responder that says nothing at all died, or cannot be reached. Looks are counted, and not the time: after this process
+   * was busy itself, what came meanwhile is read before the next look.
+   */
+  #checkLiveness(intervalMs: number, silentMs: number): void {
+    const { clock, limits } = this.deps;
+    this.#hasReceivedFrame = false;
+    this.#livenessTimer = clock.after(intervalMs, () => {
+      const sinceMs = this.#hasReceivedFrame ? 0 : silentMs + intervalMs;
+      if (sinceMs < Math.max(limits.streamSilenceMs, 2 * intervalMs)) return this.#checkLiveness(intervalMs, sinceMs);
+      const detail = `${this.call.name}: its responder has been silent for ${sinceMs} ms, in the middle; ask again`;
+      return this.#stop(new TrunklineError('STREAM_BROKEN', detail));
+    });
+  }
+
+  /** A second responder got the request as well. */
+  #cancelOtherResponder({ streamId, responder }: StreamFrame): void {
+    if (responder !== undefined) this.#sendFrame(cancelFrame(responder, streamId));
+  }
+
+  #break(what: string): void {
+    this.fail(new TrunklineError('STREAM_BROKEN', `${this.call.name}: ${what}; ask again`));
+  }
+
+  /** Says now and then that this caller still reads, however slowly. */
+  #scheduleHeartbeat(): void {
+    this.#keepAlive = this.deps.clock.after(this.spec.timeoutMs / 3, () => {
+      this.#sendCredit();
+      this.#scheduleHeartbeat();
+    });
+  }
+
+  #sendCredit(): void {
+    if (this.#responder !== undefined && this.#streamId !== undefined) {
+      this.#sendFrame(creditFrame(this.#responder, this.#streamId, this.#window.granted));
+    }
+  }
+
+  /** The caller stops: the responder hears of it. */
+  #stop(failure: Error | undefined): void {
+    const wasOpen = this.#state === 'open';
+    this.#end(failure);
+    if (!wasOpen || !this.#sent) return;
+    if (this.#responder !== undefined && this.#streamId !== undefined)
+      this.#sendFrame(cancelFrame(this.#responder, this.#streamId));
+    else this.#sendFrame(cancelFrame({ channel: controlChannel(this.call.name) }, this.#id));
+  }
+
+  #end(failure: Error | undefined): void {
+    const wasOpen = this.#state === 'open';
+    if (this.#state === 'ended') return;
+    this.#state = 'ended';
+    this.#failure = failure;
+    this.#keepAlive?.cancel();
+    this.#livenessTimer?.cancel();
+    this.deps.inbox.forget(this.#id);
+    this.spec.options.signal?.removeEventListener('abort', this.#onAbort);
+    if (wasOpen) this.events.closed();
+    this.#wake?.();
+  }
+
+  #sendFrame(frame: OutgoingMessage): void {
+    this.deps.batcher.send(frame).catch((reason: unknown) => {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      this.deps.logger.debug(`${this.call.name}: a responder could not be told of its caller`, { error });
+    });
+  }
+}

@@ -1,0 +1,123 @@
+import { type AcceptedRequest, acceptRequest, watchCancellation } from '../calls/accepted-request.js';
+import type { ResponderDependencies } from '../calls/responder.js';
+import { HandlerConsumer } from '../consume/handler-consumer.js';
+import { type Handle, type Handler, withInterceptors } from '../consume/intercepted-handler.js';
+import { channelsOf } from '../core/channels.js';
+import { type Contract, type StreamCall, type UploadCall, RESPONDERS, groupName } from '../core/contract.js';
+import type { Delivery } from '../core/engine.js';
+import type { RespondOptions, StreamHandler, UploadHandler } from '../core/handler-options.js';
+import type { Semaphore } from './semaphore.js';
+import { type StreamResponseDependencies, StreamResponse } from './stream-response.js';
+import { UploadResponse } from './upload-response.js';
+
+interface StreamResponderDependencies extends ResponderDependencies, StreamResponseDependencies {
+  readonly streamSlots: Semaphore;
+}
+
+/** Answers a request to its end. `opened` is told when the first frame is written. */
+type Respond = (
+  consumer: HandlerConsumer,
+  handle: Handle,
+  request: AcceptedRequest,
+  onOpened: () => void,
+) => Promise<void>;
+
+/** Answers calls with a stream. */
+export function createStreamConsumer<Req, Item, ReqIn, ItemIn>(
+  deps: StreamResponderDependencies,
+  call: StreamCall<Req, Item, ReqIn, ItemIn>,
+  handler: StreamHandler<Req, ItemIn>,
+  options: RespondOptions,
+): HandlerConsumer {
+  const respond: Respond = (consumer, handle, request, onOpened) =>
+    new StreamResponse(deps, call, handle, request, onOpened, consumer).run();
+  return new StreamResponder(deps, call, 'respondStream', handler, options, respond).consumer;
+}
+
+/** Answers calls with an upload. */
+export function createUploadConsumer<Req, Part, Rep, ReqIn, PartIn, RepIn>(
+  deps: StreamResponderDependencies,
+  call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
+  handler: UploadHandler<Req, Part, RepIn>,
+  options: RespondOptions,
+): HandlerConsumer {
+  const respond: Respond = (consumer, handle, request, onOpened) =>
+    new UploadResponse(deps, call, handle, request, onOpened, consumer).run();
+  return new StreamResponder(deps, call, 'respondUpload', handler, options, respond).consumer;
+}
+
+/**
+ * The responder's side of calls with a stream, in either direction. A request is acknowledged once the first frame is
+ * written: nobody else could go on in the middle, so a stream whose responder dies is an error to its caller.
+ */
+class StreamResponder {
+  readonly consumer: HandlerConsumer;
+  readonly #handle: Handle;
+  readonly #running = new Set<Promise<void>>();
+
+  constructor(
+    private readonly deps: StreamResponderDependencies,
+    readonly call: Contract,
+    kind: 'respondStream' | 'respondUpload',
+    handler: Handler,
+    options: RespondOptions,
+    readonly respond: Respond,
+  ) {
+    const interceptors = [...this.deps.interceptors, ...(options.interceptors ?? [])];
+    const group = groupName(call, RESPONDERS);
+    this.#handle = withInterceptors({ kind, channel: call.name, group }, interceptors, handler);
+    this.consumer = new HandlerConsumer(
+      this.deps,
+      {
+        name: `${kind} ${call.name}`,
+        channel: call.name,
+        mode: { kind: 'group', group },
+        order: 'none',
+        concurrency: options.concurrency ?? this.deps.limits.concurrency,
+        from: 'earliest',
+        channels: channelsOf(call),
+        control: [call.name],
+        prepare: () => deps.inbox.open(),
+      },
+      (delivery) => this.#deliver(delivery),
+      () => this.#settle(),
+    );
+  }
+
+  async #deliver(delivery: Delivery): Promise<void> {
+    const request = acceptRequest(this.deps, this.consumer, this.call.name, delivery);
+    if (request === undefined) return;
+    const watching = watchCancellation(this.deps, this.consumer, request);
+    const release = await this.deps.streamSlots.acquire(request.message.signal);
+    if (release === undefined) {
+      watching.end();
+      this.consumer.counters.expired += 1;
+      return;
+    }
+    await new Promise<void>((resolve, reject) => {
+      const onOpened = (): void => {
+        watching.ignoreDeadline();
+        resolve();
+      };
+      const running = this.#run(request, onOpened)
+        .then(resolve, reject)
+        .finally(() => {
+          release();
+          watching.end();
+          this.#running.delete(running);
+        });
+      this.#running.add(running);
+    });
+  }
+
+  async #run(request: AcceptedRequest, onOpened: () => void): Promise<void> {
+    await this.respond(this.consumer, this.#handle, request, onOpened);
+    if (request.message.aborted === undefined) this.consumer.counters.handled += 1;
+    else this.consumer.counters.expired += 1;
+  }
+
+  /** Ends when every open stream has; those that are aborted end at once. */
+  async #settle(): Promise<void> {
+    await Promise.all(this.#running);
+  }
+}

@@ -1,0 +1,223 @@
+import { type Timer, utf8 } from '@trunkline/kernel';
+import { type AcceptedRequest, replyHeaders } from '../calls/accepted-request.js';
+import { FRAME, errorFrame } from '../calls/frames.js';
+import type { Inbox } from '../calls/inbox.js';
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { Handle } from '../consume/intercepted-handler.js';
+import { isPromise } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
+import type { StreamCall } from '../core/contract.js';
+import { decodePayload } from '../core/decoding.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER, headerNumber } from '../core/headers.js';
+import { closeIterator, iteratorOf } from '../core/iterators.js';
+import { headerText } from '../core/message.js';
+import { caught } from '../core/thrown-value.js';
+import type { PayloadEncoder } from '../send/payload-encoder.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import type { SendValidator } from '../send/send-validator.js';
+import { CREDIT_MAX, HEARTBEAT_MS } from './stream-frames.js';
+
+export interface StreamResponseDependencies extends Pick<
+  BusContext,
+  'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+> {
+  readonly encoder: PayloadEncoder;
+  readonly validator: SendValidator | undefined;
+  readonly batcher: SendBatcher;
+  readonly inbox: Inbox;
+}
+
+/** One stream that this process answers: items out as far as the caller's credit goes. */
+export class StreamResponse<Req, Item, ReqIn, ItemIn> {
+  readonly #id: string;
+  readonly #silenceMs: number;
+  #credit: number;
+  #sequence = 0;
+  #onCredit: (() => void) | undefined;
+  #firstSent: Promise<void> | undefined;
+  #sendError: TrunklineError | undefined;
+  #heartbeatTimer: Timer | undefined;
+  #hasSentFrame = false;
+
+  constructor(
+    private readonly deps: StreamResponseDependencies,
+    readonly call: StreamCall<Req, Item, ReqIn, ItemIn>,
+    readonly handle: Handle,
+    readonly request: AcceptedRequest,
+    readonly onOpened: () => void,
+    readonly consumer: HandlerConsumer,
+  ) {
+    const { headers } = request.message;
+    this.#id = this.deps.uniqueId();
+    this.#credit = Math.min(headerNumber(headers, HEADER.credit) ?? 1, CREDIT_MAX);
+    this.#silenceMs = Math.min(headerNumber(headers, HEADER.silenceMs) ?? call.timeoutMs, 86_400_000);
+  }
+
+  /**
+   * Runs the handler to its end. Resolves when its last frame is with the engine, rejects when not even the first one got
+   * there. A caller that went away ends it; what the handler does then is its own affair.
+   */
+  async run(): Promise<void> {
+    const { message } = this.request;
+    this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
+    const onAbort = (): void => this.#onCredit?.();
+    message.signal.addEventListener('abort', onAbort, { once: true });
+    const startedMs = this.deps.clock.monotonicMs();
+    this.#scheduleHeartbeat();
+    try {
+      await this.#sendItems();
+      this.#send(FRAME.end, NOTHING, this.#headers());
+      this.consumer.outcomes.add(startedMs);
+    } catch (thrown) {
+      const reason = caught(thrown);
+      this.consumer.outcomes.add(startedMs, reason);
+      this.consumer.failureLog.requestFailed(message, reason);
+      if (!this.#isCancelled()) this.#fail(this.#sendError ?? reason);
+    } finally {
+      this.#heartbeatTimer?.cancel();
+      message.signal.removeEventListener('abort', onAbort);
+      this.deps.inbox.forget(this.#id);
+    }
+    await this.#firstSent;
+  }
+
+  async #sendItems(): Promise<void> {
+    const { call, request } = this;
+    const { message } = request;
+    const payload = await decodePayload(call.request, message.delivery, this.deps);
+    const result = await this.#orAbort((async () => await this.handle(payload, message))());
+    const items = iteratorOf<ItemIn>(result);
+    if (items === undefined) {
+      const detail = `${call.name}: a handler of a stream returns an iterable: write async *name() { yield … }`;
+      throw new TrunklineError('MISUSE', detail);
+    }
+    let isDone = false;
+    try {
+      while (true) {
+        await this.#awaitCredit();
+        const next = await this.#orAbort(Promise.resolve(items.next()));
+        isDone = next.done === true;
+        if (next.done === true) return;
+        const checking = this.deps.validator?.check(call.item, call.name, next.value);
+        const checked = isPromise(checking) ? await this.#orAbort(checking) : checking;
+        const headers = this.#headers();
+        this.#send(FRAME.item, this.deps.encoder.encode(call.item, call.name, checked ?? next.value, headers), headers);
+      }
+    } finally {
+      if (!isDone) closeIterator(items);
+    }
+  }
+
+  /** Waits until the caller allows one more item. A caller that says nothing for too long is gone. */
+  async #awaitCredit(): Promise<void> {
+    while (this.#sequence >= this.#credit) {
+      this.#throwIfFailed();
+      let timer: Timer | undefined;
+      const timedOut = await new Promise<boolean>((resolve) => {
+        this.#onCredit = () => resolve(false);
+        timer = this.deps.clock.after(this.#silenceMs, () => resolve(true));
+      });
+      timer?.cancel();
+      this.#onCredit = undefined;
+      if (timedOut) {
+        const detail = `${this.call.name}: the caller of a stream was silent for ${this.#silenceMs} ms`;
+        this.request.message.abort(new TrunklineError('TIMED_OUT', detail));
+      }
+    }
+    this.#throwIfFailed();
+  }
+
+  #throwIfFailed(): void {
+    const failed = this.#sendError ?? this.request.message.aborted;
+    if (failed !== undefined) throw failed;
+  }
+
+  /** The result, or the reason of an abort that comes first. */
+  #orAbort<T>(result: Promise<T>): Promise<T> {
+    const { message } = this.request;
+    const { signal } = message;
+    return new Promise<T>((resolve, reject) => {
+      const onAbort = (): void => reject(message.aborted ?? new TrunklineError('ABORTED', this.call.name));
+      if (signal.aborted) onAbort();
+      else signal.addEventListener('abort', onAbort, { once: true });
+      result.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
+    });
+  }
+
+  /** Whether nobody reads an answer any more. */
+  #isCancelled(): boolean {
+    return this.request.message.aborted?.code === 'ABORTED';
+  }
+
+  #fail(reason: unknown): void {
+    this.#publish(errorFrame(this.request.to, this.#headers(), reason));
+  }
+
+  #headers(): Map<string, Uint8Array> {
+    const headers = replyHeaders(this.request.message, this.request.idBytes);
+    headers.set(HEADER.streamId, utf8(this.#id));
+    headers.set(HEADER.sequence, utf8(String(this.#sequence)));
+    if (this.#sequence === 0) {
+      headers.set(HEADER.replyTo, this.deps.inbox.address);
+      headers.set(HEADER.aliveMs, utf8(String(HEARTBEAT_MS)));
+    }
+    return headers;
+  }
+
+  /** Now and then, while there is nothing else to say: a caller can tell a slow responder from one that died. */
+  #scheduleHeartbeat(): void {
+    this.#heartbeatTimer = this.deps.clock.after(HEARTBEAT_MS, () => {
+      if (this.#sequence > 0 && !this.#hasSentFrame) {
+        const headers = new Map([
+          [HEADER.correlationId as string, this.request.idBytes],
+          [HEADER.frame as string, FRAME.alive],
+          [HEADER.streamId as string, utf8(this.#id)],
+        ]);
+        const { channel, partition } = this.request.to;
+        this.deps.batcher.send({ channel, partition, value: NOTHING, headers }).catch(() => {}); // Items tell.
+      }
+      this.#hasSentFrame = false;
+      this.#scheduleHeartbeat();
+    });
+  }
+
+  #send(frame: Uint8Array, value: Uint8Array, headers: Map<string, Uint8Array>): void {
+    headers.set(HEADER.frame, frame);
+    this.#publish({ channel: this.request.to.channel, partition: this.request.to.partition, value, headers });
+  }
+
+  /** Not awaited one by one: as many are under way as the credit allows. */
+  #publish(frame: OutgoingMessage): void {
+    this.#sequence += 1;
+    this.#hasSentFrame = true;
+    const sent = this.deps.batcher.send(frame);
+    if (this.#firstSent === undefined) {
+      this.#firstSent = sent;
+      sent.then(this.onOpened, () => {});
+    }
+    sent.catch((reason: unknown) => {
+      this.#sendError ??= TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      this.request.message.abort(this.#sendError);
+    });
+  }
+
+  #receive({ headers }: Delivery): void {
+    switch (headerText(headers, HEADER.frame)) {
+      case 'credit':
+        this.#credit = Math.max(
+          this.#credit,
+          Math.min(headerNumber(headers, HEADER.credit) ?? 0, this.#sequence + CREDIT_MAX),
+        );
+        this.#onCredit?.();
+        break;
+      case 'cancel':
+        this.request.message.abort(new TrunklineError('ABORTED', `${this.call.name}: the caller gave up`));
+        break;
+      default:
+    }
+  }
+}
+
+const NOTHING = new Uint8Array(0);

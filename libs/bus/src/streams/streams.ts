@@ -1,0 +1,106 @@
+import { type AwaitingResponse, ResponderMonitor } from '../calls/responder-monitor.js';
+import { type StreamCall, type UploadCall, checkedTimeout } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import type { Items } from '../core/iterators.js';
+import type { RequestOptions, StreamOptions } from '../core/send-options.js';
+import { IdleWaiter } from '../core/waiting.js';
+import { CREDIT_MAX } from './stream-frames.js';
+import { type StreamCallerDependencies, type StreamEvents, StreamReader } from './stream-reader.js';
+import { Upload } from './upload.js';
+
+/** A stream that is read, or an upload. */
+interface OpenStream {
+  fail(error: TrunklineError): void;
+}
+
+interface AwaitingStream extends AwaitingResponse {
+  readonly reader: OpenStream;
+}
+
+/** The streams that this process reads, and its uploads. */
+export class Streams {
+  readonly #open = new Set<OpenStream>();
+  /** Those that no responder has sent anything for. */
+  readonly #awaitingResponse = new Map<OpenStream, AwaitingStream>();
+  readonly #monitor: ResponderMonitor<AwaitingStream>;
+  readonly #empty = new IdleWaiter(() => this.#open.size === 0);
+
+  constructor(private readonly deps: StreamCallerDependencies) {
+    const waiting = (): Iterable<AwaitingStream> => this.#awaitingResponse.values();
+    this.#monitor = new ResponderMonitor(this.deps, waiting, ({ reader }, error) => reader.fail(error));
+  }
+
+  get open(): number {
+    return this.#open.size;
+  }
+
+  read<Req, Item, ReqIn, ItemIn>(
+    call: StreamCall<Req, Item, ReqIn, ItemIn>,
+    value: ReqIn,
+    options: StreamOptions,
+    connecting: Promise<void> | undefined,
+  ): AsyncIterableIterator<Item> {
+    const { limits } = this.deps;
+    const timeoutMs = checkedTimeout(`requestStream ${call.name}`, options.timeoutMs ?? call.timeoutMs);
+    const creditItems = options.creditItems ?? limits.streamCreditItems;
+    if (!Number.isInteger(creditItems) || creditItems < 1 || creditItems > CREDIT_MAX) {
+      throw new TrunklineError('MISUSE', `${call.name}: creditItems is ${creditItems}; give 1 to ${CREDIT_MAX}`);
+    }
+    const reader: StreamReader<Req, Item, ReqIn, ItemIn> = new StreamReader(
+      this.deps,
+      call,
+      { value, options, timeoutMs, creditItems, connecting },
+      this.#events(call.name, () => reader),
+    );
+    return reader;
+  }
+
+  /** Sends parts until they end or the responder answers. */
+  async upload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
+    call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
+    value: ReqIn,
+    parts: Items<PartIn>,
+    options: RequestOptions,
+  ): Promise<Rep> {
+    const timeoutMs = checkedTimeout(`upload ${call.name}`, options.timeoutMs ?? call.timeoutMs);
+    const spec = { value, parts, options, timeoutMs };
+    const events = this.#events(call.name, () => upload);
+    const upload: Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> = new Upload(this.deps, call, spec, events);
+    return await upload.run();
+  }
+
+  /** Resolves when nothing is open. */
+  idle(): Promise<void> {
+    return this.#empty.wait();
+  }
+
+  /** Ends all that is open: the bus closes. */
+  close(): void {
+    this.#monitor.close();
+    for (const reader of this.#open)
+      reader.fail(new TrunklineError('CLOSED', 'the bus was closed while a stream was open'));
+  }
+
+  #events(call: string, stream: () => OpenStream): StreamEvents {
+    return {
+      opening: () => this.#opening(call, stream()),
+      responded: () => this.#awaitingResponse.delete(stream()),
+      closed: () => {
+        this.#awaitingResponse.delete(stream());
+        this.#open.delete(stream());
+        this.#empty.changed();
+      },
+    };
+  }
+
+  #opening(call: string, reader: OpenStream): void {
+    const { limits, clock } = this.deps;
+    const { maxOpenStreams } = limits;
+    if (this.#open.size >= maxOpenStreams) {
+      throw new TrunklineError('OVERLOADED', `${call}: ${maxOpenStreams} streams are open (limits.maxOpenStreams)`);
+    }
+    this.#open.add(reader);
+    this.#awaitingResponse.set(reader, { call, startedMs: clock.monotonicMs(), isBroadcast: false, reader });
+    this.#monitor.watch(call);
+  }
+}

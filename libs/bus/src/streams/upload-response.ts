@@ -1,0 +1,145 @@
+import { type Timer, EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { type AcceptedRequest, replyHeaders } from '../calls/accepted-request.js';
+import { FRAME, errorFrame } from '../calls/frames.js';
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { Handle } from '../consume/intercepted-handler.js';
+import type { UploadCall } from '../core/contract.js';
+import { decodePayload } from '../core/decoding.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER, headerNumber } from '../core/headers.js';
+import { headerText } from '../core/message.js';
+import { caught } from '../core/thrown-value.js';
+import { HEARTBEAT_MS } from './stream-frames.js';
+import type { StreamResponseDependencies } from './stream-response.js';
+import { UploadedParts } from './uploaded-parts.js';
+
+/** One upload that this process takes: parts in as far as the handler reads, then one answer out. */
+export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
+  readonly #id: string;
+  readonly #silenceMs: number;
+  readonly #parts: UploadedParts<Part>;
+  #lastFrameMs: number;
+  #heartbeatTimer: Timer | undefined;
+  /** The caller's source failed: it does not wait for the answer. */
+  #hasSourceFailed = false;
+
+  constructor(
+    private readonly deps: StreamResponseDependencies,
+    readonly call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
+    readonly handle: Handle,
+    readonly request: AcceptedRequest,
+    readonly onOpened: () => void,
+    readonly consumer: HandlerConsumer,
+  ) {
+    this.#id = deps.uniqueId();
+    this.#silenceMs = Math.min(headerNumber(request.message.headers, HEADER.silenceMs) ?? call.timeoutMs, 86_400_000);
+    this.#parts = new UploadedParts(call, deps, () => this.#refreshCredit());
+    this.#lastFrameMs = deps.clock.monotonicMs();
+  }
+
+  /** Runs the handler to its end. Rejects when not even the first word to the caller got out: somebody else may take it. */
+  async run(): Promise<void> {
+    const { message } = this.request;
+    message.parts = this.#parts;
+    const onAbort = (): void => {
+      if (message.aborted !== undefined) this.#parts.fail(message.aborted);
+    };
+    message.signal.addEventListener('abort', onAbort, { once: true });
+    this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
+    const opening = this.#sendCredit();
+    opening.then(this.onOpened, (reason: unknown) => message.abort(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')));
+    this.#scheduleHeartbeat();
+    try {
+      const reply = await this.#reply();
+      await opening;
+      if (message.aborted?.code !== 'ABORTED' && !this.#hasSourceFailed) await this.#sendReply(reply);
+    } finally {
+      this.#heartbeatTimer?.cancel();
+      this.deps.inbox.forget(this.#id);
+      message.signal.removeEventListener('abort', onAbort);
+    }
+  }
+
+  /** The answer, or the error that there is none. Never rejects. */
+  async #reply(): Promise<OutgoingMessage> {
+    const { call, request, consumer } = this;
+    const { message, to } = request;
+    const headers = this.#headers();
+    const startedMs = this.deps.clock.monotonicMs();
+    try {
+      const payload = await decodePayload(call.request, message.delivery, this.deps);
+      const result = await this.handle(payload, message);
+      if (message.aborted !== undefined) throw message.aborted; // It answers for half of the parts.
+      const checked = this.deps.validator && (await this.deps.validator.check(call.reply, call.name, result));
+      const value = await this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
+      consumer.outcomes.add(startedMs);
+      return { channel: to.channel, partition: to.partition, value, headers };
+    } catch (thrown) {
+      const reason = caught(thrown);
+      consumer.outcomes.add(startedMs, reason);
+      consumer.failureLog.requestFailed(message, reason);
+      return errorFrame(to, headers, reason);
+    }
+  }
+
+  async #sendReply(reply: OutgoingMessage): Promise<void> {
+    try {
+      await this.deps.batcher.send(reply);
+    } catch (reason) {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      this.deps.logger.error(`${this.consumer.name}: a reply cannot be written`, { to: reply.channel, error });
+    }
+  }
+
+  /**
+   * Repeats now and then what the caller may send: so a lost word does no harm, and it sees each part that is taken, and that
+   * this process lives. Ends the upload of a caller that says nothing any more.
+   */
+  #scheduleHeartbeat(): void {
+    const { clock } = this.deps;
+    this.#heartbeatTimer = clock.after(Math.min(HEARTBEAT_MS, this.#silenceMs / 3), () => {
+      if (clock.monotonicMs() - this.#lastFrameMs > this.#silenceMs) {
+        const detail = `${this.call.name}: the caller of an upload was silent for ${this.#silenceMs} ms`;
+        return this.request.message.abort(new TrunklineError('TIMED_OUT', detail));
+      }
+      this.#parts.window.replenish();
+      this.#refreshCredit();
+      this.#scheduleHeartbeat();
+    });
+  }
+
+  #sendCredit(): Promise<void> {
+    const { channel, partition } = this.request.to;
+    const headers = this.#headers();
+    headers.set(HEADER.frame, FRAME.credit);
+    headers.set(HEADER.credit, utf8(String(this.#parts.window.granted)));
+    return this.deps.batcher.send({ channel, partition, value: EMPTY_BYTES, headers });
+  }
+
+  #refreshCredit(): void {
+    this.#sendCredit().catch((reason: unknown) => {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      this.deps.logger.debug(`${this.consumer.name}: a caller could not be told to go on`, { error });
+    });
+  }
+
+  /** Each frame says who answers, and where it listens. */
+  #headers(): Map<string, Uint8Array> {
+    const headers = replyHeaders(this.request.message, this.request.idBytes);
+    headers.set(HEADER.streamId, utf8(this.#id));
+    headers.set(HEADER.replyTo, this.deps.inbox.address);
+    return headers;
+  }
+
+  #receive(delivery: Delivery): void {
+    this.#lastFrameMs = this.deps.clock.monotonicMs();
+    const kind = headerText(delivery.headers, HEADER.frame);
+    if (kind === 'cancel') {
+      this.request.message.abort(new TrunklineError('ABORTED', `${this.call.name}: the caller gave up`));
+    } else if (kind !== 'credit') {
+      this.#hasSourceFailed ||= kind === 'error';
+      this.#parts.receive(delivery);
+    }
+  }
+}

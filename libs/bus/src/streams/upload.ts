@@ -1,0 +1,259 @@
+import { type Timer, EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { FRAME, cancelFrame, errorFrame, remoteError } from '../calls/frames.js';
+import { controlChannel } from '../core/channels.js';
+import { isPromise } from '../core/codec.js';
+import type { UploadCall } from '../core/contract.js';
+import { decodePayload } from '../core/decoding.js';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError, abortedError } from '../core/error.js';
+import { type ReplyAddress, HEADER, headerNumber, parseReplyTo } from '../core/headers.js';
+import { type Items, closeIterator, iteratorOf } from '../core/iterators.js';
+import { headerText } from '../core/message.js';
+import type { RequestOptions } from '../core/send-options.js';
+import { keyBytes } from '../send/payload-encoder.js';
+import { checkMessage } from '../send/send-checks.js';
+import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
+import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
+
+/** What is uploaded, and how. */
+export interface UploadSpec<ReqIn, PartIn> {
+  readonly value: ReqIn;
+  readonly parts: Items<PartIn>;
+  readonly options: RequestOptions;
+  readonly timeoutMs: number;
+}
+
+/** Who takes the parts. */
+interface UploadResponder extends ReplyAddress {
+  readonly streamId: string;
+}
+
+/**
+ * The caller's side of one upload. The source is read as far as the responder's credit goes: a part that has no room there
+ * is not even asked for.
+ */
+export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
+  readonly #id: string;
+  #isFinished = false;
+  #reply: Delivery | undefined;
+  #failure: Error | undefined;
+  #responder: UploadResponder | undefined;
+  #credit = 0;
+  #sequence = 0;
+  #isRequestSent = false;
+  #wake: (() => void) | undefined;
+  #livenessTimer: Timer | undefined;
+  #hasReceivedFrame = false;
+
+  constructor(
+    private readonly deps: StreamCallerDependencies,
+    readonly call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
+    readonly spec: UploadSpec<ReqIn, PartIn>,
+    readonly events: StreamEvents,
+  ) {
+    this.#id = this.deps.uniqueId();
+  }
+
+  async run(): Promise<Rep> {
+    const { call, spec } = this;
+    const { inbox } = this.deps;
+    const { signal } = spec.options;
+    const source = iteratorOf<PartIn>(spec.parts);
+    if (source === undefined)
+      throw new TrunklineError('MISUSE', `${call.name}: the parts of an upload are an iterable`);
+    try {
+      if (signal?.aborted === true) throw abortedError(call.name, signal);
+      this.events.opening();
+      signal?.addEventListener('abort', this.#onAbort, { once: true });
+      inbox.receive(this.#id, (frame) => this.#receive(frame));
+      const reply = await this.deps.sendPipeline.run(
+        'upload',
+        call,
+        spec.value,
+        spec.options,
+        async ({ payload, headers }) => {
+          this.#sendRequest(payload as ReqIn, headers).catch((reason: unknown) => {
+            this.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+          });
+          const frame = await this.#exchange(source);
+          if (headerText(frame.headers, HEADER.frame) === 'error') throw remoteError(call.name, frame);
+          return await decodePayload(call.reply, frame, this.deps);
+        },
+      );
+      return reply as Rep;
+    } finally {
+      this.fail(abortedError(call.name, signal)); // An interceptor did not wait for the answer.
+      closeIterator(source);
+      this.#livenessTimer?.cancel();
+      inbox.forget(this.#id);
+      signal?.removeEventListener('abort', this.#onAbort);
+      this.events.closed();
+    }
+  }
+
+  /** Ends it from outside; the responder hears that nobody waits any more. */
+  fail(error: Error): void {
+    if (this.#isFinished) return;
+    this.#failure = error;
+    if (this.#responder !== undefined) this.#sendFrame(cancelFrame(this.#responder, this.#responder.streamId));
+    else if (this.#isRequestSent) this.#sendFrame(cancelFrame({ channel: controlChannel(this.call.name) }, this.#id));
+    this.#end();
+  }
+
+  readonly #onAbort = (): void => this.fail(abortedError(this.call.name, this.spec.options.signal));
+
+  async #sendRequest(payload: ReqIn, headers: Map<string, Uint8Array>): Promise<void> {
+    const { call, spec } = this;
+    const { inbox } = this.deps;
+    const { channels, batcher, clock } = this.deps;
+    const value = await this.deps.encoder.pack(call.request, call.name, payload, headers);
+    await Promise.all([inbox.open() ?? DONE, channels.ready(call) ?? DONE]);
+    if (this.#isFinished) return;
+    headers.set(HEADER.correlationId, utf8(this.#id));
+    headers.set(HEADER.replyTo, inbox.address);
+    headers.set(HEADER.deadline, utf8(String(Math.ceil(clock.nowMs() + spec.timeoutMs))));
+    headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
+    const key = keyBytes(spec.options.key);
+    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
+    checkMessage(message, this.deps.limits);
+    this.#isRequestSent = true;
+    await batcher.send(message);
+  }
+
+  /** Sends the parts and waits for the answer, which may come before the last of them. */
+  async #exchange(source: AsyncIterator<PartIn> | Iterator<PartIn>): Promise<Delivery> {
+    let hasMore = true;
+    while (!this.#isFinished) {
+      if (!hasMore || this.#sequence >= this.#credit) await this.#waitForResponder();
+      else hasMore = await this.#sendNext(source);
+    }
+    if (this.#reply === undefined) throw this.#failure ?? abortedError(this.call.name, this.spec.options.signal);
+    return this.#reply;
+  }
+
+  /** Sends one part. Resolves with whether there may be more. What the source throws is told to the responder, too. */
+  async #sendNext(source: AsyncIterator<PartIn> | Iterator<PartIn>): Promise<boolean> {
+    const { call } = this;
+    try {
+      const next = await this.#unlessFinished((async () => await source.next())());
+      if (next === undefined) return false;
+      if (next.done === true) {
+        this.#send(FRAME.end, EMPTY_BYTES, this.#headers());
+        return false;
+      }
+      const checking = this.deps.validator?.check(call.part, call.name, next.value);
+      const checked = isPromise(checking) ? await this.#unlessFinished(checking) : checking;
+      if (checking !== undefined && checked === undefined) return false;
+      const headers = this.#headers();
+      this.#send(FRAME.item, this.deps.encoder.encode(call.part, call.name, checked ?? next.value, headers), headers);
+      return true;
+    } catch (reason) {
+      if (this.#responder !== undefined) this.#sendFrame(errorFrame(this.#responder, this.#headers(), reason));
+      this.#end();
+      throw reason;
+    }
+  }
+
+  #headers(): Map<string, Uint8Array> {
+    return new Map([
+      [HEADER.correlationId as string, utf8(this.#responder?.streamId ?? '')],
+      [HEADER.sequence as string, utf8(String(this.#sequence))],
+    ]);
+  }
+
+  /** Not awaited one by one: as many are under way as the credit allows. */
+  #send(kind: Uint8Array, value: Uint8Array, headers: Map<string, Uint8Array>): void {
+    if (this.#responder === undefined) return;
+    this.#sequence += 1;
+    headers.set(HEADER.frame, kind);
+    const { channel, partition } = this.#responder;
+    this.deps.batcher.post({ channel, partition, value, headers }, this.#onSent);
+  }
+
+  readonly #onSent = (error?: TrunklineError): void => {
+    if (error !== undefined) this.fail(error);
+  };
+
+  /** Waits until the responder took another part, or answered. */
+  async #waitForResponder(): Promise<void> {
+    const { timeoutMs } = this.spec;
+    const timer = this.deps.clock.after(timeoutMs, () => {
+      const isAccepted = this.#responder !== undefined;
+      const what = isAccepted ? 'its responder neither took a part nor answered' : 'nobody took it';
+      const advice = isAccepted ? 'is it running, or does it need a longer timeoutMs?' : 'is a responder running?';
+      const detail = `${this.call.name}: ${what} within ${timeoutMs} ms; ${advice}`;
+      this.fail(new TrunklineError('TIMED_OUT', detail));
+    });
+    await new Promise<void>((resolve) => (this.#wake = resolve));
+    timer.cancel();
+  }
+
+  /** The result, or undefined when the upload is over first. */
+  #unlessFinished<T>(result: Promise<T>): Promise<T | undefined> {
+    return new Promise((resolve, reject) => {
+      this.#wake = () => {
+        if (this.#isFinished) resolve(undefined);
+      };
+      result.then(resolve, reject);
+    });
+  }
+
+  #receive(frame: Delivery): void {
+    const { headers } = frame;
+    const streamId = headerText(headers, HEADER.streamId);
+    const address = parseReplyTo(headers);
+    if (this.#isFinished || address === undefined || streamId === undefined || streamId.length > STREAM_ID_LENGTH_MAX)
+      return;
+    if (streamId === this.#responder?.streamId) this.#hasReceivedFrame = true;
+    this.#responder ??= this.#bind({ ...address, streamId });
+    // A second responder got the request as well: the parts go to the first.
+    if (streamId !== this.#responder.streamId) return this.#sendFrame(cancelFrame(address, streamId));
+    if (headerText(headers, HEADER.frame) !== 'credit') {
+      this.#reply = frame;
+      return this.#end();
+    }
+    const credit = Math.min(headerNumber(headers, HEADER.credit) ?? 0, this.#sequence + CREDIT_MAX);
+    if (credit <= this.#credit) return;
+    this.#credit = credit;
+    this.#wake?.();
+  }
+
+  #bind(responder: UploadResponder): UploadResponder {
+    this.events.responded();
+    this.#checkLiveness(responder, 0);
+    return responder;
+  }
+
+  /**
+   * Says now and then that this caller is still there, however slowly its parts come, and notices a responder that died. Looks
+   * are counted, and not the time: after this process was busy itself, what came meanwhile is read before the next one.
+   */
+  #checkLiveness(responder: UploadResponder, silentMs: number): void {
+    const { clock, limits } = this.deps;
+    const intervalMs = Math.min(HEARTBEAT_MS, this.spec.timeoutMs / 3);
+    this.#hasReceivedFrame = false;
+    this.#livenessTimer = clock.after(intervalMs, () => {
+      const sinceMs = this.#hasReceivedFrame ? 0 : silentMs + intervalMs;
+      if (sinceMs >= Math.max(limits.streamSilenceMs, 2 * intervalMs)) {
+        const detail = `${this.call.name}: its responder has been silent for ${sinceMs} ms, in the middle; upload it again`;
+        return this.fail(new TrunklineError('STREAM_BROKEN', detail));
+      }
+      this.#sendFrame(creditFrame(responder, responder.streamId, 1));
+      this.#checkLiveness(responder, sinceMs);
+    });
+  }
+
+  #end(): void {
+    this.#isFinished = true;
+    this.#wake?.();
+  }
+
+  #sendFrame(frame: OutgoingMessage): void {
+    this.deps.batcher.send(frame).catch((reason: unknown) => {
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+      this.deps.logger.debug(`${this.call.name}: a responder could not be told of its caller`, { error });
+    });
+  }
+}
+
+const DONE = Promise.resolve();

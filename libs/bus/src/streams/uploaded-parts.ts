@@ -1,0 +1,95 @@
+import { remoteFailure } from '../calls/frames.js';
+import type { UploadCall } from '../core/contract.js';
+import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import type { Delivery } from '../core/engine.js';
+import { RemoteError, TrunklineError } from '../core/error.js';
+import { CreditWindow } from './credit-window.js';
+import { frameSequence } from './stream-frames.js';
+
+/**
+ * The parts of one upload, as its handler reads them; at most a window of them waits here. What went wrong is thrown each
+ * time it is asked for more: an upload that broke off never looks like one that ended.
+ */
+export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
+  readonly window: CreditWindow;
+  #frames: Delivery[] = [];
+  #isFinished = false;
+  #failure: Error | undefined;
+  #wake: (() => void) | undefined;
+  #tail: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    readonly call: Pick<UploadCall<unknown, Part, unknown, never, never, never>, 'name' | 'part'>,
+    private readonly deps: DecoderSettings,
+    /** Told when the caller should hear that it may send more. */
+    readonly onCredit: () => void,
+  ) {
+    this.window = new CreditWindow(deps.limits.streamCreditItems);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<IteratorResult<Part>> {
+    const result = this.#tail.then(() => this.#next());
+    this.#tail = result.catch(() => {});
+    return result;
+  }
+
+  /** The handler wants no more; its caller waits for the answer then. */
+  return(): Promise<IteratorResult<Part>> {
+    this.#frames = [];
+    this.#isFinished = true;
+    return Promise.resolve({ done: true, value: undefined });
+  }
+
+  /** Ends it now: what waits is dropped. */
+  fail(error: Error): void {
+    this.#frames = [];
+    this.#end(error);
+  }
+
+  receive(delivery: Delivery): void {
+    const frame = frameSequence(delivery.headers);
+    if (frame === undefined || this.#isFinished || this.window.isDuplicate(frame)) return;
+    const problem = this.window.receive(frame);
+    if (problem !== undefined) {
+      return this.fail(new TrunklineError('STREAM_BROKEN', `${this.call.name}: ${problem}; upload it again`));
+    }
+    if (frame.kind !== 'item') {
+      const from = `the caller of ${this.call.name}`;
+      return this.#end(
+        frame.kind === 'end' ? undefined : new RemoteError(from, remoteFailure(delivery), 'failed with'),
+      );
+    }
+    this.#frames.push(delivery);
+    this.#wake?.();
+  }
+
+  async #next(): Promise<IteratorResult<Part>> {
+    while (true) {
+      const frame = this.#frames.shift();
+      if (frame !== undefined) return { done: false, value: await this.#decode(frame) };
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#isFinished) return { done: true, value: undefined };
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+  }
+
+  async #decode(frame: Delivery): Promise<Part> {
+    if (this.window.consume()) this.onCredit();
+    try {
+      return await decodePayload(this.call.part, frame, this.deps);
+    } catch (reason) {
+      this.fail(TrunklineError.from(reason, 'DECODE_FAILED'));
+      throw reason;
+    }
+  }
+
+  #end(failure: Error | undefined): void {
+    this.#failure ??= failure;
+    this.#isFinished = true;
+    this.#wake?.();
+  }
+}

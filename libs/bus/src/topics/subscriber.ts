@@ -1,0 +1,40 @@
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { Handler } from '../consume/intercepted-handler.js';
+import { type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
+import type { BusContext } from '../core/context.js';
+import { type Topic, groupName } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import type { Batched, SubscribeOptions } from '../core/handler-options.js';
+import { retryPolicy } from '../core/retry.js';
+
+type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry'>;
+
+/** Creates the consumer of a topic. Each group receives every message; with `broadcast`, each process does. */
+export function createSubscriber(
+  deps: SubscriberDependencies,
+  topic: Topic<unknown, never>,
+  handler: Handler,
+  options: SubscribeOptions & Partial<Batched>,
+): HandlerConsumer {
+  const { service } = deps;
+  const broadcast = options.broadcast ?? false;
+  if (broadcast && options.group !== undefined) {
+    throw new TrunklineError(
+      'MISUSE',
+      `subscribe ${topic.name}: broadcast and group cannot be combined; omit one of them`,
+    );
+  }
+  const suffix = broadcast ? 'broadcast' : options.group;
+  const group = groupName(topic, suffix === undefined ? service : `${service}.${suffix}`);
+  return createRetryingConsumer(deps, {
+    kind: 'subscribe',
+    contract: topic,
+    codec: topic.codec,
+    tombstones: topic.tombstones,
+    mode: broadcast ? { kind: 'broadcast' } : { kind: 'group', group },
+    group,
+    retry: retryPolicy(options.retry, deps.retry, `subscribe ${topic.name}`),
+    handler,
+    options,
+  });
+}

@@ -1,0 +1,161 @@
+import { fromUtf8 } from '@trunkline/kernel';
+import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
+import { channelsOf } from '../core/channels.js';
+import type { Topic } from '../core/contract.js';
+import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import type { Delivery } from '../core/engine.js';
+import { TrunklineError, unsupportedFeature } from '../core/error.js';
+import type { RegisteredHandler } from '../core/handler-options.js';
+import { type LogPosition, isNewer } from '../core/log-position.js';
+import { readHistory } from '../engine-kit/read-history.js';
+
+export interface TableOptions {
+  /** Beyond it the table fails: it forgets nobody in silence. Default 1,000,000. */
+  readonly maxKeys?: number;
+  /** @deprecated Use `maxKeys`. */
+  readonly keysMax?: number;
+}
+
+interface Row<T> extends LogPosition, Pick<Delivery, 'partition' | 'timestampMs'> {
+  /** null: deleted. Remembered until the past is read, or an older value would come back. */
+  readonly value: T | null;
+}
+
+type TableDependencies = ConsumerDependencies & DecoderSettings;
+
+/**
+ * The newest value of each key of a topic, in the memory of this process. Every process has all of it.
+ *
+ * Not promised: that a process sees at once what it has published; it comes back by the engine, as for everybody.
+ */
+export class Table<T> {
+  /** @internal */
+  readonly consumer: HandlerConsumer;
+  readonly #rows = new Map<string, Row<T>>();
+  readonly #maxKeys: number;
+  #loading: Promise<void> | undefined;
+  #isLoaded = false;
+  /** How often the topic was re-created. A record that was read before the last time is discarded. */
+  #generation = 0;
+  #failure: TrunklineError | undefined;
+
+  constructor(
+    private readonly deps: TableDependencies,
+    readonly topic: Topic<T | null, never>,
+    options: TableOptions,
+  ) {
+    const { name } = topic;
+    if (!deps.engine.features.replay) throw unsupportedFeature(deps.engine, `table ${name}`, 'a table', 'replay');
+    this.#maxKeys = options.maxKeys ?? options.keysMax ?? 1_000_000;
+    const channels = channelsOf(topic);
+    const mode = { kind: 'broadcast' } as const;
+    this.consumer = new HandlerConsumer(
+      deps,
+      {
+        name: `table ${name}`,
+        channel: name,
+        mode,
+        order: 'partition',
+        concurrency: 1,
+        from: 'latest',
+        channels,
+        isTable: true,
+        recreated: () => this.#reset(),
+      },
+      (delivery) => this.#apply(delivery),
+    );
+  }
+
+  /** @deprecated Internal to the bus. */
+  get parts(): TableDependencies {
+    return this.deps;
+  }
+
+  /** Resolves when it holds what was published before. Who calls it again waits for nothing. */
+  async ready(): Promise<void> {
+    this.#loading ??= this.#load();
+    await this.#loading;
+    this.#check();
+  }
+
+  /** Throws `MISUSE` before {@link ready} has resolved: half a table would say no where the answer is yes. */
+  get(key: string): T | undefined {
+    this.#check();
+    return this.#rows.get(key)?.value ?? undefined;
+  }
+
+  /** The consumer that keeps the table current: its health, and `close` to stop it. */
+  get handler(): RegisteredHandler {
+    return this.consumer;
+  }
+
+  /** @deprecated Use {@link handler}. */
+  get lane(): HandlerConsumer {
+    return this.consumer;
+  }
+
+  get size(): number {
+    this.#check();
+    return this.#rows.size;
+  }
+
+  /** Those that changed last come last. */
+  *[Symbol.iterator](): Generator<readonly [key: string, value: T], void, undefined> {
+    this.#check();
+    for (const [key, { value }] of this.#rows) if (value !== null) yield [key, value];
+  }
+
+  async #load(): Promise<void> {
+    try {
+      await this.consumer.ready(); // What is published from now on is heard; what was before is read.
+      for await (const delivery of readHistory(this.deps, this.topic.name)) await this.#apply(delivery);
+      this.#isLoaded = true;
+      for (const [key, { value }] of this.#rows) if (value === null) this.#rows.delete(key);
+    } catch (reason) {
+      this.#loading = undefined; // Whoever asks next tries again.
+      throw reason;
+    }
+  }
+
+  #reset(): void {
+    this.#generation += 1;
+    this.#rows.clear();
+  }
+
+  async #apply(delivery: Delivery): Promise<void> {
+    const generation = this.#generation;
+    if (delivery.key === null) return;
+    const key = fromUtf8(delivery.key);
+    let value: T | null = null;
+    try {
+      if (delivery.value !== null) value = await decodePayload(this.topic.codec, delivery, this.deps);
+    } catch (reason) {
+      const { channel, partition, offset } = delivery;
+      const error = TrunklineError.from(reason, 'DECODE_FAILED').message;
+      this.deps.logger.warn(`${this.consumer.name}: left out`, { place: `${channel}/${partition}/${offset}`, error });
+      return;
+    }
+    const row = this.#rows.get(key);
+    if (generation !== this.#generation || (row !== undefined && !replaces(delivery, row))) return;
+    const { partition, offset, epoch = 0, timestampMs } = delivery;
+    this.#rows.delete(key);
+    if (value !== null || !this.#isLoaded) this.#rows.set(key, { partition, offset, epoch, timestampMs, value });
+    if (this.#rows.size <= this.#maxKeys) return;
+    this.#rows.clear();
+    const detail = `${this.consumer.name}: more than ${this.#maxKeys} keys; raise maxKeys if the memory is there`;
+    this.#failure ??= new TrunklineError('OVERLOADED', detail);
+  }
+
+  #check(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (!this.#isLoaded)
+      throw new TrunklineError('MISUSE', `${this.consumer.name}: is not read yet; await ready() first`);
+  }
+}
+
+/** A key moves when partitions are added. Offsets of different partitions cannot be compared, so timestamps decide there. */
+function replaces(record: Delivery, known: Row<unknown>): boolean {
+  if (record.partition === known.partition) return isNewer(record, known);
+  if (record.timestampMs !== known.timestampMs) return record.timestampMs > known.timestampMs;
+  return record.partition > known.partition;
+}
