@@ -7,14 +7,14 @@ import { ManualClock, ScriptedCluster, SimRandom } from '@trunkline/testing';
 import { Channels, existingTopic } from './channels.js';
 import { kafkaSettings } from './options.js';
 
-const LED = { epoch: 1 };
+const EPOCH = { epoch: 1 };
 const STEP_MS = 20;
 
-/** Three brokers that make topics of three replicas as Apache Kafka does: only while all of them are up. */
-class World {
+/** Three brokers that, like Apache Kafka, create a topic with three replicas only while all three are up. */
+class Fixture {
   readonly clock = new ManualClock();
   readonly brokers = new ScriptedCluster(3);
-  /** Of those that take replicas; Metadata names `brokers.named`, which may know it later. */
+  /** The number of brokers that accept replicas. Metadata reports `brokers.named`, which may lag. */
   up = 3;
   /** Topic configs that the brokers reject with POLICY_VIOLATION, as managed services do. */
   forbidden: readonly string[] = [];
@@ -25,7 +25,7 @@ class World {
 
   constructor() {
     const { clock, brokers } = this;
-    brokers.topics = [{ name: '__consumer_offsets', leaders: [1, 2, 3].map((leader) => ({ leader, ...LED })) }];
+    brokers.topics = [{ name: '__consumer_offsets', leaders: [1, 2, 3].map((leader) => ({ leader, ...EPOCH })) }];
     for (const broker of brokers.brokers)
       broker.on(CreateTopics, ({ topics, validateOnly }) => this.#create(topics, validateOnly));
     const ports = { network: brokers.network, clock, random: new SimRandom(7), crc32c, logger: silentLogger };
@@ -41,42 +41,47 @@ class World {
       const violation = { errorCode: errorCode('POLICY_VIOLATION'), errorMessage: 'not allowed' };
       return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...violation })) };
     }
-    const refused = { errorCode: errorCode('INVALID_REPLICATION_FACTOR'), errorMessage: `only ${this.up} registered` };
-    if (this.up < 3) return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...refused })) };
-    const made = topics.map(({ name }) => ({ name, leaders: [{ leader: 1, ...LED }] }));
-    if (!validateOnly) this.brokers.topics = [...this.brokers.topics, ...made];
+    const rejection = {
+      errorCode: errorCode('INVALID_REPLICATION_FACTOR'),
+      errorMessage: `only ${this.up} registered`,
+    };
+    if (this.up < 3) return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...rejection })) };
+    const created = topics.map(({ name }) => ({ name, leaders: [{ leader: 1, ...EPOCH }] }));
+    if (!validateOnly) this.brokers.topics = [...this.brokers.topics, ...created];
     return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, errorCode: 0, errorMessage: null })) };
   }
 
-  ensure(then?: Readonly<Record<number, () => void>>): Promise<{ said: string; afterMs: number }> {
-    return this.#watch(this.#channels.ensure([{ channel: 'mail' }]), then);
+  ensure(events?: Readonly<Record<number, () => void>>): Promise<{ outcome: string; afterMs: number }> {
+    return this.#run(this.#channels.ensure([{ channel: 'mail' }]), events);
   }
 
-  ensureInbox(): Promise<{ said: string }> {
-    return this.#watch(this.#channels.ensure([{ channel: 'mail.inbox', flush: 'os', retentionMs: 600_000 }]));
+  ensureInbox(): Promise<{ outcome: string }> {
+    return this.#run(this.#channels.ensure([{ channel: 'mail.inbox', flush: 'os', retentionMs: 600_000 }]));
   }
 
-  count(then?: Readonly<Record<number, () => void>>): Promise<{ said: string; afterMs: number }> {
-    return this.#watch(
+  count(events?: Readonly<Record<number, () => void>>): Promise<{ outcome: string; afterMs: number }> {
+    return this.#run(
       existingTopic(this.#client.cluster, 'mail').then(({ partitions }) => partitions.length),
-      then,
+      events,
     );
   }
 
-  /** Lets time go on; `then`: what happens meanwhile, by milliseconds. Answers how it ended, and when. */
-  async #watch(doing: Promise<number | void>, then: Readonly<Record<number, () => void>> = {}) {
-    let said: string | undefined;
-    doing.then(
-      (count) => (said = count === undefined ? 'made' : String(count)),
-      (reason: unknown) => (said = String(reason)),
+  /**
+   * Advances the clock until the operation settles, and returns its outcome and duration. `events` run at the given ms.
+   */
+  async #run(operation: Promise<number | void>, events: Readonly<Record<number, () => void>> = {}) {
+    let outcome: string | undefined;
+    operation.then(
+      (count) => (outcome = count === undefined ? 'created' : String(count)),
+      (reason: unknown) => (outcome = String(reason)),
     );
     for (let afterMs = 0; afterMs < 60_000; afterMs += STEP_MS) {
-      for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
-      if (said !== undefined) return { said, afterMs };
-      then[afterMs]?.();
+      for (let tick = 0; tick < 10; tick++) await new Promise((resolve) => setImmediate(resolve));
+      if (outcome !== undefined) return { outcome, afterMs };
+      events[afterMs]?.();
       this.clock.advance(STEP_MS);
     }
-    throw new Error('neither made nor refused within a minute');
+    throw new Error('the operation did not settle within a minute');
   }
 
   async close(): Promise<void> {
@@ -85,85 +90,87 @@ class World {
   }
 }
 
-let world: World;
+let fixture: Fixture;
 beforeEach(() => {
-  world = new World();
+  fixture = new Fixture();
 });
-afterEach(() => world.close());
+afterEach(() => fixture.close());
 
-it('waits for a broker that is away before it makes a topic', async () => {
-  world.up = 2;
-  const { said, afterMs } = await world.ensure({
-    1_000: () => (world.brokers.named = [1, 2]), // Told to end, it is named a while longer.
-    14_000: () => (world.brokers.named = [1, 2, 3]),
-    15_000: () => (world.up = 3),
+it('waits for an offline broker before it creates a topic', async () => {
+  fixture.up = 2;
+  const { outcome, afterMs } = await fixture.ensure({
+    1_000: () => (fixture.brokers.named = [1, 2]), // A broker that is shutting down stays listed for a moment.
+    14_000: () => (fixture.brokers.named = [1, 2, 3]),
+    15_000: () => (fixture.up = 3),
   });
-  expect(said).toBe('made');
+  expect(outcome).toBe('created');
   expect(afterMs).toBeLessThan(16_000);
 });
 
-it('says who is away when the time is over', async () => {
-  world.up = 2;
-  world.brokers.named = [1, 2];
-  const { said, afterMs } = await world.ensure();
-  expect(said).toMatch(/ENGINE_UNAVAILABLE.*topic mail.*only 2 registered; 2 of 3 brokers are up: start 3, or set/);
+it('names the offline broker when the delivery timeout expires', async () => {
+  fixture.up = 2;
+  fixture.brokers.named = [1, 2];
+  const { outcome, afterMs } = await fixture.ensure();
+  expect(outcome).toMatch(/ENGINE_UNAVAILABLE.*topic mail.*only 2 registered; 2 of 3 brokers are up: start 3, or set/);
   expect(afterMs).toBeGreaterThanOrEqual(20_000);
   expect(afterMs).toBeLessThan(22_000);
 });
 
 it('waits for brokers that start one after the other', async () => {
-  world.up = 1;
-  world.brokers.named = [1];
-  world.brokers.topics = []; // Nobody has ever read in a group: who belongs to the cluster is not known.
-  const { said } = await world.ensure({
-    2_000: () => (world.brokers.named = [1, 2]),
-    4_000: () => (world.brokers.named = [1, 2, 3]),
-    4_500: () => (world.up = 3),
+  fixture.up = 1;
+  fixture.brokers.named = [1];
+  fixture.brokers.topics = []; // No group has ever joined, so the size of the cluster is unknown.
+  const { outcome } = await fixture.ensure({
+    2_000: () => (fixture.brokers.named = [1, 2]),
+    4_000: () => (fixture.brokers.named = [1, 2, 3]),
+    4_500: () => (fixture.up = 3),
   });
-  expect(said).toBe('made');
+  expect(outcome).toBe('created');
 });
 
-it('refuses soon where no broker is away, and there are too few', async () => {
-  world.up = 1;
-  world.brokers.named = [1];
-  world.brokers.topics = [{ name: '__consumer_offsets', leaders: [{ leader: 1, ...LED }] }];
-  const { said, afterMs } = await world.ensure();
-  expect(said).toMatch(/ENGINE_REFUSED.*topic mail.*the cluster has 1 broker: add some, or set replicationFactor to 1/);
+it('fails quickly if the cluster is too small and no broker is offline', async () => {
+  fixture.up = 1;
+  fixture.brokers.named = [1];
+  fixture.brokers.topics = [{ name: '__consumer_offsets', leaders: [{ leader: 1, ...EPOCH }] }];
+  const { outcome, afterMs } = await fixture.ensure();
+  expect(outcome).toMatch(
+    /ENGINE_REFUSED.*topic mail.*the cluster has 1 broker: add brokers, or set replicationFactor to 1/,
+  );
   expect(afterMs).toBeLessThan(5_000);
 });
 
-it('waits for brokers that have not heard of a topic yet', async () => {
-  const { said, afterMs } = await world.count({
-    2_000: () => (world.brokers.topics = [{ name: 'mail', leaders: [{ leader: 1, ...LED }] }]),
+it('waits for brokers that do not know a new topic yet', async () => {
+  const { outcome, afterMs } = await fixture.count({
+    2_000: () => (fixture.brokers.topics = [{ name: 'mail', leaders: [{ leader: 1, ...EPOCH }] }]),
   });
-  expect(said).toBe('1');
+  expect(outcome).toBe('1');
   expect(afterMs).toBeLessThan(3_000);
-  world.brokers.topics = [];
+  fixture.brokers.topics = [];
 });
 
-it('refuses a topic that nobody has made', async () => {
-  const { said, afterMs } = await world.count();
-  expect(said).toMatch(/ENGINE_REFUSED.*topic mail does not exist; make it before/);
+it('rejects a topic that was never created', async () => {
+  const { outcome, afterMs } = await fixture.count();
+  expect(outcome).toMatch(/ENGINE_REFUSED.*topic mail does not exist; create it first/);
   expect(afterMs).toBeLessThan(7_000);
 });
 
 it('names the missing permission for a topic that it may create but not describe', async () => {
   const denied = { errorCode: errorCode('TOPIC_AUTHORIZATION_FAILED'), topicId: ZERO_UUID, partitions: [] };
-  const brokers = world.brokers.brokers.map(({ nodeId, host, port }) => ({ nodeId, host, port }));
-  for (const broker of world.brokers.brokers) {
+  const brokers = fixture.brokers.brokers.map(({ nodeId, host, port }) => ({ nodeId, host, port }));
+  for (const broker of fixture.brokers.brokers) {
     broker.on(Metadata, ({ topics }) => ({
       brokers,
       controllerId: 1,
       topics: (topics ?? []).map(({ name }) => ({ name, ...denied })),
     }));
   }
-  const { said, afterMs } = await world.ensure();
-  expect(said).toContain('TOPIC_AUTHORIZATION_FAILED');
+  const { outcome, afterMs } = await fixture.ensure();
+  expect(outcome).toContain('TOPIC_AUTHORIZATION_FAILED');
   expect(afterMs).toBeLessThan(2_000);
 });
 
 it('does not send trunkline.flush to other brokers, and leaves out a segment.ms that they reject', async () => {
-  world.forbidden = ['trunkline.flush', 'segment.ms'];
-  expect((await world.ensureInbox()).said).toBe('made');
-  expect([...world.requested].toSorted()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
+  fixture.forbidden = ['trunkline.flush', 'segment.ms'];
+  expect((await fixture.ensureInbox()).outcome).toBe('created');
+  expect([...fixture.requested].toSorted()).toEqual(['max.message.bytes', 'retention.ms', 'segment.ms']);
 });

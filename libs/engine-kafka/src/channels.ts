@@ -1,44 +1,44 @@
 import { type ChannelSpec, TrunklineError } from '@trunkline/bus';
 import { Admin, type Cluster, type KafkaError, type NewTopic, type TopicImage } from '@trunkline/client';
-import { type Logger, asError } from '@trunkline/kernel';
+import { type Logger, asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
-import { progressOf } from './progress-text.js';
-import { FLUSH_CONFIG, JOBS_KEPT_MS, checkTopicConfigs, topicConfigs } from './topic-configs.js';
+import { decodeProgress } from './progress-codec.js';
+import { FLUSH_CONFIG, MIN_JOB_RETENTION_MS, checkTopicConfigs, topicConfigs } from './topic-configs.js';
 
 const GROUP_TIMEOUT_MS = 5_000;
-const PAUSE_FIRST_MS = 10;
-const PAUSE_MAX_MS = 500;
+const INITIAL_BACKOFF_MS = 10;
+const MAX_BACKOFF_MS = 500;
 
-/** How long a broker may take to hear of a topic that another has made. */
-const HEARD_MS = 5_000;
+/** How long a broker may take to learn about a topic that was created through another broker. */
+const PROPAGATION_MS = 5_000;
 
-/** A topic that was created earlier. Rejects with ENGINE_REFUSED when no broker knows of it. */
+/** Looks up a topic that was created earlier. Rejects with ENGINE_REFUSED if no broker knows it. */
 export async function existingTopic(cluster: Cluster, channel: string): Promise<TopicImage> {
   const { clock } = cluster.ports;
-  const untilMs = clock.monotonicMs() + HEARD_MS;
+  const untilMs = clock.monotonicMs() + PROPAGATION_MS;
   for (;;) {
     const topic = await cluster.topic(channel);
     if (topic !== undefined && topic.partitions.length > 0) return topic;
     if (clock.monotonicMs() >= untilMs) {
-      throw new TrunklineError('ENGINE_REFUSED', `topic ${channel} does not exist; make it before (ensure)`);
+      throw new TrunklineError('ENGINE_REFUSED', `topic ${channel} does not exist; create it first with ensure()`);
     }
-    await new Promise<void>((resolve) => cluster.after(PAUSE_MAX_MS, resolve));
+    await sleep(cluster, MAX_BACKOFF_MS);
   }
 }
 
-/** Makes topics that are missing. */
+/** Creates missing topics, and looks up the members and lag of groups. */
 export class Channels {
-  /** Whether the brokers know our flush mode per topic; undefined until one of them was asked. */
-  #knowsFlush: boolean | undefined;
+  /** Whether the brokers support the `trunkline.flush` topic config. Undefined until it was checked. */
+  #supportsFlush: boolean | undefined;
   /** Managed services may restrict segment.ms. */
   #withSegmentMs = true;
   readonly #admin: Admin;
   /** The specs of the topics that `ensure` has created or found. */
   readonly #ensured = new Map<string, ChannelSpec>();
   /** Topics that were created here with configs that are known to keep their messages. */
-  readonly #sound = new Set<string>();
+  readonly #verified = new Set<string>();
   readonly #restoring = new Set<string>();
   #isClosed = false;
 
@@ -67,15 +67,18 @@ export class Channels {
       .finally(() => this.#restoring.delete(channel));
   }
 
-  /** The same, but only for the bus's own topics: a subscriber does not undo the deletion of an application's topic. */
+  /**
+   * Like `restore`, but only for the bus's own topics: a subscriber does not undo the deletion of an application's
+   * topic.
+   */
   restoreInternal(channel: string): void {
     if (this.#ensured.get(channel)?.isInternal === true) this.restore(channel);
   }
 
   /**
-   * Makes what is missing, and waits until every partition has a leader; also for brokers that are away, when there are
-   * too few for the replicas. Rejects with ENGINE_UNAVAILABLE after `deliveryTimeoutMs`, with ENGINE_REFUSED when waiting
-   * does not help.
+   * Creates the missing topics and waits until every partition has a leader. If there are too few brokers for the
+   * replicas, it also waits for offline brokers. Rejects with ENGINE_UNAVAILABLE after `deliveryTimeoutMs`, or with
+   * ENGINE_REFUSED if waiting cannot help.
    */
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
     await this.#createMissing(specs);
@@ -88,7 +91,7 @@ export class Channels {
     // A broker may not yet know a topic that was just created with the right configs.
     await checkTopicConfigs(
       this.#admin,
-      first.filter(({ channel }) => !this.#sound.has(channel)),
+      first.filter(({ channel }) => !this.#verified.has(channel)),
       this.logger,
     );
   }
@@ -97,30 +100,29 @@ export class Channels {
     const { clock } = this.cluster.ports;
     const deadlineMs = clock.monotonicMs() + this.settings.deliveryTimeoutMs;
     const shortage = new BrokerShortage(this.cluster);
-    const byName = new Map(specs.toReversed().map((spec) => [spec.channel, spec])); // named twice: the first counts
-    let wanted = [...byName.values()].filter(({ channel }) => !this.#isReady(channel));
-    for (let attempt = 0; wanted.length > 0; attempt++) {
-      // Once they are made, the pause of this loop counts, and not that between any two questions.
-      const names = wanted.map(({ channel }) => channel);
+    const byName = new Map(specs.toReversed().map((spec) => [spec.channel, spec])); // The first duplicate wins.
+    let pending = [...byName.values()].filter(({ channel }) => !this.#isReady(channel));
+    for (let attempt = 0; pending.length > 0; attempt++) {
+      // After the first attempt this loop has its own backoff, so the client's minimum refresh interval is bypassed.
+      const names = pending.map(({ channel }) => channel);
       await this.cluster.refresh(names, attempt > 0);
-      const missing = wanted.filter(({ channel }) => !this.#exists(channel));
+      const missing = pending.filter(({ channel }) => !this.#exists(channel));
       const problem = missing.length === 0 ? undefined : await this.#create(missing, shortage);
       if (problem === undefined && missing.length > 0) await this.cluster.refresh(names, true);
-      wanted = wanted.filter(({ channel }) => !this.#isReady(channel));
-      if (wanted.length === 0) return;
+      pending = pending.filter(({ channel }) => !this.#isReady(channel));
+      if (pending.length === 0) return;
       // A topic that may not be described looks missing in the image. A lookup rejects with the broker's error.
       if (attempt === 1 && problem === undefined)
-        await Promise.all(wanted.map(({ channel }) => this.cluster.topic(channel)));
+        await Promise.all(pending.map(({ channel }) => this.cluster.topic(channel)));
       if (clock.monotonicMs() > deadlineMs) {
-        const why = problem ?? 'a partition has no leader';
-        throw new TrunklineError('ENGINE_UNAVAILABLE', `topic ${wanted[0]!.channel} is not usable yet: ${why}`);
+        const cause = problem ?? 'a partition has no leader';
+        throw new TrunklineError('ENGINE_UNAVAILABLE', `topic ${pending[0]!.channel} is not usable yet: ${cause}`);
       }
-      const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_FIRST_MS * 2 ** Math.min(attempt, 10));
-      await new Promise<void>((resolve) => this.cluster.after(pauseMs, resolve));
+      await sleep(this.cluster, backoffDelayMs({ initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS }, attempt + 1));
     }
   }
 
-  /** Members of a group. One that is not there has none. */
+  /** The number of members of a group; 0 if the group does not exist. */
   async members(group: string): Promise<number> {
     const found = (await this.#admin.groups.describeClassic([group], { timeoutMs: GROUP_TIMEOUT_MS })).get(group);
     if (found?.ok === true) return found.value.members.length;
@@ -128,7 +130,9 @@ export class Channels {
     throw asTrunklineError(found?.error);
   }
 
-  /** Records between what a group has committed, or a partition's begin, and the end, but for those it has finished. */
+  /**
+   * Counts the records from the committed offset (or the log start) to the log end, minus those recorded as finished.
+   */
   async lag(channel: string, groupId: string): Promise<number> {
     await this.cluster.refresh([channel]);
     const image = this.cluster.image.topics.get(channel);
@@ -136,20 +140,20 @@ export class Channels {
     const options = { timeoutMs: GROUP_TIMEOUT_MS };
     const listed = await this.#admin.groups.listOffsets([{ groupId, partitions }], options);
     const committed = listed.value(groupId);
-    const edges = (at: 'earliest' | 'latest'): ReturnType<Admin['offsets']['list']> =>
+    const listOffsets = (at: 'earliest' | 'latest'): ReturnType<Admin['offsets']['list']> =>
       this.#admin.offsets.list(
-        partitions.map((place) => ({ ...place, at })),
+        partitions.map((topicPartition) => ({ ...topicPartition, at })),
         options,
       );
-    const [starts, ends] = await Promise.all([edges('earliest'), edges('latest')]);
-    const behind = partitions.map((place) => {
-      const start = starts.value(place).offset ?? 0;
-      const { offset = start, metadata = '' } = committed.get(place)?.value ?? {};
-      const { finished } = progressOf(offset, metadata);
+    const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
+    const lags = partitions.map((topicPartition) => {
+      const start = starts.value(topicPartition).offset ?? 0;
+      const { offset = start, metadata = '' } = committed.get(topicPartition)?.value ?? {};
+      const { finished } = decodeProgress(offset, metadata);
       const done = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
-      return (ends.value(place).offset ?? 0) - Math.max(start, offset) - done;
+      return (ends.value(topicPartition).offset ?? 0) - Math.max(start, offset) - done;
     });
-    return behind.reduce((sum, each) => sum + Math.max(0, each), 0);
+    return lags.reduce((sum, each) => sum + Math.max(0, each), 0);
   }
 
   #exists(channel: string): boolean {
@@ -161,37 +165,39 @@ export class Channels {
     return partitions.length > 0 && partitions.every(({ leader }) => leader >= 0);
   }
 
-  /** Asks once. Answers what went wrong when it may go right later; throws when it never will. */
+  /** Sends one CreateTopics request. Returns the error text if a retry may succeed, and throws otherwise. */
   async #create(specs: readonly ChannelSpec[], shortage: BrokerShortage): Promise<string | undefined> {
-    for (const spec of specs) if (this.#knowsFlush === undefined && spec.flush === 'os') await this.#detectFlush(spec);
+    for (const spec of specs)
+      if (this.#supportsFlush === undefined && spec.flush === 'os') await this.#detectFlush(spec);
     const topics = specs.map((spec) => this.#newTopic(spec));
-    const made = await this.#admin.topics.create(topics, { timeoutMs: this.settings.requestTimeoutMs });
+    const created = await this.#admin.topics.create(topics, { timeoutMs: this.settings.requestTimeoutMs });
     let problem: string | undefined;
     const rejected: ChannelSpec[] = [];
-    const brief: string[] = [];
-    let short: { readonly name: string; readonly error: KafkaError } | undefined;
+    const shortRetention: string[] = [];
+    let underReplicated: { readonly name: string; readonly error: KafkaError } | undefined;
     for (const [index, spec] of specs.entries()) {
       const name = spec.channel;
-      const error = made.get(name)?.error;
+      const error = created.get(name)?.error;
       if (error === undefined) {
         if (this.#ensured.has(name)) this.logger.warn(`topic ${name} was deleted and has been created again, empty`);
-        const configs = { ...topics[index]!.configs, ...Object.fromEntries(made.get(name)?.value?.configs ?? []) };
-        const keptMs = Number(configs['retention.ms']);
-        if (spec.isWork === true && keptMs >= 0 && keptMs < JOBS_KEPT_MS) brief.push(name);
+        const configs = { ...topics[index]!.configs, ...Object.fromEntries(created.get(name)?.value?.configs ?? []) };
+        const retentionMs = Number(configs['retention.ms']);
+        if (spec.isWork === true && retentionMs >= 0 && retentionMs < MIN_JOB_RETENTION_MS) shortRetention.push(name);
         else if (
           spec.compact === true ||
-          (!Number.isNaN(keptMs) && configs['cleanup.policy']?.includes('compact') !== true)
+          (!Number.isNaN(retentionMs) && configs['cleanup.policy']?.includes('compact') !== true)
         )
-          this.#sound.add(name);
+          this.#verified.add(name);
       } else if (error.code === 'TOPIC_ALREADY_EXISTS') continue;
       else if (error.is('POLICY_VIOLATION', 'INVALID_CONFIG') && topics[index]!.configs?.['segment.ms'] !== undefined) {
         rejected.push(spec);
-      } else if (error.code === 'INVALID_REPLICATION_FACTOR') short ??= { name, error };
+      } else if (error.code === 'INVALID_REPLICATION_FACTOR') underReplicated ??= { name, error };
       else if (error.retriable) problem = error.message;
-      else throw new TrunklineError('ENGINE_REFUSED', `topic ${name} cannot be made: ${error.code}: ${error.detail}`);
+      else
+        throw new TrunklineError('ENGINE_REFUSED', `topic ${name} cannot be created: ${error.code}: ${error.detail}`);
     }
-    if (brief.length > 0) await this.#keepLonger(brief);
-    if (short !== undefined) problem = await shortage.explain(short.name, short.error);
+    if (shortRetention.length > 0) await this.#extendRetention(shortRetention);
+    if (underReplicated !== undefined) problem = await shortage.explain(underReplicated.name, underReplicated.error);
     if (rejected.length === 0) return problem;
     this.#withSegmentMs = false;
     this.logger.debug('the brokers rejected a topic with segment.ms; creating topics without it');
@@ -202,27 +208,27 @@ export class Channels {
   async #detectFlush(spec: ChannelSpec): Promise<void> {
     const options = { validateOnly: true, timeoutMs: this.settings.requestTimeoutMs };
     const outcome = (await this.#admin.topics.create([this.#newTopic(spec)], options)).get(spec.channel);
-    if (outcome?.ok === true) this.#knowsFlush = outcome.value.configs?.has(FLUSH_CONFIG) === true;
+    if (outcome?.ok === true) this.#supportsFlush = outcome.value.configs?.has(FLUSH_CONFIG) === true;
   }
 
-  /** For brokers that keep messages for less than jobs need, where nothing else is said. */
-  async #keepLonger(names: readonly string[]): Promise<void> {
+  /** Raises the retention of new queues on brokers whose default is too short for jobs. */
+  async #extendRetention(names: readonly string[]): Promise<void> {
     const topics = names.map(
-      (name) => ({ type: 'topic', name, set: { 'retention.ms': String(JOBS_KEPT_MS) } }) as const,
+      (name) => ({ type: 'topic', name, set: { 'retention.ms': String(MIN_JOB_RETENTION_MS) } }) as const,
     );
     const changed = await this.#admin.configs.alter(topics, { timeoutMs: this.settings.requestTimeoutMs });
-    // The check that follows the creation reports the others.
-    for (const topic of topics) if (changed.get(topic)?.ok === true) this.#sound.add(topic.name);
+    // The config check after the creation reports the topics that could not be changed.
+    for (const topic of topics) if (changed.get(topic)?.ok === true) this.#verified.add(topic.name);
   }
 
   #newTopic(spec: ChannelSpec): NewTopic {
     const partitions = spec.partitions ?? this.settings.partitions;
-    const { replicationFactor, messageBytesMax } = this.settings;
+    const { replicationFactor, maxMessageBytes } = this.settings;
     return {
       name: spec.channel,
       configs: topicConfigs(spec, {
-        messageBytesMax,
-        withFlush: this.#knowsFlush === true,
+        maxMessageBytes,
+        withFlush: this.#supportsFlush === true,
         withSegmentMs: this.#withSegmentMs,
       }),
       ...(partitions > 0 && { partitions }),

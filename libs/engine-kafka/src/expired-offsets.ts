@@ -7,7 +7,7 @@ const OLD_MS = 86_400_000;
  * Warns if a group without committed offsets is about to read old messages. Brokers do not say whether a group is new or
  * its offsets have expired, so the messages may have been handled before. Never rejects.
  */
-export async function warnOfExpiredOffsets(
+export async function warnAboutExpiredOffsets(
   cluster: Cluster,
   group: string,
   partitions: readonly TopicPartition[],

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { kafka } from './kafka-engine.js';
+import { kafka } from './engine.js';
 import { KAFKA_DEFAULTS, kafkaSettings } from './options.js';
 
 describe('options of kafka()', () => {
@@ -10,40 +10,40 @@ describe('options of kafka()', () => {
     });
   });
 
-  it('let jobs take longer than events when a partition moves, unless they say how long', () => {
+  it('give jobs a longer revoke deadline than events, unless revokeDeadlineMs is set', () => {
     expect(kafkaSettings({ brokers: ['a'] })).toMatchObject({ revokeDeadlineMs: 30_000, jobDeadlineMs: 300_000 });
     const both = { revokeDeadlineMs: 500, jobDeadlineMs: 500 };
     expect(kafkaSettings({ brokers: ['a'], revokeDeadlineMs: 500 })).toMatchObject(both);
   });
 
-  it('that are left undefined count as left out', () => {
+  it('that are undefined use their default', () => {
     expect(kafkaSettings({ brokers: ['a'], clientId: undefined as unknown as string }).clientId).toBe('trunkline');
   });
 
   it.each([
-    [{ brokers: [] }, /brokers is empty; give at least one/],
-    [{ brokers: ['http://x:1'] }, /"http:\/\/x:1" is no broker; give "host:port"/],
-    [{ brokers: ['x:99999'] }, /"x:99999" is no broker/],
-    [{ brokers: ['x'], commitMs: 0 }, /commitMs is 0; give a whole number from 1 to 60000/],
+    [{ brokers: [] }, /brokers must list at least one/],
+    [{ brokers: ['http://x:1'] }, /invalid broker address "http:\/\/x:1"; use "host:port"/],
+    [{ brokers: ['x:99999'] }, /invalid broker address "x:99999"/],
+    [{ brokers: ['x'], commitMs: 0 }, /commitMs must be an integer from 1 to 60000, got 0/],
     [
       { brokers: ['x'], heartbeatMs: 9_000 },
-      /heartbeatMs is 9000; give at most a third of sessionTimeoutMs, which is 10000/,
+      /heartbeatMs must be at most a third of sessionTimeoutMs \(10000\), got 9000/,
     ],
-    [{ brokers: ['x'], messageBytesMax: 1.5 }, /messageBytesMax is 1.5/],
-  ])('that cannot be are refused in a sentence: %j', (options, said) => {
-    expect(() => kafka(options)).toThrow(said);
+    [{ brokers: ['x'], maxMessageBytes: 1.5 }, /maxMessageBytes must be an integer .*, got 1.5/],
+  ])('that are invalid are rejected with a clear message: %j', (options, message) => {
+    expect(() => kafka(options)).toThrow(message);
     expect(() => kafka(options)).toThrow(/^\[MISUSE\]/);
   });
 });
 
 describe('an engine without a broker', () => {
-  it('says which brokers it tried, within its connect timeout', async () => {
+  it('names the brokers that it could not reach', async () => {
     const engine = kafka({ brokers: ['127.0.0.1:1'], connectTimeoutMs: 500 });
-    await expect(engine.start()).rejects.toThrow(/^\[ENGINE_UNAVAILABLE\] no broker of 127.0.0.1:1 answers/);
+    await expect(engine.start()).rejects.toThrow(/^\[ENGINE_UNAVAILABLE\] cannot reach any broker at 127.0.0.1:1/);
     await engine.close();
   });
 
-  it('refuses work before its start and after its close', async () => {
+  it('rejects calls before start and after close', async () => {
     const engine = kafka({ brokers: ['127.0.0.1:1'] });
     const message = { channel: 'c', value: null, headers: new Map<string, Uint8Array>() };
     await expect(engine.publish([message])).rejects.toMatchObject({ code: 'CLOSED' });

@@ -2,76 +2,87 @@ import { TrunklineError } from '@trunkline/bus';
 import type { SaslOptions } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
 import type { TlsOptions } from '@trunkline/platform';
+import { DEPRECATED_DEFAULTS, type DeprecatedKafkaOptions, withCurrentNames } from './deprecated.js';
 
 export type { OauthToken, SaslOptions } from '@trunkline/client';
 export type { TlsOptions } from '@trunkline/platform';
 
-/** What `kafka()` takes. Times are milliseconds; Kafka's own name stands in brackets where there is one. */
-export interface KafkaOptions {
-  /** `host:port`, or `unix:/path`, of some brokers; the others are found through them [bootstrap.servers]. */
+/** The options of `kafka()`. Times are in milliseconds. Kafka's name for a setting is given in brackets. */
+export interface KafkaOptions extends DeprecatedKafkaOptions {
+  /** Some of the brokers, each a `host:port` or `unix:/path`. The others are discovered [bootstrap.servers]. */
   readonly brokers: readonly string[];
   /** Shown in the broker's logs [client.id]. Default `trunkline`. */
   readonly clientId?: string;
-  /** true: brokers prove who they are to the authorities that Node knows [security.protocol]. Default: not secured. */
+  /** TLS options; `true` verifies brokers against Node's CA certificates [security.protocol]. Default: plaintext. */
   readonly tls?: TlsOptions | true;
-  /** Who we say we are [sasl.mechanism]. Default: nobody. */
+  /** SASL credentials [sasl.mechanism]. Default: no authentication. */
   readonly sasl?: SaslOptions;
   /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
-  /** Largest value of a message, bytes [max.message.bytes of the topics made here]. Default 1 MiB. */
-  readonly messageBytesMax?: number;
-  /** Partitions of a channel that is made here and does not say. 0: the broker's [num.partitions]. Default 4. */
+  /** The largest message value in bytes [max.message.bytes of topics that the engine creates]. Default 1 MiB. */
+  readonly maxMessageBytes?: number;
+  /**
+   * The partitions of a new topic whose contract sets none. 0 uses the broker's default [num.partitions]. Default 4.
+   */
   readonly partitions?: number;
-  /** Replicas of a channel that is made here. Default: the broker's [default.replication.factor]. */
+  /** The replicas of a new topic. Default: the broker's [default.replication.factor]. */
   readonly replicationFactor?: number;
   /** How long to wait for a connection. Default 5,000. */
   readonly connectTimeoutMs?: number;
-  /** How long to wait for the answer to a request [request.timeout.ms]. Default 30,000. */
+  /** How long to wait for a response [request.timeout.ms]. Default 30,000. */
   readonly requestTimeoutMs?: number;
-  /** How long a message is tried before `publish` rejects [delivery.timeout.ms]. Default 30,000. */
+  /** How long a message is retried before `publish` rejects [delivery.timeout.ms]. Default 30,000. */
   readonly deliveryTimeoutMs?: number;
-  /** Bytes that wait for the broker; more is refused with `OVERLOADED` [buffer.memory]. Default 256 MiB. */
-  readonly bufferBytesMax?: number;
-  /** A member not heard of for so long has died; its partitions go to others [session.timeout.ms]. Default 10,000. */
+  /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED` [buffer.memory]. Default 256 MiB. */
+  readonly maxBufferBytes?: number;
+  /** A member without a heartbeat for this long loses its partitions [session.timeout.ms]. Default 10,000. */
   readonly sessionTimeoutMs?: number;
-  /** How soon a member hears of a rebalance [heartbeat.interval.ms]. Default 1,000. */
+  /**
+   * The heartbeat interval, which also bounds how soon a rebalance is noticed [heartbeat.interval.ms]. Default 1,000.
+   */
   readonly heartbeatMs?: number;
-  /** How long others wait for a member in a rebalance [max.poll.interval.ms]. Default 60,000. */
+  /** How long a rebalance waits for a member [max.poll.interval.ms]. Default 60,000. */
   readonly rebalanceTimeoutMs?: number;
   /**
-   * How long a partition that is taken away waits for its running handlers. Default 30,000, and 300,000 for jobs of queues;
-   * what is given here counts for both.
+   * How long a revoked partition waits for its running handlers. Default 30,000, or 300,000 for queues. A given value
+   * applies to both.
    */
   readonly revokeDeadlineMs?: number;
   /** Positions are committed at most this often [auto.commit.interval.ms]. Default 250. */
   readonly commitMs?: number;
-  /** How often a group looks whether its topics have more partitions [metadata.max.age.ms]. Default 30,000. */
+  /** How often topics are checked for added partitions [metadata.max.age.ms]. Default 30,000. */
   readonly metadataMaxAgeMs?: number;
-  /** How long an idle fetch is parked at the broker [fetch.max.wait.ms]. Default 500. */
+  /** How long the broker may hold a fetch that has no data [fetch.max.wait.ms]. Default 500. */
   readonly fetchWaitMs?: number;
 }
 
-/** The options with their defaults, checked and frozen. */
+/** The validated options, with defaults applied. */
 export type KafkaSettings = Readonly<
-  Required<Omit<KafkaOptions, 'brokers' | 'tls' | 'sasl' | 'logger' | 'partitions' | 'replicationFactor'>> & {
+  Required<
+    Omit<
+      KafkaOptions,
+      keyof DeprecatedKafkaOptions | 'brokers' | 'tls' | 'sasl' | 'logger' | 'partitions' | 'replicationFactor'
+    >
+  > & {
     readonly bootstrap: readonly string[];
     readonly tls: TlsOptions | undefined;
     readonly sasl: SaslOptions | undefined;
     readonly partitions: number;
     /** -1: the broker's default. */
     readonly replicationFactor: number;
-    /** `revokeDeadlineMs` of queues. */
+    /** The `revokeDeadlineMs` for queues. */
     readonly jobDeadlineMs: number;
   }
 >;
 
 export const KAFKA_DEFAULTS = Object.freeze({
+  ...DEPRECATED_DEFAULTS,
   clientId: 'trunkline',
-  messageBytesMax: 1_048_576,
+  maxMessageBytes: 1_048_576,
   connectTimeoutMs: 5_000,
   requestTimeoutMs: 30_000,
   deliveryTimeoutMs: 30_000,
-  bufferBytesMax: 268_435_456,
+  maxBufferBytes: 268_435_456,
   sessionTimeoutMs: 10_000,
   heartbeatMs: 1_000,
   rebalanceTimeoutMs: 60_000,
@@ -84,13 +95,16 @@ export const KAFKA_DEFAULTS = Object.freeze({
   replicationFactor: -1,
 });
 
-/** What each number may be, both ends included. */
+/** The inclusive range of each numeric option. */
 const RANGES = {
+  // The deprecated names come first, so that an error names the option as it was given.
   messageBytesMax: [1, 1_073_741_824],
+  bufferBytesMax: [65_536, 17_179_869_184],
+  maxMessageBytes: [1, 1_073_741_824],
   connectTimeoutMs: [1, 600_000],
   requestTimeoutMs: [1_000, 600_000],
   deliveryTimeoutMs: [1, 600_000],
-  bufferBytesMax: [65_536, 17_179_869_184],
+  maxBufferBytes: [65_536, 17_179_869_184],
   sessionTimeoutMs: [1_000, 1_800_000],
   heartbeatMs: [100, 600_000],
   rebalanceTimeoutMs: [1_000, 1_800_000],
@@ -102,9 +116,9 @@ const RANGES = {
   replicationFactor: [1, 1_000],
 } as const satisfies Record<string, readonly [number, number]>;
 
-/** Lays the options over the defaults. Throws `MISUSE` that names the option, the value and what is allowed. */
+/** Applies the defaults. Throws `MISUSE` with the option's name, its value and the allowed range. */
 export function kafkaSettings(options: KafkaOptions): KafkaSettings {
-  const { brokers, tls, sasl, logger: _logger, ...given } = options;
+  const { brokers, tls, sasl, logger: _logger, ...given } = withCurrentNames(options);
   const settings = {
     ...KAFKA_DEFAULTS,
     ...withoutUndefined(given),
@@ -113,23 +127,22 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     sasl,
     bootstrap: brokers.map(addressOf),
   };
-  for (const [name, [least, most]] of Object.entries(RANGES)) {
+  for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(given, name);
     if (value === undefined) continue;
-    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < least || value > most) {
+    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || value > max) {
       throw new TrunklineError(
         'MISUSE',
-        `kafka: ${name} is ${JSON.stringify(value)}; give a whole number from ${least} to ${most}`,
+        `kafka: ${name} must be an integer from ${min} to ${max}, got ${JSON.stringify(value)}`,
       );
     }
   }
-  if (brokers.length === 0)
-    throw new TrunklineError('MISUSE', 'kafka: brokers is empty; give at least one "host:port"');
+  if (brokers.length === 0) throw new TrunklineError('MISUSE', 'kafka: brokers must list at least one "host:port"');
   if (settings.heartbeatMs * 3 > settings.sessionTimeoutMs) {
     const { heartbeatMs, sessionTimeoutMs } = settings;
     throw new TrunklineError(
       'MISUSE',
-      `kafka: heartbeatMs is ${heartbeatMs}; give at most a third of sessionTimeoutMs, which is ${sessionTimeoutMs}`,
+      `kafka: heartbeatMs must be at most a third of sessionTimeoutMs (${sessionTimeoutMs}), got ${heartbeatMs}`,
     );
   }
   return Object.freeze(settings);
@@ -142,13 +155,13 @@ function withoutUndefined<T extends object>(given: T): Partial<T> {
 const ADDRESS = /^(?:\[([0-9a-fA-F:.]+)\]|([^\s:[\]]+))(?::(\d{1,5}))?$/;
 const PORT = 9_092;
 
-/** With Kafka's port where none is given. */
+/** Validates an address, and adds Kafka's default port if it has none. */
 function addressOf(broker: string): string {
   if (broker.startsWith('unix:/')) return broker;
   const match = ADDRESS.exec(broker);
   const port = Number(match?.[3] ?? PORT);
   if (match === null || port < 1 || port > 65_535) {
-    throw new TrunklineError('MISUSE', `kafka: "${broker}" is no broker; give "host:port" or "[ipv6]:port"`);
+    throw new TrunklineError('MISUSE', `kafka: invalid broker address "${broker}"; use "host:port" or "[ipv6]:port"`);
   }
   return match[1] === undefined ? `${match[2]}:${port}` : `[${match[1]}]:${port}`;
 }

@@ -4,7 +4,7 @@ import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
 import { OVERHEAD_BYTES } from './topic-configs.js';
 
-/** How long a topic that the cluster does not know may still appear: brokers learn of a new one at different moments. */
+/** How long to wait for an unknown topic to appear. Brokers learn about a new topic at different times. */
 const UNKNOWN_TOPIC_MS = 3_000;
 /** The largest request size that the client accepts. */
 const MAX_REQUEST_BYTES = 268_435_456;
@@ -20,10 +20,11 @@ interface TopicState {
 }
 
 /**
- * Writes with acks=all, idempotently. Messages without a key go round the partitions, so that workers share them evenly.
+ * Produces idempotently with acks=all. Messages without a key are spread round-robin, so that workers share them
+ * evenly.
  *
- * Topics whose messages are not flushed have a producer of their own: on the lane of the others each acknowledgement
- * would wait for the disk with theirs.
+ * Topics that are not flushed to disk have their own producer and connection. On a shared connection their
+ * acknowledgements would wait for the other topics' disk syncs.
  */
 export class Publisher {
   readonly #flushed: Producer;
@@ -38,23 +39,23 @@ export class Publisher {
     private readonly settings: KafkaSettings,
     restore: (topic: string) => void,
   ) {
-    const { requestTimeoutMs, deliveryTimeoutMs, bufferBytesMax } = settings;
+    const { requestTimeoutMs, deliveryTimeoutMs, maxBufferBytes } = settings;
     const options = {
       requestTimeoutMs,
       deliveryTimeoutMs,
-      bufferBytesMax,
-      requestBytesMax: requestLimitOf(settings),
+      maxBufferBytes,
+      maxRequestBytes: requestLimitOf(settings),
       maxBlockMs: 0,
       unknownTopicTimeoutMs: Math.min(UNKNOWN_TOPIC_MS, deliveryTimeoutMs),
     };
     this.#flushed = new Producer(cluster, options);
-    this.#os = new Producer(cluster, { ...options, lane: 'produce-os' });
+    this.#os = new Producer(cluster, { ...options, connectionName: 'produce-os' });
     this.#unsubscribe = cluster.onImage(({ topics }) => {
       for (const [topic, { pending }] of this.#topics) if (pending > 0 && !topics.has(topic)) restore(topic);
     });
   }
 
-  /** Messages of this topic do not wait behind those that are flushed to disk. */
+  /** Sends this topic through the producer that does not wait for disk syncs. */
   markOs(topic: string): void {
     this.#stateOf(topic).isOs = true;
   }
@@ -66,7 +67,7 @@ export class Publisher {
     return call.settled;
   }
 
-  /** Sends what waits; each message settles by its delivery timeout at the latest. */
+  /** Flushes pending messages. Each settles within its delivery timeout. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#unsubscribe();
@@ -76,28 +77,28 @@ export class Publisher {
 
   #publish(message: OutgoingMessage, call: PublishCall, index: number): void {
     const { channel, partition, key, value, headers } = message;
-    const refused = this.#refusal(message);
-    if (refused !== undefined) return call.done(index, refused);
+    const invalid = this.#validate(message);
+    if (invalid !== undefined) return call.done(index, invalid);
     const state = this.#stateOf(channel);
-    // Only replies name their partition: whoever waits for one has a timeout, and no interest in the disk.
+    // Only replies name a partition. Their caller has a timeout, so they need not be durable.
     const producer = partition !== undefined || state.isOs ? this.#os : this.#flushed;
-    const chosen = partition ?? (key === undefined ? this.#turn(channel, state) : undefined);
+    const chosen = partition ?? (key === undefined ? this.#nextPartition(channel, state) : undefined);
     const record = { topic: channel, key: key ?? null, value, headers: headersOf(headers) };
     state.pending += 1;
     producer.enqueue(chosen === undefined ? record : { ...record, partition: chosen }, (error) => {
       state.pending -= 1;
-      call.done(index, error === undefined ? undefined : this.#told(error, channel));
+      call.done(index, error === undefined ? undefined : this.#translateError(error, channel));
     });
   }
 
-  #refusal({ channel, partition, value, isCopy }: OutgoingMessage): TrunklineError | undefined {
-    const { messageBytesMax } = this.settings;
+  #validate({ channel, partition, value, isCopy }: OutgoingMessage): TrunklineError | undefined {
+    const { maxMessageBytes } = this.settings;
     const bytes = value?.byteLength ?? 0;
-    if (bytes > messageBytesMax && isCopy !== true) {
-      const detail = `${channel}: a value of ${bytes} bytes is over messageBytesMax (${messageBytesMax})`;
+    if (bytes > maxMessageBytes && isCopy !== true) {
+      const detail = `${channel}: a value of ${bytes} bytes exceeds maxMessageBytes (${maxMessageBytes})`;
       return new TrunklineError('MESSAGE_TOO_LARGE', detail);
     }
-    const count = this.#count(channel);
+    const count = this.#partitionCount(channel);
     if (partition === undefined || count === 0 || partition < count) return undefined;
     return new TrunklineError(
       'ENGINE_REFUSED',
@@ -105,9 +106,9 @@ export class Publisher {
     );
   }
 
-  /** The next partition in turn; undefined while the topic is not known: the producer chooses then. */
-  #turn(channel: string, state: TopicState): number | undefined {
-    const count = this.#count(channel);
+  /** Picks a partition round-robin. Returns undefined while the topic is unknown; the producer then chooses. */
+  #nextPartition(channel: string, state: TopicState): number | undefined {
+    const count = this.#partitionCount(channel);
     if (count === 0) return undefined;
     return state.keyless++ % count;
   }
@@ -118,17 +119,17 @@ export class Publisher {
     return state;
   }
 
-  #count(channel: string): number {
+  #partitionCount(channel: string): number {
     return this.cluster.image.topics.get(channel)?.partitions.length ?? 0;
   }
 
-  #told(error: Error, channel: string): TrunklineError {
+  #translateError(error: Error, channel: string): TrunklineError {
     if (Reflect.get(error, 'code') === 'UNKNOWN_TOPIC_OR_PARTITION') {
-      const detail = `topic ${channel} does not exist; make it before (ensure)`;
+      const detail = `topic ${channel} does not exist; create it first with ensure()`;
       return new TrunklineError('ENGINE_REFUSED', detail, { cause: error });
     }
     if (Reflect.get(error, 'code') === 'OVERLOADED') {
-      const detail = `too many bytes wait for the broker already; raise bufferBytesMax (${this.settings.bufferBytesMax})`;
+      const detail = `the send buffer is full; send more slowly or raise maxBufferBytes (${this.settings.maxBufferBytes})`;
       return new TrunklineError('OVERLOADED', detail, { cause: error });
     }
     return asTrunklineError(error);
@@ -143,6 +144,6 @@ export function headersOf(headers: MessageHeaders): readonly ProducerHeader[] {
 }
 
 /** The producer's request size limit: large enough for one message of the engine's maximum size. */
-export function requestLimitOf({ messageBytesMax }: KafkaSettings): number {
-  return Math.min(MAX_REQUEST_BYTES, Math.max(PRODUCER_DEFAULTS.requestBytesMax, messageBytesMax + OVERHEAD_BYTES));
+export function requestLimitOf({ maxMessageBytes }: KafkaSettings): number {
+  return Math.min(MAX_REQUEST_BYTES, Math.max(PRODUCER_DEFAULTS.maxRequestBytes, maxMessageBytes + OVERHEAD_BYTES));
 }

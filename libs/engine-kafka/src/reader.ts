@@ -13,29 +13,29 @@ import { type Timer, asError } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
 import type { KafkaSettings } from './options.js';
 
-/** How much later than it was asked to a broker may answer before it counts as out of reach. */
-const LATE_MS = 3_000;
-/** A partition that cannot be read is tried again after so long. */
+/** How long after the fetch's maximum wait a broker may respond before it counts as unreachable. */
+const FETCH_GRACE_MS = 3_000;
+/** The retry interval for a partition that cannot be read. */
 const RETRY_MS = 500;
 
-/** Where reading goes on when the position is beyond the end of the log. */
+/** Where to resume when the position is past the end of the log. */
 export type ResetPolicy = 'start' | 'end';
 
 /** Called when a partition is read from an earlier offset again, because its log was truncated or its topic re-created. */
 export type Rewound = (partition: TopicPartition, isRecreated: boolean) => void;
 
-interface Reading extends TopicPartition {
+interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
-  /** Where reading goes on. */
+  /** The next offset to fetch. */
   nextOffset: number;
-  /** Why it is not read. */
-  trouble: string | undefined;
+  /** Why the partition cannot be read. */
+  lastError: string | undefined;
   retry: Timer | undefined;
 }
 
-/** Reads partitions and hands what it reads to a dispatcher, no faster than that can take it. */
+/** Fetches partitions for a dispatcher, with backpressure. */
 export class PartitionReader {
-  readonly #readings = new Map<string, Reading>();
+  readonly #states = new Map<string, ReadState>();
   readonly #fetcher: Fetcher;
 
   constructor(
@@ -47,105 +47,110 @@ export class PartitionReader {
     private readonly history?: HistoryWatch,
   ) {
     const sink: FetchSink = {
-      records: (fetched) => this.#take(fetched),
+      records: (fetched) => this.#onRecords(fetched),
       failed: (topic, partition, error) => this.#failed(nameOfPartition({ topic, partition }), error),
     };
-    // Where to go on is decided here: what was deleted is passed over, but never what is still there.
+    // The reader handles resets itself: it skips deleted messages, but never messages that still exist.
     this.#fetcher = new Fetcher(
       cluster,
-      { maxWaitMs: settings.fetchWaitMs, reset: 'none', requestTimeoutMs: LATE_MS, isolationLevel: 'read_committed' },
+      {
+        maxWaitMs: settings.fetchWaitMs,
+        reset: 'none',
+        requestTimeoutMs: FETCH_GRACE_MS,
+        isolationLevel: 'read_committed',
+      },
       sink,
     );
   }
 
   /** Partitions being read, as `topic/partition`. */
   get names(): readonly string[] {
-    return [...this.#readings.keys()];
+    return [...this.#states.keys()];
   }
 
-  /** Why something is not being read now; undefined when everything is. */
-  get trouble(): string | undefined {
-    for (const { trouble } of this.#readings.values()) if (trouble !== undefined) return trouble;
-    return this.#fetcher.trouble?.message;
+  /** Why a partition cannot be read at the moment, if any cannot. */
+  get lastError(): string | undefined {
+    for (const { lastError } of this.#states.values()) if (lastError !== undefined) return lastError;
+    return this.#fetcher.lastError?.message;
   }
 
   has(partition: TopicPartition): boolean {
-    return this.#readings.has(nameOfPartition(partition));
+    return this.#states.has(nameOfPartition(partition));
   }
 
-  /** `known`: see `PartitionDispatcher.assign`. */
+  /** `known` is the progress of the previous owner. See `PartitionDispatcher.assign`. */
   add(partition: TopicPartition, offset: number, known?: Progress): void {
     const { topic, partition: index } = partition;
     const assigned = this.dispatcher.assign(topic, index, offset, known);
-    const reading = { topic, partition: index, assigned, nextOffset: offset, trouble: undefined, retry: undefined };
-    this.#readings.set(nameOfPartition(partition), reading);
+    const state = { topic, partition: index, assigned, nextOffset: offset, lastError: undefined, retry: undefined };
+    this.#states.set(nameOfPartition(partition), state);
     this.#fetcher.add(topic, index, offset);
   }
 
-  /** Reads each range once; `history` is told how far that is. */
+  /** Reads each range once, and reports the progress to `history`. */
   addHistory(ranges: readonly { readonly partition: TopicPartition; readonly from: number; readonly until: number }[]) {
     for (const { partition, until } of ranges) this.history?.expect(partition.topic, partition.partition, until);
     for (const { partition, from } of ranges) this.add(partition, from);
     this.history?.begin();
   }
 
-  /** What is known of each partition, by `topic/partition`. */
+  /** The assigned partitions, by `topic/partition`. */
   *assigned(): Iterable<readonly [name: string, assigned: AssignedPartition]> {
-    for (const [name, { assigned }] of this.#readings) yield [name, assigned];
+    for (const [name, { assigned }] of this.#states) yield [name, assigned];
   }
 
-  /** What is known of one; undefined when it is not read. */
+  /** Returns undefined if the partition is not assigned. */
   assignedOf(partition: TopicPartition): AssignedPartition | undefined {
-    return this.#readings.get(nameOfPartition(partition))?.assigned;
+    return this.#states.get(nameOfPartition(partition))?.assigned;
   }
 
-  /** Reads no more of it, and waits at most `deadlineMs` for what runs. Resolves with what is known of it then. */
+  /** Stops fetching a partition and waits up to `deadlineMs` for its handlers. Resolves with its final state. */
   async release(partition: TopicPartition, deadlineMs: number): Promise<AssignedPartition | undefined> {
-    const reading = this.#readings.get(nameOfPartition(partition));
-    if (reading === undefined) return undefined;
-    this.#stop(reading);
-    await reading.assigned.release(deadlineMs);
-    if (this.#readings.get(nameOfPartition(partition)) === reading) this.#readings.delete(nameOfPartition(partition));
-    return reading.assigned;
+    const state = this.#states.get(nameOfPartition(partition));
+    if (state === undefined) return undefined;
+    this.#stop(state);
+    await state.assigned.release(deadlineMs);
+    if (this.#states.get(nameOfPartition(partition)) === state) this.#states.delete(nameOfPartition(partition));
+    return state.assigned;
   }
 
-  /** Drops them at once: they belong to others now. Late results are ignored. */
+  /** Drops partitions immediately, because they have a new owner. Late results are ignored. */
   revoke(partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) {
-      const reading = this.#readings.get(nameOfPartition(partition));
-      if (reading === undefined) continue;
-      this.#stop(reading);
-      reading.assigned.revoke();
-      this.#readings.delete(nameOfPartition(partition));
+      const state = this.#states.get(nameOfPartition(partition));
+      if (state === undefined) continue;
+      this.#stop(state);
+      state.assigned.revoke();
+      this.#states.delete(nameOfPartition(partition));
     }
   }
 
-  /** The dispatcher has enough of a partition. */
+  /** Call when the dispatcher's buffer for a partition is full. */
   full({ channel, partition }: AssignedPartition): void {
     if (this.#fetcher.position(channel, partition) !== undefined) this.#fetcher.pause(channel, partition);
   }
 
-  /** It has room again. */
+  /** Call when that buffer has space again. */
   ready({ channel, partition }: AssignedPartition): void {
     if (this.#fetcher.position(channel, partition) !== undefined) this.#fetcher.resume(channel, partition);
   }
 
   stop(): void {
-    for (const reading of this.#readings.values()) reading.retry?.cancel();
+    for (const state of this.#states.values()) state.retry?.cancel();
     this.#fetcher.stop();
   }
 
-  #stop(reading: Reading): void {
-    reading.retry?.cancel();
-    this.#fetcher.remove(reading.topic, reading.partition);
+  #stop(state: ReadState): void {
+    state.retry?.cancel();
+    this.#fetcher.remove(state.topic, state.partition);
   }
 
-  #take({ topic, partition, batches, nextOffset, sizeBytes }: FetchedPartition): void {
-    const reading = this.#readings.get(nameOfPartition({ topic, partition }));
-    if (reading === undefined) return;
-    // What waits is the dispatcher's to limit, by number and bytes: it pauses the partition.
+  #onRecords({ topic, partition, batches, nextOffset, sizeBytes }: FetchedPartition): void {
+    const state = this.#states.get(nameOfPartition({ topic, partition }));
+    if (state === undefined) return;
+    // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
     this.#fetcher.drained(topic, partition, sizeBytes);
-    const { assigned } = reading;
+    const { assigned } = state;
     const end = this.history === undefined ? Infinity : (this.history.endOf(topic, partition) ?? 0);
     try {
       for (const batch of batches) {
@@ -153,40 +158,40 @@ export class PartitionReader {
         for (let record = records.next(); record !== undefined; record = records.next()) {
           if (record.offset >= end) break;
           assigned.offer(deliveryOf(record));
-          reading.nextOffset = record.offset + 1;
+          state.nextOffset = record.offset + 1;
         }
       }
-      reading.nextOffset = nextOffset;
-      reading.trouble = undefined;
+      state.nextOffset = nextOffset;
+      state.lastError = undefined;
       if (nextOffset >= end) this.#fetcher.remove(topic, partition);
       assigned.advance(Math.min(nextOffset, end));
     } catch (reason) {
-      this.#again(reading, asError(reason).message);
+      this.#retryLater(state, asError(reason).message);
     }
   }
 
   #failed(name: string, error: KafkaError): void {
-    const reading = this.#readings.get(name);
-    if (reading === undefined) return;
+    const state = this.#states.get(name);
+    if (state === undefined) return;
     const found = this.#targetOf(error);
-    if (found === undefined) return this.#again(reading, error.message);
-    const target = resumedAt(found, reading.nextOffset, reading.assigned.position);
-    // It is the same log without its begin: what is known of the rest is still true.
-    const isShorter = error.code === 'OFFSET_OUT_OF_RANGE' && target > reading.nextOffset;
-    const known = isShorter ? reading.assigned.progress : undefined;
+    if (found === undefined) return this.#retryLater(state, error.message);
+    const target = resumeOffset(found, state.nextOffset, state.assigned.position);
+    // Only the start of the log was deleted, so the progress past it is still valid.
+    const isStartDeleted = error.code === 'OFFSET_OUT_OF_RANGE' && target > state.nextOffset;
+    const known = isStartDeleted ? state.assigned.progress : undefined;
     const isRecreated = error.code === 'UNKNOWN_TOPIC_ID';
-    const isRewound = isRecreated || target < reading.assigned.position;
-    reading.assigned.revoke();
-    reading.assigned = this.dispatcher.assign(reading.topic, reading.partition, target, known);
-    reading.nextOffset = target;
-    this.#fetcher.seek(reading.topic, reading.partition, target);
-    this.history?.moved(reading.topic, reading.partition, target);
-    if (isRewound) this.rewound({ topic: reading.topic, partition: reading.partition }, isRecreated);
+    const isRewound = isRecreated || target < state.assigned.position;
+    state.assigned.revoke();
+    state.assigned = this.dispatcher.assign(state.topic, state.partition, target, known);
+    state.nextOffset = target;
+    this.#fetcher.seek(state.topic, state.partition, target);
+    this.history?.moved(state.topic, state.partition, target);
+    if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated);
   }
 
   /**
-   * Below the log's start: what was there has been deleted, so go on at the start. Beyond its end: it lost its end, as
-   * far as is not known exactly. Made anew: all that is in it is new.
+   * Returns the offset at which the log is readable again. Below the log start, that is the log start. Past the log
+   * end, the truncation point is unknown and `reset` decides. A re-created topic is read from its start.
    */
   #targetOf(error: KafkaError): number | undefined {
     if (!(error instanceof FetchError)) return undefined;
@@ -197,27 +202,27 @@ export class PartitionReader {
     return position < logStartOffset || this.reset === 'start' ? logStartOffset : logEndOffset;
   }
 
-  /** It cannot be read: never passed over, tried again until it can. */
-  #again(reading: Reading, why: string): void {
-    const { topic, partition, nextOffset } = reading;
-    if (reading.trouble === undefined) {
-      this.cluster.ports.logger.warn(`cannot read ${nameOfPartition(reading)}; retrying`, { reason: why });
+  /** Retries a partition that cannot be read, indefinitely. Its messages are never skipped. */
+  #retryLater(state: ReadState, reason: string): void {
+    const { topic, partition, nextOffset } = state;
+    if (state.lastError === undefined) {
+      this.cluster.ports.logger.warn(`cannot read ${nameOfPartition(state)}; retrying`, { reason: reason });
     }
-    reading.trouble = why;
-    reading.retry?.cancel();
+    state.lastError = reason;
+    state.retry?.cancel();
     this.#fetcher.seek(topic, partition, nextOffset);
     this.#fetcher.pause(topic, partition);
-    reading.retry = this.cluster.after(RETRY_MS, () => {
-      reading.retry = undefined;
+    state.retry = this.cluster.after(RETRY_MS, () => {
+      state.retry = undefined;
       if (this.#fetcher.position(topic, partition) !== undefined) this.#fetcher.resume(topic, partition);
     });
   }
 }
 
 /**
- * Where to go on in a log that is readable from `found` on, after what was read up to `nextOffset`: in one that has lost its
- * end, what lies before the cut and is not finished comes again.
+ * Chooses where to resume a log that is readable from `found`, after fetching up to `nextOffset`. If the log was
+ * truncated, unfinished messages before the truncation point are redelivered.
  */
-export function resumedAt(found: number, nextOffset: number, position: number): number {
+export function resumeOffset(found: number, nextOffset: number, position: number): number {
   return found < nextOffset ? Math.min(found, position) : found;
 }

@@ -1,6 +1,8 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 
-/** Tells whether a session expired because this process could not send heartbeats, rather than because of an outage. */
+/**
+ * Detects whether a session expired because this process could not send heartbeats, rather than because of an outage.
+ */
 export class StallDetector {
   #timer: Timer | undefined;
   #lastTickMs: number;

@@ -6,7 +6,7 @@ import {
   nameOfPartition,
   offsetsFor,
 } from '@trunkline/client';
-import { warnOfExpiredOffsets } from './expired-offsets.js';
+import { warnAboutExpiredOffsets } from './expired-offsets.js';
 
 const LOOKUP_TIMEOUT_MS = 10_000;
 
@@ -32,7 +32,7 @@ export async function startOffsets(
     const found = await offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS });
     for (const { error } of found) if (error !== undefined) throw error;
     for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
-    if (edge === 'earliest') void warnOfExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
+    if (edge === 'earliest') void warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
   }
   return starts;
 }

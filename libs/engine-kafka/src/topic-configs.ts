@@ -5,18 +5,18 @@ import type { Logger } from '@trunkline/kernel';
 /** Our broker's topic config for what a power failure may lose. Apache Kafka has no such config. */
 export const FLUSH_CONFIG = 'trunkline.flush';
 /** A log cannot tell finished jobs from unfinished ones, so all of them must outlive a week without workers. */
-export const JOBS_KEPT_MS = 604_800_000;
+export const MIN_JOB_RETENTION_MS = 604_800_000;
 
 /** Space for the key, headers and framing in addition to the largest value. */
 export const OVERHEAD_BYTES = 131_072;
 const KAFKA_DEFAULT_MESSAGE_BYTES = 1_048_588;
 const KAFKA_DEFAULT_SEGMENT_MS = 604_800_000;
 /** Shorter segments would mean many small files. */
-const SEGMENT_MIN_MS = 600_000;
+const MIN_SEGMENT_MS = 600_000;
 const DESCRIBE_TIMEOUT_MS = 5_000;
 
 export interface TopicConfigOptions {
-  readonly messageBytesMax: number;
+  readonly maxMessageBytes: number;
   readonly withFlush: boolean;
   readonly withSegmentMs: boolean;
 }
@@ -25,22 +25,22 @@ export interface TopicConfigOptions {
 export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Record<string, string> {
   const { flush, retentionMs, compact, isWork } = spec;
   const configs: Record<string, string> = {};
-  const messageBytesMax = options.messageBytesMax + OVERHEAD_BYTES;
-  if (messageBytesMax > KAFKA_DEFAULT_MESSAGE_BYTES) configs['max.message.bytes'] = String(messageBytesMax);
+  const maxMessageBytes = options.maxMessageBytes + OVERHEAD_BYTES;
+  if (maxMessageBytes > KAFKA_DEFAULT_MESSAGE_BYTES) configs['max.message.bytes'] = String(maxMessageBytes);
   if (compact === true) configs['cleanup.policy'] = 'compact';
   else if (retentionMs !== undefined) {
-    const keptMs = isWork === true ? Math.max(retentionMs, JOBS_KEPT_MS) : retentionMs;
-    configs['retention.ms'] = String(keptMs);
+    const effectiveMs = isWork === true ? Math.max(retentionMs, MIN_JOB_RETENTION_MS) : retentionMs;
+    configs['retention.ms'] = String(effectiveMs);
     // Retention deletes whole segments, and a segment stays open for a week by default.
-    if (options.withSegmentMs && keptMs < KAFKA_DEFAULT_SEGMENT_MS) {
-      configs['segment.ms'] = String(Math.max(keptMs, SEGMENT_MIN_MS));
+    if (options.withSegmentMs && effectiveMs < KAFKA_DEFAULT_SEGMENT_MS) {
+      configs['segment.ms'] = String(Math.max(effectiveMs, MIN_SEGMENT_MS));
     }
   }
   if (flush === 'os' && options.withFlush) configs[FLUSH_CONFIG] = 'os';
   return configs;
 }
 
-/** Warns of queues and compacted topics whose configs lose messages or cannot be read. Never rejects. */
+/** Warns about queues and compacted topics whose configs lose messages or cannot be read. Never rejects. */
 export async function checkTopicConfigs(admin: Admin, specs: readonly ChannelSpec[], logger: Logger): Promise<void> {
   const checked = specs.filter(({ isWork, compact }) => isWork === true || compact === true);
   if (checked.length === 0) return;
@@ -68,6 +68,6 @@ function problemOf({ compact }: ChannelSpec, policy: string, retentionMs: number
   if (policy.includes('compact')) {
     return `cleanup.policy=${policy}: a job is lost when a later one has the same key; set it to delete`;
   }
-  if (!expires || retentionMs >= JOBS_KEPT_MS) return undefined;
-  return `retention.ms=${retentionMs}: jobs that wait longer are lost; set it to at least ${JOBS_KEPT_MS}`;
+  if (!expires || retentionMs >= MIN_JOB_RETENTION_MS) return undefined;
+  return `retention.ms=${retentionMs}: jobs that wait longer are lost; set it to at least ${MIN_JOB_RETENTION_MS}`;
 }

@@ -20,23 +20,23 @@ import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';
 import { headersOf, requestLimitOf } from './publisher.js';
 
-/** What transactions need of the member whose messages they are. */
+/** The part of a group member that transactions use. */
 export interface TransactionalMember {
   readonly generation: GroupMetadata;
   /** The offset that the group has committed; undefined when there is none. */
   committed(partition: TopicPartition): Promise<number | undefined>;
-  /** What is to stand beside the offset of a message that comes again. */
+  /** The commit metadata that records a pending retry. */
   metadataOf(partition: TopicPartition, retry: PendingRetry): string;
 }
 
 /**
- * Runs each delivery in a transaction that also commits its offset. A producer for each partition, named after group and
- * partition: who takes the partition over ends what the one before left open, and fences it.
+ * Runs each delivery in a transaction that also commits its offset. Each partition has a producer whose transactional
+ * ID is made of the group and the partition, so a new owner fences the previous one and ends its open transaction.
  */
 export class TransactionalDeliveries {
   readonly #producers = new Map<string, Promise<Producer>>();
-  /** Partitions whose last commit was not answered: the message may be handled. */
-  readonly #doubts = new Set<string>();
+  /** Partitions whose last commit got no response, so the message may have been committed. */
+  readonly #inDoubt = new Set<string>();
 
   constructor(
     private readonly cluster: Cluster,
@@ -46,22 +46,22 @@ export class TransactionalDeliveries {
     private readonly member: () => TransactionalMember,
   ) {}
 
-  /** Takes partitions over. What the group has committed is settled when it resolves. */
-  async take(partitions: readonly TopicPartition[]): Promise<void> {
+  /** Takes over partitions. When it resolves, no earlier transaction can change their committed offsets. */
+  async assign(partitions: readonly TopicPartition[]): Promise<void> {
     await Promise.all(partitions.map((partition) => this.#producer(partition)));
   }
 
   /** Whether the group's offset may be higher than what is known to be handled. */
   isInDoubt(partition: TopicPartition): boolean {
-    return this.#doubts.has(nameOfPartition(partition));
+    return this.#inDoubt.has(nameOfPartition(partition));
   }
 
-  /** They are others' now, or nobody's: what is open is taken back. */
-  async leave(partitions: readonly TopicPartition[]): Promise<void> {
+  /** Gives up partitions, and aborts their open transactions. */
+  async revoke(partitions: readonly TopicPartition[]): Promise<void> {
     await Promise.all(partitions.map((partition) => this.#drop(nameOfPartition(partition))));
   }
 
-  /** Takes back whatever is open. */
+  /** Aborts all open transactions. */
   async close(): Promise<void> {
     await Promise.all([...this.#producers.keys()].map((name) => this.#drop(name)));
   }
@@ -70,35 +70,35 @@ export class TransactionalDeliveries {
     const partition = { topic: delivery.channel, partition: delivery.partition };
     const name = nameOfPartition(partition);
     const producer = await this.#producer(partition);
-    if (this.#doubts.has(name)) {
+    if (this.#inDoubt.has(name)) {
       const committed = await this.member().committed(partition);
-      this.#doubts.delete(name);
+      this.#inDoubt.delete(name);
       if (committed !== undefined && committed > delivery.offset) return;
     }
     producer.beginTransaction();
-    const transaction = new HandlersTransaction(producer);
+    const transaction = new HandlerTransaction(producer);
     try {
       await this.deliver({ ...delivery, transaction });
     } catch (reason) {
       transaction.end();
-      await this.#takeBack(producer, delivery, reason).catch(() => this.#drop(name));
+      await this.#abort(producer, delivery, reason).catch(() => this.#drop(name));
       throw reason;
     }
     transaction.end();
     try {
       await this.#commit(producer, { ...partition, offset: delivery.offset + 1 });
     } catch (reason) {
-      this.#doubts.add(name);
+      this.#inDoubt.add(name);
       await this.#drop(name);
       throw asTrunklineError(reason);
     }
   }
 
   /**
-   * Aborts, and leaves attempt and pause beside the message's offset for whoever has it next. By a transaction too: a plain
-   * commit that is late on its way could set the group back behind the attempt that succeeds.
+   * Aborts the transaction, and records the attempt and due time in the commit metadata for the next owner. That commit
+   * is transactional too: a delayed plain commit could move the offset back after a successful attempt.
    */
-  async #takeBack(producer: Producer, delivery: Delivery, reason: unknown): Promise<void> {
+  async #abort(producer: Producer, delivery: Delivery, reason: unknown): Promise<void> {
     const failedMs = this.cluster.ports.clock.nowMs();
     await producer.abortTransaction();
     if (!(reason instanceof RedeliverAfter) || reason.until !== undefined) return;
@@ -120,18 +120,18 @@ export class TransactionalDeliveries {
     const name = nameOfPartition(partition);
     const known = this.#producers.get(name);
     if (known !== undefined) return known;
-    const made = this.#make(`${this.group}/${name}`);
-    this.#producers.set(name, made);
-    made.catch(() => {
-      if (this.#producers.get(name) === made) this.#producers.delete(name);
+    const created = this.#createProducer(`${this.group}/${name}`);
+    this.#producers.set(name, created);
+    created.catch(() => {
+      if (this.#producers.get(name) === created) this.#producers.delete(name);
     });
-    return made;
+    return created;
   }
 
-  async #make(transactionalId: string): Promise<Producer> {
+  async #createProducer(transactionalId: string): Promise<Producer> {
     const { requestTimeoutMs, deliveryTimeoutMs } = this.settings;
-    const requestBytesMax = requestLimitOf(this.settings);
-    const limits = { requestBytesMax, bufferBytesMax: Math.max(PRODUCER_DEFAULTS.bufferBytesMax, requestBytesMax) };
+    const maxRequestBytes = requestLimitOf(this.settings);
+    const limits = { maxRequestBytes, maxBufferBytes: Math.max(PRODUCER_DEFAULTS.maxBufferBytes, maxRequestBytes) };
     const producer = new Producer(this.cluster, { ...limits, requestTimeoutMs, deliveryTimeoutMs, transactionalId });
     try {
       await producer.initTransactions();
@@ -146,22 +146,26 @@ export class TransactionalDeliveries {
     const known = this.#producers.get(name);
     this.#producers.delete(name);
     const producer = await known?.catch(() => undefined);
-    await producer?.close({ timeoutMs: CLOSE_MS });
+    await producer?.close({ timeoutMs: CLOSE_TIMEOUT_MS });
   }
 }
 
-/** To take back what is open; the next producer of that name does it otherwise. */
-const CLOSE_MS = 1_000;
+/** The time to abort an open transaction. Otherwise the next producer with the same transactional ID aborts it. */
+const CLOSE_TIMEOUT_MS = 1_000;
 
 /** A delivery's transaction while its handler runs. */
-class HandlersTransaction implements DeliveryTransaction {
-  #isOver = false;
+class HandlerTransaction implements DeliveryTransaction {
+  #hasEnded = false;
 
   constructor(private readonly producer: Producer) {}
 
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {
-    // The producer may have the next message's open by now.
-    if (this.#isOver) throw new TrunklineError('MISUSE', 'the transaction is over; await what a handler sends');
+    // The producer may already have started the next message's transaction.
+    if (this.#hasEnded)
+      throw new TrunklineError(
+        'MISUSE',
+        'the transaction is over because its handler has returned; await every send inside the handler',
+      );
     try {
       await this.producer.sendAll(messages.map(recordOf));
     } catch (reason) {
@@ -179,7 +183,7 @@ class HandlersTransaction implements DeliveryTransaction {
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#hasEnded = true;
   }
 }
 

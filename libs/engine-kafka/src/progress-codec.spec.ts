@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import type { Progress } from '@trunkline/bus';
 import fc from 'fast-check';
-import { METADATA_MAX, markOf } from './mark.js';
-import { progressOf, withProgress } from './progress-text.js';
+import { MAX_METADATA_LENGTH, decodeCrashRecord } from './crash-record.js';
+import { decodeProgress, withProgress } from './progress-codec.js';
 
 const NOTHING: Progress = { finished: [], retries: [] };
 const NOW_MS = 1_766_600_000_000;
@@ -17,23 +17,24 @@ const PROGRESS: Progress = {
   ],
 };
 
-it('stands behind what is said of deaths, and both are read again', () => {
+it('follows the crash record, and both round-trip', () => {
   const text = withProgress('trunkline holder=a begun=150 deaths=150:2', 100, PROGRESS);
   expect(text).toMatch(/^trunkline holder=a begun=150 deaths=150:2 at=100 done=\w+ again=[\w-]+\.$/);
-  expect(progressOf(100, text)).toEqual(PROGRESS);
-  expect(markOf(text)).toEqual({ holder: 'a', begun: [150], deaths: new Map([[150, 2]]) });
+  expect(decodeProgress(100, text)).toEqual(PROGRESS);
+  expect(decodeCrashRecord(text)).toEqual({ holder: 'a', begun: [150], deaths: new Map([[150, 2]]) });
 });
 
-it('is no text when there is nothing to say', () => {
+it('adds nothing if there is no progress', () => {
   expect(withProgress('', 5, NOTHING)).toBe('');
   expect(withProgress('trunkline holder=a', 5, NOTHING)).toBe('trunkline holder=a');
-  expect(progressOf(5, 'trunkline holder=a')).toEqual(NOTHING);
+  expect(decodeProgress(5, 'trunkline holder=a')).toEqual(NOTHING);
 });
 
-it('says nothing beside another offset, in the words of others, or when a part of it is missing', () => {
+it('is ignored at another offset, in foreign metadata, and if it is truncated', () => {
   const text = withProgress('trunkline holder=a', 100, PROGRESS);
-  expect(progressOf(99, text)).toEqual(NOTHING);
-  for (let length = 0; length < text.length; length++) expect(progressOf(100, text.slice(0, length))).toEqual(NOTHING);
+  expect(decodeProgress(99, text)).toEqual(NOTHING);
+  for (let length = 0; length < text.length; length++)
+    expect(decodeProgress(100, text.slice(0, length))).toEqual(NOTHING);
   for (const other of [
     'by hand',
     `${text} `,
@@ -41,7 +42,7 @@ it('says nothing beside another offset, in the words of others, or when a part o
     'trunkline at=100 done=g.',
     'trunkline at=100 again=BB.',
   ]) {
-    expect(progressOf(100, other)).toEqual(NOTHING);
+    expect(decodeProgress(100, other)).toEqual(NOTHING);
   }
 });
 
@@ -53,7 +54,7 @@ const retry = fc.record({
   failures: fc.option(fc.record({ count: fc.nat(100), firstMs: fc.nat(86_400_000) }), { nil: undefined }),
 });
 
-it('fits beside an offset, whatever there is to say; what it says is true, and all of it when that is little', () => {
+it('always fits in the commit metadata, keeping a prefix of the ranges and retries', () => {
   const known = fc.tuple(
     fc.nat(Number.MAX_SAFE_INTEGER - 200_000_000_000),
     fc.array(gap, { maxLength: 1_500 }),
@@ -68,8 +69,8 @@ it('fits beside an offset, whatever there is to say; what it says is true, and a
       return { offset, attempt, dueMs: NOW_MS + dueMs, ...since };
     });
     const text = withProgress('trunkline holder=a', position, { finished, retries });
-    expect(text.length).toBeLessThanOrEqual(METADATA_MAX);
-    const read = progressOf(position, text);
+    expect(text.length).toBeLessThanOrEqual(MAX_METADATA_LENGTH);
+    const read = decodeProgress(position, text);
     expect(read).toEqual({
       finished: finished.slice(0, read.finished.length),
       retries: retries.slice(0, read.retries.length),
@@ -80,9 +81,9 @@ it('fits beside an offset, whatever there is to say; what it says is true, and a
   fc.assert(fc.property(known, run), { numRuns: 200 });
 });
 
-it('keeps a pause that is no whole number of milliseconds, and does not shorten it', () => {
+it('rounds a fractional due time up', () => {
   const finished = [{ from: 8, until: 20 }];
   const retry = { offset: 7, attempt: 2, dueMs: 5_012.5, failures: { count: 0, firstMs: 4_000 } };
-  const read = progressOf(7, withProgress('', 7, { finished, retries: [retry] }));
+  const read = decodeProgress(7, withProgress('', 7, { finished, retries: [retry] }));
   expect(read).toEqual({ finished, retries: [{ ...retry, dueMs: 5_013 }] });
 });

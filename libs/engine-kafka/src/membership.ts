@@ -1,66 +1,65 @@
-import { type AssignedPartition, GrowingPause, type PendingRetry, type Progress, within } from '@trunkline/bus';
+import { type AssignedPartition, type PendingRetry, type Progress, within } from '@trunkline/bus';
 import {
   type Cluster,
   type GroupMetadata,
   GroupMember,
   type GroupOffset,
-  type LetGo,
+  type ReleasePartitions,
   KafkaError,
   type TopicPartition,
   nameOfPartition,
 } from '@trunkline/client';
-import { type Timer, type Uuid, ZERO_UUID, asError } from '@trunkline/kernel';
-import type { DeathWatch } from './death-watch.js';
+import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
+import type { CrashTracker } from './crash-tracker.js';
 import type { KafkaSettings } from './options.js';
-import { progressOf, withProgress } from './progress-text.js';
+import { decodeProgress, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
 import { StallDetector } from './stall-detector.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
 import type { TransactionalDeliveries, TransactionalMember } from './transactional.js';
 
-/** What a membership needs to know. */
 export interface MembershipOptions extends StartPolicy {
   readonly topics: readonly string[];
-  /** How long a partition that is taken away waits for what runs. */
+  /** How long a revoked partition waits for its running handlers. */
   readonly revokeDeadlineMs: number;
-  /** They commit what is finished, not the member. */
+  /** If set, transactions commit the finished messages instead of the member. */
   readonly transactions: TransactionalDeliveries | undefined;
-  /** What stands beside the offsets. */
-  readonly watch: DeathWatch | undefined;
+  /** Supplies the crash record of the commit metadata. */
+  readonly crashTracker: CrashTracker | undefined;
 }
 
-/** How far a partition is. */
-interface Place {
+/** The position and progress of a partition. */
+interface PartitionState {
   readonly offset: number;
   readonly progress: Progress;
-  /** The same as text: tells whether there is news. */
+  /** The encoded progress, used to detect changes. */
   readonly text: string;
 }
 
-/** Beside the handlers' deadline: to commit and to tell the coordinator. */
+/** Time to commit and to notify the coordinator, in addition to the handlers' deadline. */
 const REVOKE_MARGIN_MS = 5_000;
-/** Partitions that are given away within this time make one rebalance. */
-const TOGETHER_MS = 1_000;
+/** Partitions that are released within this interval cause one rebalance. */
+const REVOKE_BATCH_MS = 1_000;
 
 /**
- * A member of a group that reads what it is given: begins where the group left off, commits what is finished, lets go
- * when it is told to. Commits never reject here: what fails is tried again, or is somebody else's by now.
+ * A group member: it starts assigned partitions at their committed offsets, commits finished messages, and releases
+ * revoked partitions. Background commits never reject: a failed one is retried, unless the partition has a new owner.
  */
 export class Membership implements TransactionalMember {
-  /** Resolves when it reads for the first time. Rejects when the group does not take it. */
+  /** Resolves when the member first consumes. Rejects if it cannot join the group. */
   readonly ready: Promise<void>;
   readonly #member: GroupMember;
   readonly #stalls: StallDetector;
-  readonly #committed = new Map<string, Place>();
+  readonly #committed = new Map<string, PartitionState>();
   /** By partition, the ID of the topic that its offsets belong to. */
   readonly #topicIds = new Map<string, Uuid>();
-  /** What it is to read, and under which grant; a grant that has ended adds nothing any more. */
+  /** Maps each partition to a token for its assignment, so that a superseded assignment cannot add the partition. */
   readonly #granted = new Map<string, object>();
-  #isReady: () => void = () => {};
-  #isNotReady: (reason: Error) => void = () => {};
-  #addTrouble: string | undefined;
-  #commitTrouble: string | undefined;
+  #resolveReady: () => void = () => {};
+  #rejectReady: (reason: Error) => void = () => {};
+  #assignError: string | undefined;
+  #commitError: string | undefined;
   #failure: KafkaError | undefined;
   #commitTimer: Timer | undefined;
   #isClosing = false;
@@ -73,10 +72,10 @@ export class Membership implements TransactionalMember {
     private readonly options: MembershipOptions,
   ) {
     this.ready = new Promise((resolve, reject) => {
-      this.#isReady = resolve;
-      this.#isNotReady = reject;
+      this.#resolveReady = resolve;
+      this.#rejectReady = reject;
     });
-    this.ready.catch(() => {}); // Whoever waits for it hears of it.
+    this.ready.catch(() => {}); // Callers that await it still get the rejection.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
     this.#stalls = new StallDetector(cluster.ports.clock, sessionTimeoutMs);
     const group = {
@@ -91,18 +90,19 @@ export class Membership implements TransactionalMember {
     };
     this.#member = new GroupMember(cluster, group, {
       onAssigned: (partitions) => this.#assigned(partitions),
-      onRevoked: (partitions, letGo) => this.#revoked(partitions, letGo),
+      onRevoked: (partitions, releasePartitions) => this.#revoked(partitions, releasePartitions),
       onLost: (partitions) => this.#lost(partitions),
-      // Others may have joined while it looked where to begin: then the next round settles it, though it adds nothing.
+      // Others may have joined during the offset lookup. The next round then makes it ready, even if it assigns
+      // nothing.
       onRound: () => this.#settle(),
       onFailed: (error) => this.#failed(error),
     });
-    this.#member.ready.catch((reason: unknown) => this.#isNotReady(asError(reason)));
+    this.#member.ready.catch((reason: unknown) => this.#rejectReady(asError(reason)));
   }
 
-  /** Why it is not a member in good standing; undefined when it is. */
-  get trouble(): string | undefined {
-    return this.#failure?.message ?? this.#member.trouble ?? this.#addTrouble ?? this.#commitTrouble;
+  /** The current membership, assignment or commit error, if any. */
+  get lastError(): string | undefined {
+    return this.#failure?.message ?? this.#member.lastError ?? this.#assignError ?? this.#commitError;
   }
 
   get generation(): GroupMetadata {
@@ -115,16 +115,19 @@ export class Membership implements TransactionalMember {
   }
 
   metadataOf(partition: TopicPartition, retry: PendingRetry): string {
-    return withProgress(this.options.watch?.words(partition) ?? '', retry.offset, { finished: [], retries: [retry] });
+    return withProgress(this.options.crashTracker?.metadataOf(partition) ?? '', retry.offset, {
+      finished: [],
+      retries: [retry],
+    });
   }
 
-  /** Commits the position of a partition, moved or not, for what stands beside it. Rejects when that fails. */
-  async mark(partition: TopicPartition): Promise<void> {
+  /** Commits a partition to update its metadata, even if its position is unchanged. Rejects if the commit fails. */
+  async commitPartition(partition: TopicPartition): Promise<void> {
     const assigned = this.reader.assignedOf(partition);
-    if (assigned !== undefined) await this.#commitHeld([this.#offsetOf(partition, this.#placeOf(assigned))]);
+    if (assigned !== undefined) await this.#commitHeld([this.#offsetOf(partition, this.#stateOf(assigned))]);
   }
 
-  /** There may be something to commit: it will be, within `commitMs`. */
+  /** Schedules a commit within `commitMs`. */
   moved(): void {
     if (this.options.transactions !== undefined) return;
     if (this.#commitTimer !== undefined || this.#isClosing) return;
@@ -141,14 +144,14 @@ export class Membership implements TransactionalMember {
     if (assigned === undefined || !this.#committed.has(name)) return;
     if (isOtherTopic) {
       this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
-      this.options.watch?.take(partition, assigned.position, '');
+      this.options.crashTracker?.assign(partition, assigned.position, '');
     }
     // No commit has this text, so the next one includes the partition.
-    this.#committed.set(name, { ...this.#placeOf(assigned), text: 'rewound' });
+    this.#committed.set(name, { ...this.#stateOf(assigned), text: 'rewound' });
     this.moved();
   }
 
-  /** Commits once more, leaves the group and ends. Whoever calls this has stopped the reader and drained its work. */
+  /** Commits once more and leaves the group. The caller must have stopped the reader and drained its work. */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
     this.#commitTimer?.cancel();
@@ -159,53 +162,53 @@ export class Membership implements TransactionalMember {
   async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
     const grant = {};
     for (const partition of partitions) this.#granted.set(nameOfPartition(partition), grant);
-    const left = (): readonly TopicPartition[] =>
+    const remaining = (): readonly TopicPartition[] =>
       partitions.filter(
         (partition) => this.#granted.get(nameOfPartition(partition)) === grant && !this.reader.has(partition),
       );
-    const pause = new GrowingPause(this.cluster.ports.clock);
+    const backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });
     this.#adding += 1;
-    while (left().length > 0 && !this.#isClosing) {
+    while (remaining().length > 0 && !this.#isClosing) {
       try {
-        await this.#add(left(), left);
-        this.#addTrouble = undefined;
+        await this.#add(remaining(), remaining);
+        this.#assignError = undefined;
       } catch (reason) {
-        this.#addTrouble = asError(reason).message;
-        for (const { topic, partition } of left()) this.cluster.doubt(topic, partition);
-        await pause.pause();
+        this.#assignError = asError(reason).message;
+        for (const { topic, partition } of remaining()) this.cluster.doubt(topic, partition);
+        await sleep(this.cluster, backoff.next());
       }
     }
     this.#adding -= 1;
-    if (this.#adding === 0) this.#addTrouble = undefined;
+    if (this.#adding === 0) this.#assignError = undefined;
     this.#settle();
   }
 
   #settle(): void {
-    if (this.#adding === 0 && this.#member.state === 'stable') this.#isReady();
+    if (this.#adding === 0 && this.#member.state === 'stable') this.#resolveReady();
   }
 
-  async #add(added: readonly TopicPartition[], left: () => readonly TopicPartition[]): Promise<void> {
-    await this.options.transactions?.take(added); // Nothing of the one before is open then.
+  async #add(added: readonly TopicPartition[], remaining: () => readonly TopicPartition[]): Promise<void> {
+    await this.options.transactions?.assign(added); // This ends any open transaction of the previous owner.
     const topicIds = added.map(({ topic }) => this.cluster.image.topics.get(topic)?.topicId ?? ZERO_UUID);
     const committed = await this.#member.committed(added);
     const uncommitted = added.filter((_, index) => committed[index] === undefined);
     const starts = await startOffsets(this.cluster, uncommitted, this.options);
-    const wanted = new Set(left());
+    const wanted = new Set(remaining());
     const first: GroupOffset[] = [];
     added.forEach((partition, index) => {
       if (!wanted.has(partition)) return;
       const name = nameOfPartition(partition);
       const { offset = starts.get(name)!, metadata = '' } = committed[index] ?? {};
-      const place = this.#placeOf({ position: offset, progress: progressOf(offset, metadata) });
-      this.#committed.set(name, place);
+      const state = this.#stateOf({ position: offset, progress: decodeProgress(offset, metadata) });
+      this.#committed.set(name, state);
       this.#topicIds.set(name, topicIds[index]!);
-      const words = this.options.watch?.take(partition, offset, metadata);
-      // From now on the group has read nothing but what is written later, whoever reads the partition then.
+      const crashMetadata = this.options.crashTracker?.assign(partition, offset, metadata);
+      // Committing the start pins "latest": a later owner must not skip messages by resolving it again.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
-      if (words !== undefined || isLatest) first.push(this.#offsetOf(partition, place, words ?? ''));
+      if (crashMetadata !== undefined || isLatest) first.push(this.#offsetOf(partition, state, crashMetadata ?? ''));
     });
     await this.#commit(first);
-    for (const partition of left()) {
+    for (const partition of remaining()) {
       if (!wanted.has(partition)) continue;
       if (this.#isObsolete(partition)) throw new Error(`topic ${partition.topic} was re-created during the assignment`);
       const { offset, progress } = this.#committed.get(nameOfPartition(partition))!;
@@ -221,8 +224,8 @@ export class Membership implements TransactionalMember {
     return isRecreated(topicId, topic) || partition.partition >= topic.partitions.length;
   }
 
-  /** Those that are through soon go together, and none waits for the long job of another. */
-  async #revoked(partitions: readonly TopicPartition[], letGo: LetGo): Promise<void> {
+  /** Partitions that drain quickly are released together, and none waits for another partition's long job. */
+  async #revoked(partitions: readonly TopicPartition[], releasePartitions: ReleasePartitions): Promise<void> {
     for (const partition of partitions) this.#granted.delete(nameOfPartition(partition));
     const done: TopicPartition[] = [];
     const release = async (partition: TopicPartition): Promise<void> => {
@@ -230,43 +233,47 @@ export class Membership implements TransactionalMember {
       done.push(partition);
     };
     const all = Promise.all(partitions.map(release));
-    while (!(await within(this.cluster.ports.clock, TOGETHER_MS, all))) letGo(done.splice(0));
+    while (!(await within(this.cluster.ports.clock, REVOKE_BATCH_MS, all))) releasePartitions(done.splice(0));
     await all;
   }
 
   async #release(partition: TopicPartition): Promise<void> {
-    const { transactions, watch } = this.options;
-    watch?.leave([partition]);
+    const { transactions, crashTracker } = this.options;
+    crashTracker?.revoke([partition]);
     const assigned = await this.reader.release(partition, this.options.revokeDeadlineMs);
     if (assigned?.busy === true && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
       const cause = `handlers were still running after revokeDeadlineMs (${this.options.revokeDeadlineMs})`;
-      this.#warnOfRedelivery([partition], cause);
+      this.#warnAboutRedelivery([partition], cause);
     }
     const before = this.#committed.get(nameOfPartition(partition));
     this.#forget(partition);
-    const words = watch?.left(partition);
+    const crashMetadata = crashTracker?.remove(partition);
     const isInDoubt = transactions?.isInDoubt(partition) === true;
-    await transactions?.leave([partition]);
-    if (transactions !== undefined && words === undefined) return; // They have committed all there is to say.
-    const now = assigned === undefined ? before : this.#placeOf(assigned);
+    await transactions?.revoke([partition]);
+    if (transactions !== undefined && crashMetadata === undefined) return; // The transactions have committed everything.
+    const now = assigned === undefined ? before : this.#stateOf(assigned);
     const last = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
     if (this.#isObsolete(partition)) return;
-    if (last === undefined || isInDoubt || (words === undefined && !isNews(last, before))) return;
-    // Not known to be committed: another handles it again.
-    await this.#commit([this.#offsetOf(partition, last, words ?? '')]).catch(() => {});
+    if (last === undefined || isInDoubt || (crashMetadata === undefined && !hasChanged(last, before))) return;
+    // If this commit fails, the next owner handles the messages again.
+    await this.#commit([this.#offsetOf(partition, last, crashMetadata ?? '')]).catch(() => {});
   }
 
-  /** With transactions nothing is finished but what lies before the position. */
-  #placeOf({ position, progress }: Pick<AssignedPartition, 'position' | 'progress'>): Place {
-    return placeAt(position, this.options.transactions === undefined ? progress : { ...progress, finished: [] });
+  /** With transactions, only messages before the position are finished. */
+  #stateOf({ position, progress }: Pick<AssignedPartition, 'position' | 'progress'>): PartitionState {
+    return stateAt(position, this.options.transactions === undefined ? progress : { ...progress, finished: [] });
   }
 
-  /** As it is committed. `words`: what stands beside it, beside its progress. */
-  #offsetOf(partition: TopicPartition, place: Place, words = this.options.watch?.words(partition)): GroupOffset {
+  /** Builds the offset to commit. Its metadata is `crashMetadata` followed by the progress. */
+  #offsetOf(
+    partition: TopicPartition,
+    state: PartitionState,
+    crashMetadata = this.options.crashTracker?.metadataOf(partition),
+  ): GroupOffset {
     const { topic, partition: index } = partition;
-    const metadata = withProgress(words ?? '', place.offset, place.progress);
+    const metadata = withProgress(crashMetadata ?? '', state.offset, state.progress);
     const topicId = this.#topicIds.get(nameOfPartition(partition));
-    return { topic, partition: index, offset: place.offset, metadata, topicId };
+    return { topic, partition: index, offset: state.offset, metadata, topicId };
   }
 
   /** Whether messages of a partition are running, or are finished and not committed. */
@@ -275,10 +282,10 @@ export class Membership implements TransactionalMember {
     if (assigned === undefined) return false;
     if (assigned.busy) return true;
     const before = this.#committed.get(nameOfPartition(partition));
-    return this.options.transactions === undefined && isNews(this.#placeOf(assigned), before);
+    return this.options.transactions === undefined && hasChanged(this.#stateOf(assigned), before);
   }
 
-  #warnOfRedelivery(partitions: readonly TopicPartition[], cause: string): void {
+  #warnAboutRedelivery(partitions: readonly TopicPartition[], cause: string): void {
     const names = partitions.map(nameOfPartition).join(', ');
     const text = `${names} revoked: ${cause}; uncommitted messages will be redelivered`;
     this.cluster.ports.logger.warn(text, { group: this.options.group });
@@ -289,10 +296,10 @@ export class Membership implements TransactionalMember {
     const durationMs = this.#stalls.recentStallMs();
     const cause =
       durationMs === undefined ? 'the group session was lost' : `the event loop was blocked for ${durationMs} ms`;
-    if (interrupted.length > 0 && !this.#isClosing) this.#warnOfRedelivery(interrupted, cause);
+    if (interrupted.length > 0 && !this.#isClosing) this.#warnAboutRedelivery(interrupted, cause);
     if (durationMs === undefined) return;
     for (const partition of partitions) {
-      this.options.watch?.stalled(partition, { durationMs, hadWork: interrupted.includes(partition) });
+      this.options.crashTracker?.stalled(partition, { durationMs, hadWork: interrupted.includes(partition) });
     }
   }
 
@@ -302,21 +309,23 @@ export class Membership implements TransactionalMember {
       this.#granted.delete(nameOfPartition(partition));
       this.#forget(partition);
     }
-    this.options.watch?.leave(partitions);
+    this.options.crashTracker?.revoke(partitions);
     this.reader.revoke(partitions);
-    for (const partition of partitions) this.options.watch?.left(partition);
-    void this.options.transactions?.leave(partitions);
+    for (const partition of partitions) this.options.crashTracker?.remove(partition);
+    void this.options.transactions?.revoke(partitions);
   }
 
-  /** What could not be committed may have been its own; of another partition the next commit tells. */
+  /**
+   * Also clears the commit error, which may have been this partition's. If it was not, the next commit sets it again.
+   */
   #forget(partition: TopicPartition): void {
     this.#committed.delete(nameOfPartition(partition));
-    this.#commitTrouble = undefined;
+    this.#commitError = undefined;
   }
 
   #failed(error: KafkaError): void {
     this.#failure = error;
-    this.#isNotReady(error);
+    this.#rejectReady(error);
   }
 
   async #commit(offsets: readonly GroupOffset[]): Promise<void> {
@@ -324,43 +333,43 @@ export class Membership implements TransactionalMember {
       await this.#member.commit(offsets);
     } catch (reason) {
       if (!(reason instanceof KafkaError) || !reason.is('OFFSET_METADATA_TOO_LARGE')) throw reason;
-      // A broker that takes less than Kafka does: the offsets count.
+      // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
       await this.#member.commit(offsets.map((offset) => ({ ...offset, metadata: '' })));
     }
   }
 
-  /** Commits for partitions that are read on; `trouble` says why it fails. */
+  /** Commits partitions that this member keeps, and records a failure in `lastError`. */
   async #commitHeld(offsets: readonly GroupOffset[]): Promise<void> {
     try {
       await this.#commit(offsets);
-      this.#commitTrouble = undefined;
+      this.#commitError = undefined;
     } catch (reason) {
-      // Fenced: it is somebody else's by now, and the membership says so itself.
-      const isPassing = reason instanceof KafkaError && reason.is(...FENCED, 'INCONSISTENT_TOPIC_ID');
-      if (!isPassing) this.#commitTrouble = asError(reason).message;
+      // After fencing the partition has a new owner, and the group member reports that itself.
+      const isTransient = reason instanceof KafkaError && reason.is(...FENCED, 'INCONSISTENT_TOPIC_ID');
+      if (!isTransient) this.#commitError = asError(reason).message;
       throw reason;
     }
   }
 
   async #commitMoved(): Promise<void> {
     const moved: GroupOffset[] = [];
-    const places = new Map<AssignedPartition, Place>();
+    const states = new Map<AssignedPartition, PartitionState>();
     for (const [name, assigned] of this.reader.assigned()) {
       const before = this.#committed.get(name);
       if (before === undefined || assigned.position < before.offset) continue;
-      const place = this.#placeOf(assigned);
+      const state = this.#stateOf(assigned);
       const partition = { topic: assigned.channel, partition: assigned.partition };
-      if (!isNews(place, before) || this.#isObsolete(partition)) continue;
-      moved.push(this.#offsetOf(partition, place));
-      places.set(assigned, place);
+      if (!hasChanged(state, before) || this.#isObsolete(partition)) continue;
+      moved.push(this.#offsetOf(partition, state));
+      states.set(assigned, state);
     }
     if (moved.length === 0) return;
     try {
       await this.#commitHeld(moved);
       for (const [name, assigned] of this.reader.assigned()) {
-        const place = places.get(assigned); // Missing for a partition that was rewound meanwhile.
-        if (place === undefined) continue;
-        if ((this.#committed.get(name)?.offset ?? Infinity) <= place.offset) this.#committed.set(name, place);
+        const state = states.get(assigned); // Missing for a partition that was rewound meanwhile.
+        if (state === undefined) continue;
+        if ((this.#committed.get(name)?.offset ?? Infinity) <= state.offset) this.#committed.set(name, state);
       }
     } catch {
       this.moved();
@@ -376,10 +385,10 @@ const FENCED = [
   'STALE_MEMBER_EPOCH',
 ] as const;
 
-function placeAt(offset: number, progress: Progress): Place {
+function stateAt(offset: number, progress: Progress): PartitionState {
   return { offset, progress, text: withProgress('', offset, progress) };
 }
 
-function isNews(place: Place, before: Place | undefined): boolean {
-  return place.offset !== before?.offset || place.text !== before.text;
+function hasChanged(state: PartitionState, before: PartitionState | undefined): boolean {
+  return state.offset !== before?.offset || state.text !== before.text;
 }

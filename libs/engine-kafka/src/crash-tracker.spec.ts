@@ -3,50 +3,51 @@ import type { AssignedPartition, Delivery } from '@trunkline/bus';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
-import { DeathWatch } from './death-watch.js';
-import { Solitude } from './solitude.js';
+import { CrashTracker } from './crash-tracker.js';
+import { ExclusiveRun } from './exclusive-run.js';
 
 const MAIL = { topic: 'mail', partition: 0 };
 const BILLS = { topic: 'bills', partition: 0 };
 
-/** A process with two subscriptions. What was committed outlives it. */
+/** A process with two subscriptions. The committed metadata outlives it. */
 class Process {
   readonly clock = new ManualClock();
   readonly running = new Map<string, { readonly delivery: Delivery; readonly finish: () => void }>();
-  readonly #solitude = new Solitude(this.clock);
-  readonly #watches = new Map<string, DeathWatch>();
+  readonly #exclusiveRun = new ExclusiveRun(this.clock);
+  readonly #trackers = new Map<string, CrashTracker>();
   readonly #inFlight = new Map<string, number>();
 
   constructor(
-    readonly self: string,
+    readonly id: string,
     readonly committed: Map<string, string>,
     isTransactional = false,
   ) {
     for (const partition of [MAIL, BILLS]) {
       const { topic } = partition;
       const inFlight = this.#inFlight;
-      this.#solitude.add({
+      this.#exclusiveRun.add({
         get inFlight() {
           return inFlight.get(topic) ?? 0;
         },
       });
-      const watch: DeathWatch = new DeathWatch({
-        self,
-        solitude: this.#solitude,
+      const tracker: CrashTracker = new CrashTracker({
+        processId: id,
+        exclusiveRun: this.#exclusiveRun,
         isTransactional,
         logger: silentLogger,
         deliver: (delivery) =>
           new Promise((finish) => this.running.set(`${delivery.channel} ${delivery.offset}`, { delivery, finish })),
-        commit: async (place) => void committed.set(nameOfPartition(place), watch.words(place)),
+        commit: async (topicPartition) =>
+          void committed.set(nameOfPartition(topicPartition), tracker.metadataOf(topicPartition)),
       });
-      this.#watches.set(topic, watch);
-      const words = watch.take(partition, 0, committed.get(nameOfPartition(partition)) ?? '');
-      if (words !== undefined) committed.set(nameOfPartition(partition), words);
+      this.#trackers.set(topic, tracker);
+      const metadata = tracker.assign(partition, 0, committed.get(nameOfPartition(partition)) ?? '');
+      if (metadata !== undefined) committed.set(nameOfPartition(partition), metadata);
     }
   }
 
-  /** As a dispatcher does. */
-  begin({ topic: channel, partition }: TopicPartition, offset: number): void {
+  /** Starts a delivery, as a dispatcher does. */
+  start({ topic: channel, partition }: TopicPartition, offset: number): void {
     const delivery = {
       channel,
       partition,
@@ -59,11 +60,11 @@ class Process {
     };
     const count = (by: number): void => {
       this.#inFlight.set(channel, (this.#inFlight.get(channel) ?? 0) + by);
-      if (by < 0) this.#solitude.settled();
+      if (by < 0) this.#exclusiveRun.settled();
     };
     count(1);
     const settled = (): void => count(-1);
-    this.#watches.get(channel)!.deliver(delivery).then(settled, settled);
+    this.#trackers.get(channel)!.deliver(delivery).then(settled, settled);
   }
 
   async finish(name: string): Promise<void> {
@@ -77,14 +78,14 @@ class Process {
     await this.settle();
   }
 
-  /** Everything that needs no time has happened. */
+  /** Runs all pending callbacks, and returns the running messages. */
   async settle(): Promise<readonly string[]> {
     await new Promise((resolve) => setImmediate(resolve));
     return [...this.running.keys()];
   }
 
-  watch({ topic }: TopicPartition): DeathWatch {
-    return this.#watches.get(topic)!;
+  tracker({ topic }: TopicPartition): CrashTracker {
+    return this.#trackers.get(topic)!;
   }
 }
 
@@ -93,36 +94,36 @@ beforeEach(() => {
   committed = new Map();
 });
 
-/** Processes that begin all of these at once and end, one after the other. */
-async function die(count: number, ...offsets: readonly number[]): Promise<void> {
+/** Runs `count` processes one after the other. Each starts all these offsets and then crashes. */
+async function crash(count: number, ...offsets: readonly number[]): Promise<void> {
   for (let left = count; left > 0; left--) {
     const process = new Process(`dead-${left}`, committed);
-    for (const offset of offsets) process.begin(MAIL, offset);
+    for (const offset of offsets) process.start(MAIL, offset);
     await process.settle();
   }
 }
 
-it('writes down nothing while nobody has died', async () => {
+it('records no started messages until a process has crashed', async () => {
   const process = new Process('a', committed);
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   expect(await process.settle()).toEqual(['mail 0']);
   expect(committed.get('mail/0')).toBe('trunkline holder=a');
 });
 
-it('a message begins after it was written down, once a process has died', async () => {
-  await die(1, 0);
+it('records a message before it starts, once a process has crashed', async () => {
+  await crash(1, 0);
   const process = new Process('b', committed);
-  process.begin(MAIL, 0);
-  process.begin(MAIL, 1);
+  process.start(MAIL, 0);
+  process.start(MAIL, 1);
   expect(await process.settle()).toEqual(['mail 0', 'mail 1']);
   expect(committed.get('mail/0')).toBe('trunkline holder=b begun=0,1');
 });
 
-it('of those that two processes died with one runs at a time, and nothing beside it', async () => {
-  await die(3, 0, 1);
+it('runs each message with two crashes exclusively', async () => {
+  await crash(3, 0, 1);
   const process = new Process('c', committed);
-  for (const offset of [0, 1, 2]) process.begin(MAIL, offset);
-  process.begin(BILLS, 0);
+  for (const offset of [0, 1, 2]) process.start(MAIL, offset);
+  process.start(BILLS, 0);
   expect(await process.settle()).toEqual(['mail 0']);
   expect(committed.get('mail/0')).toBe('trunkline holder=c begun=0 deaths=0:2,1:2');
   await process.finish('mail 0');
@@ -132,144 +133,144 @@ it('of those that two processes died with one runs at a time, and nothing beside
   expect(committed.get('mail/0')).toBe('trunkline holder=c begun=2');
 });
 
-it('only the one that was alone is counted further, and its deaths are told', async () => {
-  await die(6, 0, 1);
+it('counts further crashes only for the message that ran exclusively, and reports them', async () => {
+  await crash(6, 0, 1);
   const process = new Process('d', committed);
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   await process.settle();
   expect(process.running.get('mail 0')?.delivery.deaths).toBe(5);
   expect(committed.get('mail/0')).toBe('trunkline holder=d begun=0 deaths=0:5,1:2');
 });
 
-it('the guilty one is found among hundreds as soon as among few', async () => {
+it('finds the poison message among hundreds as quickly as among a few', async () => {
   const left = new Set(Array.from({ length: 300 }, (_, offset) => offset));
   const fatal = 299;
-  let told = 0;
-  let died = 0;
-  for (; told < 5; died++) {
-    const process = new Process(`victim-${died}`, committed);
-    for (const offset of left) process.begin(MAIL, offset);
+  let reported = 0;
+  let crashCount = 0;
+  for (; reported < 5; crashCount++) {
+    const process = new Process(`victim-${crashCount}`, committed);
+    for (const offset of left) process.start(MAIL, offset);
     let running = await process.settle();
     while (!running.includes(`mail ${fatal}`)) {
       left.delete(Number(running[0]!.slice('mail '.length)));
       await process.finish(running[0]!);
       running = await process.settle();
     }
-    told = process.running.get(`mail ${fatal}`)?.delivery.deaths ?? 0;
+    reported = process.running.get(`mail ${fatal}`)?.delivery.deaths ?? 0;
   }
-  expect(died).toBeLessThanOrEqual(7);
+  expect(crashCount).toBeLessThanOrEqual(7);
 });
 
-it('whoever was alone and is through is not written down any more when the next begins', async () => {
+it('clears the record of a finished exclusive message before the next one starts', async () => {
   committed.set('mail/0', 'trunkline deaths=0:2').set('bills/0', 'trunkline deaths=0:2');
   const process = new Process('j', committed);
-  process.begin(MAIL, 0);
-  process.begin(BILLS, 0);
+  process.start(MAIL, 0);
+  process.start(BILLS, 0);
   expect(await process.settle()).toEqual(['mail 0']);
   await process.finish('mail 0');
   expect(await process.settle()).toEqual(['bills 0']);
   expect([...committed.values()]).toEqual(['trunkline holder=j', 'trunkline holder=j begun=0 deaths=0:2']);
 });
 
-it('waits for what runs before it lets one run alone, but not for long', async () => {
+it('waits a limited time for running messages before an exclusive run', async () => {
   committed.set('mail/0', 'trunkline deaths=0:2');
   const process = new Process('e', committed);
-  process.begin(BILLS, 0);
+  process.start(BILLS, 0);
   await process.settle();
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   expect(await process.settle()).toEqual(['bills 0']);
   await process.pass(10_000);
   expect(await process.settle()).toEqual(['bills 0', 'mail 0']);
 });
 
-it('after a minute others run beside it, and it is not blamed any more', async () => {
+it('ends an exclusive run after a minute, and stops blaming its message', async () => {
   committed.set('mail/0', 'trunkline deaths=0:2');
   const process = new Process('f', committed);
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   await process.settle();
-  process.begin(BILLS, 0);
+  process.start(BILLS, 0);
   expect(await process.settle()).toEqual(['mail 0']);
   await process.pass(60_000);
   expect(await process.settle()).toEqual(['mail 0', 'bills 0']);
   expect(committed.get('mail/0')).toBe('trunkline holder=f deaths=0:2');
 });
 
-it('the one that is given up stays so while an earlier one is not finished, whoever has the partition then', async () => {
+it('keeps the crash count of a dead-lettered message while an earlier one is unfinished', async () => {
   committed.set('mail/0', 'trunkline deaths=1:5');
   const process = new Process('m', committed);
-  process.begin(MAIL, 1);
+  process.start(MAIL, 1);
   await process.settle();
   await process.finish('mail 1'); // Its dead letter is written.
   const next = new Process('n', committed);
-  next.begin(MAIL, 1);
+  next.start(MAIL, 1);
   await next.settle();
   expect(next.running.get('mail 1')?.delivery.deaths).toBe(5);
 });
 
-it('what waits does not begin when its partition goes', async () => {
+it('does not start a waiting message whose partition is revoked', async () => {
   committed.set('mail/0', 'trunkline deaths=0:2');
   const process = new Process('g', committed);
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   await process.settle();
-  process.begin(BILLS, 0);
+  process.start(BILLS, 0);
   await process.settle();
-  process.watch(BILLS).leave([BILLS]);
+  process.tracker(BILLS).revoke([BILLS]);
   await process.finish('mail 0');
   expect(await process.settle()).toEqual([]);
 });
 
-it('what waits for the others to finish before it runs alone does not begin when its partition goes', async () => {
+it('cancels a pending exclusive run when its partition is revoked', async () => {
   committed.set('mail/0', 'trunkline deaths=0:2');
   const process = new Process('k', committed);
-  process.begin(BILLS, 0);
+  process.start(BILLS, 0);
   await process.settle();
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   await process.settle();
-  process.watch(MAIL).leave([MAIL]);
+  process.tracker(MAIL).revoke([MAIL]);
   await process.settle();
-  process.begin(BILLS, 1); // Nobody is to be alone any more.
+  process.start(BILLS, 1); // No exclusive run is pending any more.
   expect(await process.settle()).toEqual(['bills 0', 'bills 1']);
   await process.pass(10_000);
   expect(await process.settle()).toEqual(['bills 0', 'bills 1']);
 });
 
-it('what is just written down does not begin when its partition goes meanwhile', async () => {
-  await die(1, 0);
+it('does not start a message whose partition is revoked while it is being recorded', async () => {
+  await crash(1, 0);
   const process = new Process('l', committed);
-  process.begin(MAIL, 0);
-  process.watch(MAIL).leave([MAIL]);
+  process.start(MAIL, 0);
+  process.tracker(MAIL).revoke([MAIL]);
   expect(await process.settle()).toEqual([]);
 });
 
-it('whoever lets go in order takes back what it had begun, and not what others died with', async () => {
-  await die(2, 0);
+it('clears its own started messages on a graceful release, but keeps earlier crash counts', async () => {
+  await crash(2, 0);
   const process = new Process('h', committed);
-  process.begin(MAIL, 1);
+  process.start(MAIL, 1);
   await process.settle();
-  expect(process.watch(MAIL).left(MAIL)).toBe('trunkline deaths=0:1');
+  expect(process.tracker(MAIL).remove(MAIL)).toBe('trunkline deaths=0:1');
 });
 
-it('writes down less again when what may have run is through', async () => {
-  await die(1, 0);
+it('stops recording once it is past all messages that may have run before the crash', async () => {
+  await crash(1, 0);
   const process = new Process('i', committed);
-  process.watch(MAIL).moved({ channel: 'mail', partition: 0, position: 1_000 } as AssignedPartition);
-  process.watch(BILLS).moved({ channel: 'bills', partition: 0, position: 1_000 } as AssignedPartition);
-  process.begin(MAIL, 1_000);
+  process.tracker(MAIL).moved({ channel: 'mail', partition: 0, position: 1_000 } as AssignedPartition);
+  process.tracker(BILLS).moved({ channel: 'bills', partition: 0, position: 1_000 } as AssignedPartition);
+  process.start(MAIL, 1_000);
   expect(await process.settle()).toEqual(['mail 1000']);
   expect(committed.get('mail/0')).toBe('trunkline holder=i');
 });
 
-it('in transactions the first message is written down, and nothing once it has run', async () => {
+it('with transactions, records only the first message, and only until it has run', async () => {
   const process = new Process('t', committed, true);
   expect(committed.get('mail/0')).toBeUndefined();
-  process.begin(MAIL, 0);
+  process.start(MAIL, 0);
   await process.settle();
   expect(committed.get('mail/0')).toBe('trunkline holder=t begun=0');
-  expect(process.watch(MAIL).words(MAIL)).toBe('trunkline holder=t begun=0');
-  committed.set('mail/0', ''); // By its transaction.
+  expect(process.tracker(MAIL).metadataOf(MAIL)).toBe('trunkline holder=t begun=0');
+  committed.set('mail/0', ''); // The transaction commits this.
   await process.finish('mail 0');
-  process.begin(MAIL, 1);
+  process.start(MAIL, 1);
   expect(await process.settle()).toEqual(['mail 1']);
   expect(committed.get('mail/0')).toBe('');
-  expect(process.watch(MAIL).left(MAIL)).toBeUndefined();
+  expect(process.tracker(MAIL).remove(MAIL)).toBeUndefined();
 });

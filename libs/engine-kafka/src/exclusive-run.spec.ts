@@ -1,22 +1,22 @@
 import { expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/testing';
-import { Solitude } from './solitude.js';
+import { ExclusiveRun } from './exclusive-run.js';
 
-const FOR_EVER = new Promise<void>(() => {});
+const NEVER = new Promise<void>(() => {});
 
-it('ends soon after a minute, also when nobody can be told that it has', async () => {
+it('ends an exclusive run soon after a minute, even if onShared never settles', async () => {
   const clock = new ManualClock();
-  const solitude = new Solitude(clock);
+  const exclusiveRun = new ExclusiveRun(clock);
   const pass = async (ms: number): Promise<boolean> => {
     clock.advance(ms);
     await new Promise((resolve) => setImmediate(resolve));
-    return solitude.isTaken;
+    return exclusiveRun.isActive;
   };
-  const isWanted = (): boolean => true;
-  void solitude.run(
-    isWanted,
-    () => FOR_EVER,
-    () => FOR_EVER,
+  const isAssigned = (): boolean => true;
+  void exclusiveRun.run(
+    isAssigned,
+    () => NEVER,
+    () => NEVER,
   );
   expect(await pass(0)).toBe(true);
   expect(await pass(60_000)).toBe(true);

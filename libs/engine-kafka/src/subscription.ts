@@ -12,38 +12,38 @@ import {
 } from '@trunkline/bus';
 import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, offsetsFor } from '@trunkline/client';
 import { existingTopic } from './channels.js';
-import { DeathWatch } from './death-watch.js';
+import { CrashTracker } from './crash-tracker.js';
 import { asTrunklineError } from './errors.js';
-import { Membership } from './member.js';
+import { Membership } from './membership.js';
 import type { KafkaSettings } from './options.js';
 import { PartitionReader } from './reader.js';
-import type { Solitude } from './solitude.js';
+import type { ExclusiveRun } from './exclusive-run.js';
 import { coveredPartitions } from './start-offsets.js';
 import { TopicWatch } from './topic-watch.js';
 import { TransactionalDeliveries } from './transactional.js';
 
-/** How long a subscription may take to read for the first time. */
+/** How long a subscription may take to start consuming. */
 const READY_TIMEOUT_MS = 60_000;
-/** Beside what runs: to commit and to leave the group. */
-const LEAVE_MS = 5_000;
+/** The time for the final commit and for leaving the group, after the handlers' deadline. */
+const LEAVE_TIMEOUT_MS = 5_000;
 
-/** What the subscriptions of an engine share. */
-export interface Shared {
-  /** Those that are not closed. */
+/** State shared by all subscriptions of an engine. */
+export interface SharedState {
+  /** The subscriptions that are not closed. */
   readonly open: Set<KafkaSubscription>;
-  readonly solitude: Solitude;
-  /** Which process this is: see `DeathWatch`. */
-  readonly self: string;
+  readonly exclusiveRun: ExclusiveRun;
+  /** Identifies this process in commit metadata. See {@link CrashTracker}. */
+  readonly processId: string;
   /** Creates a deleted topic again if it is one of the bus's own. */
   readonly restoreInternal: (channel: string) => void;
 }
 
-/** A running subscribe, of a group's member or of a reader of its own. */
+/** A group, broadcast or history subscription. */
 export class KafkaSubscription implements Subscription {
   readonly #dispatcher: PartitionDispatcher;
   readonly #reader: PartitionReader;
   readonly #transactions: TransactionalDeliveries | undefined;
-  readonly #watch: DeathWatch | undefined;
+  readonly #crashTracker: CrashTracker | undefined;
   #member: Membership | undefined;
   #topics: TopicWatch | undefined;
   #state: 'starting' | 'running' | 'paused' | 'closed' = 'starting';
@@ -56,7 +56,7 @@ export class KafkaSubscription implements Subscription {
     private readonly settings: KafkaSettings,
     private readonly options: SubscriptionOptions,
     deliver: Deliver,
-    private readonly shared: Shared,
+    private readonly shared: SharedState,
   ) {
     const { order, concurrency, mode, from } = options;
     const history = mode.kind === 'history' ? new HistoryWatch(() => void this.close(0)) : undefined;
@@ -66,24 +66,25 @@ export class KafkaSubscription implements Subscription {
         : undefined;
     this.#transactions = transactions;
     const run: Deliver = transactions === undefined ? deliver : (delivery) => transactions.run(delivery);
-    const watch = options.countsDeaths === true && mode.kind === 'group' ? this.#watched(run) : undefined;
-    this.#watch = watch;
+    const crashTracker =
+      options.countsDeaths === true && mode.kind === 'group' ? this.#createCrashTracker(run) : undefined;
+    this.#crashTracker = crashTracker;
     this.#dispatcher = new PartitionDispatcher({
       order,
       concurrency,
       preferred: options.preferred ?? [],
       clock: cluster.ports.clock,
-      deliver: watch === undefined ? run : (delivery) => watch.deliver(delivery),
+      deliver: crashTracker === undefined ? run : (delivery) => crashTracker.deliver(delivery),
       events: {
         full: (partition) => this.#reader.full(partition),
         ready: (partition) => this.#reader.ready(partition),
         moved: (assigned) => {
-          watch?.moved(assigned);
+          crashTracker?.moved(assigned);
           this.#member?.moved();
           history?.moved(assigned.channel, assigned.partition, assigned.position);
         },
         progressed: () => this.#member?.moved(),
-        ...(watch !== undefined && { settled: () => shared.solitude.settled() }),
+        ...(crashTracker !== undefined && { settled: () => shared.exclusiveRun.settled() }),
         lost: ({ channel, partition }) => options.lost?.(channel, partition),
       },
     });
@@ -97,25 +98,25 @@ export class KafkaSubscription implements Subscription {
       (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
       history,
     );
-    if (watch !== undefined) shared.solitude.add(this.#dispatcher);
+    if (crashTracker !== undefined) shared.exclusiveRun.add(this.#dispatcher);
   }
 
   /**
-   * Resolves when it reads; it is in `shared.open` until it is closed. Rejects with `ENGINE_UNAVAILABLE` or `ENGINE_REFUSED`,
-   * and leaves nothing behind then.
+   * Resolves once the subscription is consuming. It stays in `shared.open` until it is closed. On failure it cleans up
+   * and rejects with `ENGINE_UNAVAILABLE` or `ENGINE_REFUSED`.
    */
   static async open(
     cluster: Cluster,
     settings: KafkaSettings,
     options: SubscriptionOptions,
     deliver: Deliver,
-    shared: Shared,
+    shared: SharedState,
   ): Promise<KafkaSubscription> {
     const subscription = new KafkaSubscription(cluster, settings, options, deliver, shared);
     shared.open.add(subscription);
     if (options.paused === true) subscription.pause();
     try {
-      await subscription.#begin();
+      await subscription.#start();
     } catch (reason) {
       await subscription.close(0);
       throw asTrunklineError(reason);
@@ -127,14 +128,14 @@ export class KafkaSubscription implements Subscription {
   status(): SubscriptionStatus {
     const { inFlight, stalledMs } = this.#dispatcher;
     const assigned = this.#reader.names;
-    const trouble = this.#member?.trouble ?? this.#reader.trouble ?? this.#missing();
-    const reason = this.#state === 'closed' ? undefined : trouble;
+    const lastError = this.#member?.lastError ?? this.#reader.lastError ?? this.#missingTopicError();
+    const reason = this.#state === 'closed' ? undefined : lastError;
     if (reason !== undefined) return { state: 'failed', reason, inFlight, stalledMs, assigned };
     return { state: this.#state, inFlight, stalledMs, assigned };
   }
 
-  /** A topic that was deleted leaves nothing to read, and nothing that fails. */
-  #missing(): string | undefined {
+  /** A deleted topic causes no fetch error, because there is nothing left to fetch. */
+  #missingTopicError(): string | undefined {
     const { topics } = this.cluster.image;
     const missing = this.#state === 'starting' ? undefined : this.options.channels.find((name) => !topics.has(name));
     if (missing !== undefined) return `topic ${missing} does not exist any more`;
@@ -162,13 +163,13 @@ export class KafkaSubscription implements Subscription {
     return this.#closing;
   }
 
-  async #begin(): Promise<void> {
+  async #start(): Promise<void> {
     const { channels, mode, from, isWork } = this.options;
     await this.cluster.refresh(channels, true); // With a cached count, old partitions would later look new.
     const topics = await Promise.all(channels.map((channel) => existingTopic(this.cluster, channel)));
     if (mode.kind === 'history') return await this.#readHistory(partitionsOf(topics, mode.partition), mode);
     if (mode.kind === 'broadcast') {
-      await this.#readOn(partitionsOf(topics, mode.partition));
+      await this.#readFromEnd(partitionsOf(topics, mode.partition));
       return this.#watchTopics(topics);
     }
     const covered =
@@ -184,10 +185,10 @@ export class KafkaSubscription implements Subscription {
         this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
       revokeDeadlineMs: isWork === true ? jobDeadlineMs : revokeDeadlineMs,
       transactions: this.#transactions,
-      watch: this.#watch,
+      crashTracker: this.#crashTracker,
     });
     this.#member = member;
-    await this.#within(READY_TIMEOUT_MS, member.ready, () => member.trouble);
+    await this.#awaitReady(READY_TIMEOUT_MS, member.ready, () => member.lastError);
   }
 
   #watchTopics(topics: readonly TopicImage[]): void {
@@ -217,21 +218,28 @@ export class KafkaSubscription implements Subscription {
     }
   }
 
-  #watched(deliver: Deliver): DeathWatch {
-    const { self, solitude } = this.shared;
+  #createCrashTracker(deliver: Deliver): CrashTracker {
+    const { processId, exclusiveRun } = this.shared;
     const isTransactional = this.#transactions !== undefined;
-    const commit = async (partition: TopicPartition): Promise<void> => await this.#member?.mark(partition);
-    return new DeathWatch({ self, solitude, isTransactional, deliver, commit, logger: this.cluster.ports.logger });
+    const commit = async (partition: TopicPartition): Promise<void> => await this.#member?.commitPartition(partition);
+    return new CrashTracker({
+      processId,
+      exclusiveRun,
+      isTransactional,
+      deliver,
+      commit,
+      logger: this.cluster.ports.logger,
+    });
   }
 
-  /** From the end of each log as it is now. */
-  async #readOn(partitions: readonly TopicPartition[]): Promise<void> {
+  /** Reads from the current end of each partition. */
+  async #readFromEnd(partitions: readonly TopicPartition[]): Promise<void> {
     const ends = await this.#offsets(partitions, 'latest');
     if (this.#state === 'closed') return;
     for (const [at, partition] of partitions.entries()) this.#reader.add(partition, ends[at]!);
   }
 
-  /** From one point to another, no further than the end of each log as it is now. */
+  /** Reads the given range, at most up to the current end of each partition. */
   async #readHistory(partitions: readonly TopicPartition[], { since, until }: HistoryMode): Promise<void> {
     const [starts, ends, first, last] = await Promise.all([
       this.#offsets(partitions, 'earliest'),
@@ -248,7 +256,10 @@ export class KafkaSubscription implements Subscription {
     this.#reader.addHistory(ranges.filter(({ from, until: end }) => from < end));
   }
 
-  /** Where a time is in each partition, undefined in those that are older; undefined when no time is asked for. */
+  /**
+   * Looks up a time in each partition (undefined if all its messages are older). Returns undefined if `point` is not a
+   * time.
+   */
   async #offsetsAt(
     partitions: readonly TopicPartition[],
     point: HistoryPoint | undefined,
@@ -264,12 +275,12 @@ export class KafkaSubscription implements Subscription {
     return found.map(({ offset }) => offset);
   }
 
-  async #within(limitMs: number, ready: Promise<void>, trouble: () => string | undefined): Promise<void> {
+  async #awaitReady(limitMs: number, ready: Promise<void>, lastError: () => string | undefined): Promise<void> {
     let expire: (reason: Error) => void = () => {};
     const expired = new Promise<never>((_, reject) => (expire = reject));
     const timer = this.cluster.after(limitMs, () => {
-      const why = trouble() ?? 'its group did not settle';
-      expire(new TrunklineError('ENGINE_UNAVAILABLE', `${this.options.channels.join(', ')} cannot be read: ${why}`));
+      const cause = lastError() ?? 'its group did not finish rebalancing';
+      expire(new TrunklineError('ENGINE_UNAVAILABLE', `${this.options.channels.join(', ')} cannot be read: ${cause}`));
     });
     try {
       await Promise.race([ready, expired]);
@@ -281,22 +292,22 @@ export class KafkaSubscription implements Subscription {
   async #close(deadlineMs: number): Promise<void> {
     this.#state = 'closed';
     this.#topics?.close();
-    this.#watch?.leave();
+    this.#crashTracker?.revoke();
     try {
       await this.#dispatcher.drain(deadlineMs);
-      this.#dispatcher.close(); // Who runs on is not waited for: what the others did is committed, and the group is left.
+      this.#dispatcher.close(); // Handlers that still run are abandoned; finished messages are committed.
       await this.#transactions?.close();
-      await this.#member?.close(LEAVE_MS);
+      await this.#member?.close(LEAVE_TIMEOUT_MS);
     } finally {
       this.#reader.stop();
-      this.shared.solitude.delete(this.#dispatcher);
+      this.shared.exclusiveRun.delete(this.#dispatcher);
       this.shared.open.delete(this);
       this.#end();
     }
   }
 }
 
-/** The partitions of some topics: all of them, or one of each. */
+/** Lists all partitions of the topics, or only the given partition of each. */
 function partitionsOf(topics: readonly TopicImage[], only: number | undefined): readonly TopicPartition[] {
   return topics.flatMap(({ name: topic, partitions: { length: count } }) => {
     if (only !== undefined && only >= count) {

@@ -23,15 +23,15 @@ import {
 } from '@trunkline/platform';
 import { Channels } from './channels.js';
 import { asTrunklineError } from './errors.js';
-import { KafkaSubscription, type Shared } from './kafka-subscription.js';
+import { KafkaSubscription, type SharedState } from './subscription.js';
 import { type KafkaOptions, type KafkaSettings, kafkaSettings } from './options.js';
 import { Publisher } from './publisher.js';
-import { Solitude } from './solitude.js';
+import { ExclusiveRun } from './exclusive-run.js';
 
-/** How long `close` lets handlers run that are under way. Subscriptions that were closed before had their own deadline. */
+/** How long `close` waits for running handlers. Subscriptions that were closed earlier had their own deadline. */
 const CLOSE_DEADLINE_MS = 30_000;
-/** Any time will do: the timer is there, it has nothing to do. */
-const AWAKE_MS = 60_000;
+/** The interval of a timer that only keeps the process alive. */
+const KEEP_ALIVE_MS = 60_000;
 
 const FEATURES: EngineFeatures = Object.freeze({
   durable: true,
@@ -46,10 +46,10 @@ const FEATURES: EngineFeatures = Object.freeze({
   globalRates: false,
 });
 
-/** The world, where it is not Node's: time, dice, and how brokers are reached. */
+/** Replacements for Node's network, clock and random source. */
 export type EnginePorts = Partial<Pick<ClientPorts, 'network' | 'clock' | 'random'>>;
 
-/** What there is between `start` and `close`. */
+/** The state between `start` and `close`. */
 interface Running {
   readonly client: KafkaClient;
   readonly publisher: Publisher;
@@ -58,10 +58,10 @@ interface Running {
 }
 
 /**
- * The bus on a broker that speaks Kafka's protocol: Trunkline's own, Apache Kafka from 2.4 on, Redpanda, MSK.
+ * The engine for Kafka-protocol brokers: Trunkline's own, Apache Kafka 3.0 or newer, and compatible services.
  *
- * Sends with acks=all, idempotently; reads in consumer groups of the classic protocol with cooperative rebalancing. A
- * rejected delivery is delivered again out of memory, after a pause; its partition's position waits for it.
+ * It produces idempotently with acks=all, and consumes with the classic group protocol and cooperative rebalancing. A
+ * rejected delivery is redelivered from memory after a backoff; the partition's position does not pass it meanwhile.
  */
 export class KafkaEngine implements Engine {
   readonly name = 'kafka';
@@ -71,28 +71,28 @@ export class KafkaEngine implements Engine {
   readonly negotiatesTransactions = true;
   readonly #settings: KafkaSettings;
   readonly #ownLogger: Logger | undefined;
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   #starting: Promise<void> | undefined;
   /** The client of a start in flight. Closing it aborts that start. */
   #connecting: KafkaClient | undefined;
   #running: Running | undefined;
   #willRetry = false;
   #isClosed = false;
-  #awake: NodeJS.Timeout | undefined;
+  #keepAlive: NodeJS.Timeout | undefined;
 
-  /** `ports`: what stands in for Node's: links to a broker in the same process, the clock and dice of a simulation. */
+  /** `ports` connects the engine to a broker in the same process, or to a simulation. */
   constructor(
     options: KafkaOptions,
     private readonly ports: EnginePorts = {},
   ) {
     this.#settings = kafkaSettings(options);
     this.#ownLogger = options.logger;
-    this.messageBytesMax = this.#settings.messageBytesMax;
+    this.messageBytesMax = this.#settings.maxMessageBytes;
     const { clock = nodeClock, random = nodeRandom } = ports;
     this.#shared = {
       open: new Set(),
-      solitude: new Solitude(clock),
-      self: random.uuid(),
+      exclusiveRun: new ExclusiveRun(clock),
+      processId: random.uuid(),
       restoreInternal: (channel) => this.#running?.channels.restoreInternal(channel),
     };
   }
@@ -113,7 +113,7 @@ export class KafkaEngine implements Engine {
   }
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
-    const { channels: topics, publisher } = this.#parts();
+    const { channels: topics, publisher } = this.#requireRunning();
     for (const { channel, flush } of channels) if (flush === 'os') publisher.markOs(channel);
     try {
       await topics.ensure(channels);
@@ -129,20 +129,20 @@ export class KafkaEngine implements Engine {
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
-    const { cluster } = this.#parts().client;
+    const { cluster } = this.#requireRunning().client;
     return await KafkaSubscription.open(cluster, this.#settings, options, withIsolatedContext(deliver), this.#shared);
   }
 
   async members(_channel: string, group: string): Promise<number> {
-    return await this.#parts().channels.members(group);
+    return await this.#requireRunning().channels.members(group);
   }
 
   async lag(channel: string, group: string): Promise<number> {
-    return await this.#parts().channels.lag(channel, group);
+    return await this.#requireRunning().channels.lag(channel, group);
   }
 
   async partitionCount(channel: string): Promise<number> {
-    const { cluster } = this.#parts().client;
+    const { cluster } = this.#requireRunning().client;
     try {
       return (await cluster.topic(channel))?.partitions.length ?? 0;
     } catch (reason) {
@@ -151,7 +151,7 @@ export class KafkaEngine implements Engine {
   }
 
   native(): KafkaClient {
-    return this.#parts().client;
+    return this.#requireRunning().client;
   }
 
   async close(): Promise<void> {
@@ -169,25 +169,26 @@ export class KafkaEngine implements Engine {
   }
 
   #releaseProcess(): void {
-    clearInterval(this.#awake);
-    this.#awake = undefined;
+    clearInterval(this.#keepAlive);
+    this.#keepAlive = undefined;
   }
 
   async #start(logger: Logger): Promise<void> {
-    // Its connections hold the process, and no other timer does: a worker whose broker is away would end without a word.
-    if (this.ports.network === undefined) this.#awake ??= setInterval(() => {}, AWAKE_MS);
-    const client = this.#client(logger);
+    // Only open connections keep the process alive, so without this timer a worker would exit silently during an
+    // outage.
+    if (this.ports.network === undefined) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);
+    const client = this.#createClient(logger);
     this.#connecting = client;
     let transactions: boolean;
     try {
-      await this.#reach(client);
+      await this.#connect(client);
       transactions = await hasTransactions(client.cluster);
     } catch (reason) {
       await client.close();
       const where = this.#settings.bootstrap.join(', ');
       const error = asTrunklineError(reason);
       if (error.code !== 'ENGINE_UNAVAILABLE') throw error;
-      throw new TrunklineError(error.code, `no broker of ${where} answers: ${error.detail}`, { cause: reason });
+      throw new TrunklineError(error.code, `cannot reach any broker at ${where}: ${error.detail}`, { cause: reason });
     } finally {
       this.#connecting = undefined;
     }
@@ -196,20 +197,20 @@ export class KafkaEngine implements Engine {
     this.#running = { client, publisher, channels, features: Object.freeze({ ...FEATURES, transactions }) };
   }
 
-  /** A broker may end in the middle of the first questions; then another one is asked, as long as there are others. */
-  async #reach(client: KafkaClient): Promise<void> {
+  /** A broker may disconnect during the first requests. That is retried once for each further bootstrap address. */
+  async #connect(client: KafkaClient): Promise<void> {
     const { bootstrap, connectTimeoutMs } = this.#settings;
-    for (let left = bootstrap.length; ; left--) {
+    for (let remaining = bootstrap.length; ; remaining--) {
       try {
         await client.cluster.features(undefined, { timeoutMs: connectTimeoutMs });
         return await client.connect();
       } catch (reason) {
-        if (left === 1 || !(reason instanceof KafkaError) || reason.code !== 'DISCONNECTED') throw reason;
+        if (remaining === 1 || !(reason instanceof KafkaError) || reason.code !== 'DISCONNECTED') throw reason;
       }
     }
   }
 
-  #client(logger: Logger): KafkaClient {
+  #createClient(logger: Logger): KafkaClient {
     const { bootstrap, clientId, sasl, tls, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs } = this.#settings;
     const options = { bootstrap, clientId, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs };
     return new KafkaClient(
@@ -226,7 +227,7 @@ export class KafkaEngine implements Engine {
     );
   }
 
-  #parts(): Running {
+  #requireRunning(): Running {
     if (this.#running === undefined) throw this.#notRunning();
     return this.#running;
   }
@@ -238,14 +239,20 @@ export class KafkaEngine implements Engine {
   }
 }
 
-/** The engine for `brokers`. Throws `MISUSE` for options that cannot be meant; connects with `start`. */
+/**
+ * Creates an engine for Kafka-protocol brokers. It connects when the bus starts.
+ *
+ * @throws {TrunklineError} `MISUSE` if an option is invalid.
+ * @example
+ * TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers: ['localhost:9092'] }) });
+ */
 export function kafka(options: KafkaOptions): KafkaEngine {
   return new KafkaEngine(options);
 }
 
 /**
- * The engine for a broker in this process: the same bytes, over links instead of sockets. `link` gives a new connection
- * each time, whatever address is asked for.
+ * Creates an engine for a broker in this process, using in-process links instead of sockets. `link` must return a new
+ * connection on each call; the requested address is ignored.
  */
 export function kafkaOverLinks(link: () => Link, options: KafkaOptions): KafkaEngine {
   return new KafkaEngine(options, { network: new LinkNetwork(link) });

@@ -1,0 +1,219 @@
+import type { AssignedPartition, Deliver, Delivery } from '@trunkline/bus';
+import { type TopicPartition, nameOfPartition } from '@trunkline/client';
+import type { Logger } from '@trunkline/kernel';
+import { MAX_RECORDED_OFFSETS, decodeCrashRecord, countCrashes, encodeCrashRecord } from './crash-record.js';
+import { decodeProgress } from './progress-codec.js';
+import { type ExclusiveRun, revokedError } from './exclusive-run.js';
+
+export interface CrashTrackerOptions {
+  /** Identifies this process in the commit metadata. */
+  readonly processId: string;
+  readonly exclusiveRun: ExclusiveRun;
+  /**
+   * A transaction commits its message's offset. Only the first message is then recorded, and never after it has run.
+   */
+  readonly isTransactional: boolean;
+  readonly deliver: Deliver;
+  readonly logger: Pick<Logger, 'warn'>;
+  /** Commits the partition's position again, with the current result of `metadataOf`. */
+  readonly commit: (partition: TopicPartition) => Promise<void>;
+}
+
+/** A partition was lost because the event loop of this process was blocked. */
+export interface Stall {
+  readonly durationMs: number;
+  /** Whether messages of the partition were running, or were finished and not committed. */
+  readonly hadWork: boolean;
+}
+
+interface TrackedPartition {
+  readonly crashes: Map<number, number>;
+  readonly started: Set<number>;
+  /** Messages below this offset are recorded in a commit before they start. */
+  untilOffset: number;
+  running: number;
+  isRevoking: boolean;
+}
+
+/**
+ * A dispatcher holds this many unfinished messages, so messages up to this far past the last finished one may have run.
+ */
+const LOOK_AHEAD = 1_000;
+/** With this many crashes a message runs exclusively. Until then it is unknown which in-flight message caused them. */
+const EXCLUSIVE_FROM_CRASHES = 2;
+/** With this many crashes a message is dead-lettered instead of started. */
+const DEAD_LETTER_FROM_CRASHES = 5;
+/**
+ * The concurrency of a partition while its messages are recorded. One slot of the record is kept for an exclusive run.
+ */
+const MAX_RECORDED_IN_FLIGHT = MAX_RECORDED_OFFSETS - 1;
+
+/**
+ * Finds the poison message that crashes its process, using the metadata of committed offsets.
+ *
+ * The owner of a partition names itself in each commit and removes its name on a graceful release. A new owner that
+ * finds another's name commits each message's offset before starting it. An owner that finds such offsets counts a
+ * crash for each. Messages with two crashes run exclusively, so that only the poison message's count keeps rising.
+ */
+export class CrashTracker {
+  readonly #partitions = new Map<string, TrackedPartition>();
+  readonly #stalls = new Map<string, Stall>();
+  #isFastPath = true;
+
+  constructor(private readonly options: CrashTrackerOptions) {}
+
+  deliver(delivery: Delivery): Promise<void> {
+    const { deliver, exclusiveRun } = this.options;
+    return this.#isFastPath && !exclusiveRun.isActive ? deliver(delivery) : this.#deliverTracked(delivery);
+  }
+
+  /** If the partition comes back to this process, its interrupted messages are counted as if the process had crashed. */
+  stalled(partition: TopicPartition, stall: Stall): void {
+    this.#stalls.set(nameOfPartition(partition), stall);
+  }
+
+  /** Takes over a partition with its committed metadata. Returns the metadata to commit at `offset` before reading. */
+  assign(partition: TopicPartition, offset: number, metadata: string): string | undefined {
+    const { processId, isTransactional } = this.options;
+    const name = nameOfPartition(partition);
+    const record = decodeCrashRecord(metadata);
+    const stall = record.holder === processId ? this.#stalls.get(name) : undefined;
+    this.#stalls.delete(name);
+    const { wasGraceful, deaths } = countCrashes(record, processId, stall !== undefined);
+    // Nothing is recorded before the first stall, but the first uncommitted message is known to have started.
+    if (stall?.hadWork === true && record.begun.length === 0 && !deaths.has(offset)) deaths.set(offset, 1);
+    for (const known of deaths.keys()) if (known < offset) deaths.delete(known);
+    if (!wasGraceful && stall?.hadWork !== false) this.#logRedelivery(name, offset, deaths, stall);
+    const lastFinished = decodeProgress(offset, metadata).finished.at(-1)?.until ?? offset;
+    const untilOffset = isTransactional ? Infinity : wasGraceful && deaths.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
+    const tracked = { crashes: deaths, started: new Set<number>(), untilOffset, running: 0, isRevoking: false };
+    this.#partitions.set(name, tracked);
+    this.#updateFastPath();
+    return isTransactional ? undefined : this.metadataOf(partition);
+  }
+
+  /** The metadata to commit while this process owns the partition. */
+  metadataOf(partition: TopicPartition): string {
+    const tracked = this.#partitions.get(nameOfPartition(partition));
+    if (tracked === undefined) return '';
+    return encodeCrashRecord({ holder: this.options.processId, begun: [...tracked.started], deaths: tracked.crashes });
+  }
+
+  /** Call when the position of a partition has advanced. */
+  moved({ channel: topic, partition, position }: AssignedPartition): void {
+    if (this.#isFastPath) return;
+    const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
+    if (tracked === undefined || position < tracked.untilOffset) return;
+    tracked.untilOffset = 0;
+    this.#updateFastPath();
+  }
+
+  /** Marks the partitions (default: all) as being revoked. Waiting messages do not start; running ones continue. */
+  revoke(partitions?: readonly TopicPartition[]): void {
+    const names = partitions?.map(nameOfPartition) ?? [...this.#partitions.keys()];
+    for (const name of names) {
+      const tracked = this.#partitions.get(name);
+      if (tracked !== undefined) tracked.isRevoking = true;
+    }
+    this.options.exclusiveRun.wake();
+  }
+
+  /** Forgets a partition. Returns the metadata for its final commit, or undefined if none is needed or safe. */
+  remove(partition: TopicPartition): string | undefined {
+    const name = nameOfPartition(partition);
+    const tracked = this.#partitions.get(name);
+    this.#partitions.delete(name);
+    this.#updateFastPath();
+    if (tracked === undefined) return undefined;
+    // A transaction may have advanced the offset already, or may still do so.
+    if (this.options.isTransactional && (tracked.started.size === 0 || tracked.running > 0)) return undefined;
+    return encodeCrashRecord({ begun: [], deaths: tracked.crashes });
+  }
+
+  #logRedelivery(name: string, offset: number, deaths: ReadonlyMap<number, number>, stall: Stall | undefined): void {
+    const cause =
+      stall === undefined
+        ? 'its previous owner crashed or lost its session'
+        : `the event loop was blocked for ${stall.durationMs} ms and the session expired; ` +
+          'move long computations to a worker thread, or raise sessionTimeoutMs';
+    const interruptions = [...deaths].map(([at, count]) => `${at}:${count}`).join(',');
+    this.options.logger.warn(`redelivering the unfinished messages of ${name}: ${cause}`, { offset, interruptions });
+  }
+
+  #updateFastPath(): void {
+    this.#isFastPath = [...this.#partitions.values()].every(({ untilOffset }) => untilOffset === 0);
+  }
+
+  async #deliverTracked(delivery: Delivery): Promise<void> {
+    const { exclusiveRun, deliver } = this.options;
+    const { channel: topic, partition, offset } = delivery;
+    const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
+    const isAssigned = (): boolean => tracked?.isRevoking === false;
+    const deaths = tracked?.crashes.get(offset) ?? 0;
+    if (tracked === undefined || deaths < EXCLUSIVE_FROM_CRASHES) {
+      const hasCapacity = (): boolean =>
+        tracked === undefined || offset >= tracked.untilOffset || tracked.started.size < MAX_RECORDED_IN_FLIGHT;
+      // Another waiter may have taken the free slot first.
+      do await exclusiveRun.admit(isAssigned, hasCapacity);
+      while (!hasCapacity());
+      if (tracked === undefined || offset >= tracked.untilOffset) return await deliver(delivery);
+      return await this.#deliverRecorded(tracked, withCrashes(delivery, deaths));
+    }
+    const onShared = async (): Promise<void> => {
+      if (!this.options.isTransactional) await this.#commitCleared(tracked, delivery);
+    };
+    await exclusiveRun.run(isAssigned, () => this.#deliverRecorded(tracked, withCrashes(delivery, deaths)), onShared);
+  }
+
+  async #deliverRecorded(tracked: TrackedPartition, delivery: Delivery): Promise<void> {
+    const { isTransactional, deliver } = this.options;
+    const { channel: topic, partition, offset, deaths = 0 } = delivery;
+    if (!tracked.started.has(offset)) {
+      tracked.started.add(offset);
+      try {
+        await this.options.commit({ topic, partition });
+      } catch (reason) {
+        this.#clearStarted(tracked, offset);
+        throw reason;
+      }
+    }
+    if (tracked.isRevoking) throw revokedError();
+    tracked.running += 1;
+    try {
+      await deliver(delivery);
+      // A dead-lettered message keeps its count: while an earlier one is unfinished, the next owner may receive it
+      // again.
+      if (deaths < DEAD_LETTER_FROM_CRASHES) tracked.crashes.delete(offset);
+      if (isTransactional) this.#transactionCommitted(tracked);
+    } finally {
+      tracked.running -= 1;
+      if (!isTransactional) {
+        if (deaths >= EXCLUSIVE_FROM_CRASHES) await this.#commitCleared(tracked, delivery);
+        else this.#clearStarted(tracked, offset); // The next commit records this.
+      }
+    }
+  }
+
+  #clearStarted(tracked: TrackedPartition, offset: number): void {
+    tracked.started.delete(offset);
+    this.options.exclusiveRun.wake();
+  }
+
+  /** The message's transaction has committed an offset without a crash record. */
+  #transactionCommitted(tracked: TrackedPartition): void {
+    tracked.started.clear();
+    tracked.untilOffset = 0;
+    this.#updateFastPath();
+  }
+
+  /** Call before other messages start: from then on, a crash may be caused by any of them. */
+  async #commitCleared(tracked: TrackedPartition, { channel: topic, partition, offset }: Delivery): Promise<void> {
+    this.#clearStarted(tracked, offset);
+    await this.options.commit({ topic, partition }).catch(() => {});
+  }
+}
+
+/** An interrupted run counts as an attempt. */
+function withCrashes(delivery: Delivery, deaths: number): Delivery {
+  return deaths === 0 ? delivery : { ...delivery, deaths, attempt: delivery.attempt + deaths };
+}
