@@ -1,5 +1,6 @@
 import { logFaultOf } from '@trunkline/log';
 import type { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
+import type { SpaceRetryDisk } from './directories/space-retry-disk.js';
 import type { Parts } from './parts.js';
 
 /** Something that keeps a broker from storing or serving records. */
@@ -15,12 +16,18 @@ export interface BrokerProblem {
 const PARTITIONS_SHOWN_MAX = 5;
 
 /** The current problems of a broker. Visits every partition, so it is meant for probes and not for requests. */
-export function problemsOf(parts: Parts, disk: Pick<DescriptorRetryDisk, 'isWaiting'>): readonly BrokerProblem[] {
+export function problemsOf(
+  parts: Parts,
+  disk: Pick<DescriptorRetryDisk, 'isWaiting'>,
+  metadataDisk?: Pick<SpaceRetryDisk, 'isWaiting'>,
+): readonly BrokerProblem[] {
   const { metadata, directories, replicas } = parts;
   const problems: BrokerProblem[] = [];
   const add = (severity: BrokerProblem['severity'], message: string): void => void problems.push({ severity, message });
   if (metadata.failure !== undefined) add('fatal', `the metadata cannot be changed: ${metadata.failure.message}`);
   if (disk.isWaiting) add('unavailable', 'out of file descriptors; disk operations wait');
+  if (metadataDisk?.isWaiting === true)
+    add('unavailable', 'the volume of the metadata log is full; metadata changes wait');
   for (const { path, logs, failure } of directories.all) {
     // With several data directories, a failed one is taken offline and the node continues on the others.
     if (logs === undefined || failure !== undefined) add('degraded', `the data directory ${path} is offline`);

@@ -31,6 +31,8 @@ const CONTROLLER_TIMEOUT_MS = 5000;
  */
 export class ReplicaRecovery {
   readonly #sources: RepairSources;
+  /** The leader epoch in which the controller accepted each report. This node may see the outcome much later. */
+  #reported = new Map<string, number>();
   #timer: Timer | undefined;
   #round: Promise<void> | undefined;
   /** Whether another round has to follow the current one. */
@@ -94,26 +96,34 @@ export class ReplicaRecovery {
     const { controller, nodeId: brokerId, brokerEpoch } = this.options;
     const probes = new Map<LogManager, Promise<boolean>>();
     const assignments: Assignment[] = [];
+    const reported = new Map<string, number>();
     for (const fault of faults) {
-      if (assignments.length === ASSIGNMENTS_MAX) break;
-      const directory = await this.#directoryToReport(fault, probes);
       const { topicId, partition: partitionIndex } = fault.identity;
-      if (directory !== undefined) assignments.push({ topicId, partitionIndex, directory });
+      const key = `${topicId} ${partitionIndex}`;
+      const state = this.#stateOf(fault.identity);
+      if (state === undefined) continue;
+      if (this.#reported.get(key) !== state.leaderEpoch) {
+        if (assignments.length === ASSIGNMENTS_MAX) continue;
+        const directory = await this.#directoryToReport(fault, state, probes);
+        if (directory === undefined) continue;
+        assignments.push({ topicId, partitionIndex, directory });
+      }
+      reported.set(key, state.leaderEpoch);
     }
     if (assignments.length === 0 || this.#closed) return;
     const request = { brokerId, brokerEpoch: brokerEpoch(), directories: directoriesOf(assignments) };
-    await controller.ask(AssignReplicasToDirs, request, CONTROLLER_TIMEOUT_MS); // The metadata tells the outcome.
+    const { errorCode } = await controller.ask(AssignReplicasToDirs, request, CONTROLLER_TIMEOUT_MS);
+    if (errorCode === 0) this.#reported = reported;
   }
 
   /** Undefined while there is nothing that the controller could do for the replica. */
   async #directoryToReport(
     { identity, fault }: ReplicaFault,
+    state: PartitionImage,
     probes: Map<LogManager, Promise<boolean>>,
   ): Promise<Uuid | undefined> {
     const { nodeId } = this.options;
     const { lost, unassigned } = RESERVED_DIRECTORIES;
-    const state = this.#stateOf(identity);
-    if (state === undefined) return undefined;
     if (state.isr.length === 0) {
       // A controller of an earlier release removes even the last in-sync replica. It has to become electable again.
       return state.elr.includes(nodeId) && directoryIn(state, nodeId) === lost ? unassigned : undefined;
