@@ -2,119 +2,130 @@ import { webcrypto } from 'node:crypto';
 import { type ClaimCheck, type ClaimTicket, TrunklineError } from '@trunkline/bus';
 import { type Clock, type Logger, asError, bytesEqual, silentLogger, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { type DeprecatedClaimOptions, nameInUse } from './deprecated.js';
 import type { PayloadStore } from './payload-store.js';
 
-/** What `claimCheck` takes. */
-export interface ClaimOptions {
+/** Options for {@link claimCheck}. */
+export interface ClaimOptions extends DeprecatedClaimOptions {
   readonly store: PayloadStore;
-  /** Payloads of more bytes go to the store. Default 262,144. */
-  readonly overBytes?: number;
-  /** The largest payload, on the way out and in. Handlers that run at once hold one each. Default 64 MiB. */
-  readonly bytesMax?: number;
+  /** Payloads larger than this go to the store. Default: 262,144. */
+  readonly thresholdBytes?: number;
+  /** The largest payload that is sent or received. Each running handler holds one in memory. Default: 64 MiB. */
+  readonly maxPayloadBytes?: number;
   /**
-   * How long a payload is kept. Choose more than the retention of the topics and their dead letters: a message outlives its
-   * payload otherwise. Default 14 days.
+   * How long a payload is kept. Set it higher than the retention of the topics and their dead letters, or a message can
+   * outlive its payload. Default: 14 days.
    */
-  readonly keepMs?: number;
-  /** Missing: Node's. */
+  readonly retentionMs?: number;
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** Receives failures to fetch payloads, and to remove expired ones. Default: silent. */
+  /** Receives failures to fetch payloads and to remove expired ones. Default: no logging. */
   readonly logger?: Logger;
 }
 
 const DAY_MS = 86_400_000;
-/** How often whoever sends looks for expired payloads. */
-const REMOVE_EVERY_MS = 600_000;
-/** Removed in one go. */
-const REMOVED_MAX = 1_000;
+/** How often a sender checks for expired payloads. */
+const CLEANUP_INTERVAL_MS = 600_000;
+/** The most payloads that one `removeExpired` call removes. */
+const CLEANUP_BATCH_SIZE = 1_000;
 const KEY = /^\d{13}-[A-Za-z0-9_-]{22}$/;
-/** What lies in the place of a payload that was removed before its time. */
-const REMOVED = utf8('removed');
-/** What a crash left half written has more behind its key. */
+/** The tombstone that replaces a payload that was removed before it expired. */
+const TOMBSTONE = utf8('removed');
+/** Also matches a temporary file that a crash left behind, whose name continues after the key. */
 const EXPIRES = /^(\d{13})-[A-Za-z0-9_-]{22}/;
 
-/** Large payloads in a store, a ticket in the message: give it to a bus as `claims`, or call it in your own code. */
+/** Stores large payloads and puts a ticket in the message. Pass it to a bus as `claims`, or call it directly. */
 export class StoredClaims implements ClaimCheck {
   readonly overBytes: number;
   readonly #store: PayloadStore;
-  readonly #bytesMax: number;
-  readonly #keepMs: number;
+  readonly #maxPayloadBytes: number;
+  readonly #retentionMs: number;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  #removeAtMs = 0;
+  #nextCleanupAtMs = 0;
   #isFetchFailing = false;
 
-  /** Throws `MISUSE` for a limit that cannot be meant. */
+  /** @throws {TrunklineError} `MISUSE` for an invalid limit. */
   constructor(options: ClaimOptions) {
-    const { overBytes = 262_144, bytesMax = 67_108_864, keepMs = 14 * DAY_MS } = options;
+    const read = (option: Parameters<typeof nameInUse>[1], fallback: number, min: number, max: number): number => {
+      const name = nameInUse(options, option);
+      return checkInteger(name, options[name] ?? fallback, min, max);
+    };
     this.#store = options.store;
     this.#clock = options.clock ?? nodeClock;
     this.#logger = options.logger ?? silentLogger;
-    this.overBytes = checked('overBytes', overBytes, 0, bytesMax);
-    this.#bytesMax = checked('bytesMax', bytesMax, 1, 1_073_741_824);
-    this.#keepMs = checked('keepMs', keepMs, 1, 3_660 * DAY_MS);
+    this.#maxPayloadBytes = read('maxPayloadBytes', 67_108_864, 1, 1_073_741_824);
+    this.overBytes = read('thresholdBytes', 262_144, 0, this.#maxPayloadBytes);
+    this.#retentionMs = read('retentionMs', 14 * DAY_MS, 1, 3_660 * DAY_MS);
   }
 
-  /** Rejects with `MESSAGE_TOO_LARGE`, or `STORE_UNAVAILABLE`. */
+  /** Stores a payload and returns its ticket. Rejects with `MESSAGE_TOO_LARGE` or `STORE_UNAVAILABLE`. */
   async put(payload: Uint8Array): Promise<ClaimTicket> {
     const bytes = payload.byteLength;
-    if (bytes > this.#bytesMax) {
-      const detail = `a payload of ${bytes} bytes, over the limit of ${this.#bytesMax} (bytesMax of the claim check)`;
+    if (bytes > this.#maxPayloadBytes) {
+      const detail = `the payload has ${bytes} bytes, over the limit of ${this.#maxPayloadBytes} (the claim check's maxPayloadBytes)`;
       throw new TrunklineError('MESSAGE_TOO_LARGE', detail);
     }
     const nowMs = this.#clock.nowMs();
-    const key = `${String(nowMs + this.#keepMs).padStart(13, '0')}-${nodeRandom.uuid()}`;
+    const key = `${String(nowMs + this.#retentionMs).padStart(13, '0')}-${nodeRandom.uuid()}`;
     const sha256 = await sha256Of(payload);
-    await this.#ask(`payload ${key} cannot be stored`, this.#store.put(key, payload, sha256));
-    if (nowMs >= this.#removeAtMs) void this.#removeNow(nowMs);
+    await this.#storeCall(`payload ${key} cannot be stored`, this.#store.put(key, payload, sha256));
+    if (nowMs >= this.#nextCleanupAtMs) void this.#removeAllExpired(nowMs);
     return { key, bytes, sha256 };
   }
 
   /**
-   * Rejects with `PAYLOAD_LOST`, `PAYLOAD_REMOVED`, `STORE_UNAVAILABLE`, or `DECODE_FAILED` for a ticket that no claim check
-   * wrote.
+   * Fetches a payload and verifies its size and checksum. Rejects with `PAYLOAD_LOST`, `PAYLOAD_REMOVED`,
+   * `STORE_UNAVAILABLE`, or `DECODE_FAILED` for a ticket that no claim check wrote.
    */
   async get(ticket: ClaimTicket): Promise<Uint8Array> {
-    this.#check(ticket);
+    this.#checkTicket(ticket);
     const { key, bytes, sha256 } = ticket;
-    // One byte more, if there is one, shows that it is not the same.
-    const bytesMax = Math.max(bytes, REMOVED.byteLength) + 1;
-    const payload = await this.#fetch(key, bytesMax);
+    // Reading one extra byte detects a stored payload that is longer than the ticket says.
+    const maxBytes = Math.max(bytes, TOMBSTONE.byteLength) + 1;
+    const payload = await this.#fetch(key, maxBytes);
     if (payload === undefined) {
-      const detail = `payload ${key} is not in the store: expired (keepMs), removed, or another store than the sender's`;
+      const detail = `payload ${key} is not in the store: it has expired (retentionMs) or was deleted, or the sender uses a different store`;
       throw new TrunklineError('PAYLOAD_LOST', detail);
     }
     if (payload.byteLength === bytes && (await sha256Of(payload)) === sha256) return payload;
-    if (bytesEqual(payload, REMOVED)) {
-      throw new TrunklineError('PAYLOAD_REMOVED', `payload ${key} was removed: whoever wanted it is through with it`);
+    if (bytesEqual(payload, TOMBSTONE)) {
+      throw new TrunklineError('PAYLOAD_REMOVED', `payload ${key} was removed with remove() before it expired`);
     }
-    throw new TrunklineError('PAYLOAD_LOST', `payload ${key} is damaged: its bytes are not those that were sent`);
+    throw new TrunklineError(
+      'PAYLOAD_LOST',
+      `payload ${key} is damaged: its size or SHA-256 does not match the ticket`,
+    );
   }
 
   /**
-   * Removes a payload before its time: for who knows that nobody else wants it. A few bytes stay in its place until then, so
-   * that a message which comes again is told `PAYLOAD_REMOVED`, and not that something is lost. Removing it again is no error.
-   * Rejects with `STORE_UNAVAILABLE`, or `DECODE_FAILED`.
+   * Removes a payload before it expires. Call it only if no other consumer needs the payload.
+   *
+   * A tombstone remains until the expiry, so that a redelivered message gets `PAYLOAD_REMOVED` rather than
+   * `PAYLOAD_LOST`. Removing a payload twice is not an error. Rejects with `STORE_UNAVAILABLE` or `DECODE_FAILED`.
    */
   async remove(ticket: ClaimTicket): Promise<void> {
-    this.#check(ticket);
+    this.#checkTicket(ticket);
     const { key } = ticket;
-    await this.#ask(`payload ${key} cannot be removed`, this.#store.put(key, REMOVED, await sha256Of(REMOVED)));
+    await this.#storeCall(
+      `payload ${key} cannot be removed`,
+      this.#store.put(key, TOMBSTONE, await sha256Of(TOMBSTONE)),
+    );
   }
 
-  /** Removes what has expired, at most 1,000 at once, and resolves with how many. Sending does it now and then. */
+  /** Removes up to 1,000 expired payloads and resolves with their number. `put` calls it every ten minutes. */
   async removeExpired(): Promise<number> {
-    const keys = await this.#ask('payloads cannot be listed', this.#store.list(REMOVED_MAX));
+    const keys = await this.#storeCall('payloads cannot be listed', this.#store.list(CLEANUP_BATCH_SIZE));
     const nowMs = this.#clock.nowMs();
     const expired = keys.filter((key) => Number(EXPIRES.exec(key)?.[1] ?? Infinity) <= nowMs);
-    for (const key of expired) await this.#ask(`payload ${key} cannot be removed`, this.#store.delete(key));
+    for (const key of expired) await this.#storeCall(`payload ${key} cannot be removed`, this.#store.delete(key));
     return expired.length;
   }
 
   /** The bus retries a message whose payload is unavailable, so no caller sees the error. It is logged once per outage. */
-  async #fetch(key: string, bytesMax: number): Promise<Uint8Array | undefined> {
+  async #fetch(key: string, maxBytes: number): Promise<Uint8Array | undefined> {
     try {
-      const payload = await this.#ask(`payload ${key} cannot be fetched`, this.#store.get(key, bytesMax));
+      const payload = await this.#storeCall(`payload ${key} cannot be fetched`, this.#store.get(key, maxBytes));
       this.#isFetchFailing = false;
       return payload;
     } catch (reason) {
@@ -124,45 +135,53 @@ export class StoredClaims implements ClaimCheck {
     }
   }
 
-  /** A ticket comes from outside. */
-  #check({ key, bytes }: ClaimTicket): void {
-    if (KEY.test(key) && bytes <= this.#bytesMax) return;
-    const said = `${JSON.stringify(key.slice(0, 100))} of ${bytes} bytes`;
-    throw new TrunklineError('DECODE_FAILED', `the ticket names ${said}; bytesMax is ${this.#bytesMax}`);
+  /** A ticket is untrusted input. */
+  #checkTicket({ key, bytes }: ClaimTicket): void {
+    if (KEY.test(key) && bytes <= this.#maxPayloadBytes) return;
+    const description = `${JSON.stringify(key.slice(0, 100))} of ${bytes} bytes`;
+    throw new TrunklineError(
+      'DECODE_FAILED',
+      `the ticket is invalid or exceeds maxPayloadBytes (${this.#maxPayloadBytes}): ${description}`,
+    );
   }
 
-  async #removeNow(nowMs: number): Promise<void> {
-    this.#removeAtMs = nowMs + REMOVE_EVERY_MS;
+  async #removeAllExpired(nowMs: number): Promise<void> {
+    this.#nextCleanupAtMs = nowMs + CLEANUP_INTERVAL_MS;
     try {
-      while ((await this.removeExpired()) === REMOVED_MAX);
+      while ((await this.removeExpired()) === CLEANUP_BATCH_SIZE);
     } catch (reason) {
-      this.#logger.warn('expired payloads stay for now', { error: asError(reason).message });
+      this.#logger.warn('expired payloads could not be removed; retrying later', { error: asError(reason).message });
     }
   }
 
-  async #ask<T>(what: string, asked: Promise<T>): Promise<T> {
+  async #storeCall<T>(failure: string, operation: Promise<T>): Promise<T> {
     try {
-      return await asked;
+      return await operation;
     } catch (reason) {
       if (reason instanceof TrunklineError) throw reason;
-      throw new TrunklineError('STORE_UNAVAILABLE', `${what}: ${asError(reason).message}`, { cause: reason });
+      throw new TrunklineError('STORE_UNAVAILABLE', `${failure}: ${asError(reason).message}`, { cause: reason });
     }
   }
 }
 
-/** The claim check of a bus: `new Bus({ …, claims: claimCheck({ store: folder('/mnt/payloads') }) })`. */
+/**
+ * Creates a claim check, which moves large payloads to a store.
+ *
+ * @example
+ * TrunklineModule.forRoot({ service, engine, claims: claimCheck({ store: folder('/mnt/payloads') }) });
+ */
 export function claimCheck(options: ClaimOptions): StoredClaims {
   return new StoredClaims(options);
 }
 
-/** Beside the event loop: a large payload takes some milliseconds. */
+/** Hashes off the event loop, because a large payload takes several milliseconds. */
 async function sha256Of(payload: Uint8Array): Promise<string> {
-  // Node hashes memory that is shared between threads too; its type says otherwise.
+  // Node also hashes a SharedArrayBuffer, although the type declaration excludes it.
   const digest = await webcrypto.subtle.digest('SHA-256', payload as Uint8Array<ArrayBuffer>);
   return Buffer.from(digest).toString('hex');
 }
 
-function checked(name: string, value: number, least: number, most: number): number {
-  if (Number.isSafeInteger(value) && value >= least && value <= most) return value;
-  throw new TrunklineError('MISUSE', `claimCheck: ${name} is ${value}; give a whole number from ${least} to ${most}`);
+function checkInteger(name: string, value: number, min: number, max: number): number {
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
+  throw new TrunklineError('MISUSE', `claimCheck: ${name} must be an integer from ${min} to ${max}, got ${value}`);
 }

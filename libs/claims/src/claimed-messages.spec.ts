@@ -27,7 +27,7 @@ afterEach(async () => {
   rmSync(path, { recursive: true, force: true });
 });
 
-const claims = (): ClaimCheck => claimCheck({ store: folder(join(path, 'payloads')), overBytes: 1_000 });
+const claims = (): ClaimCheck => claimCheck({ store: folder(join(path, 'payloads')), thresholdBytes: 1_000 });
 function busOf(service: string, check?: ClaimCheck): Bus {
   const options = { service, engine: new MemoryEngine({ store: log }), clock: nodeClock, random: nodeRandom };
   const bus = new Bus({ ...options, ...(check !== undefined && { claims: check }) });
@@ -41,17 +41,17 @@ async function all<T>(from: AsyncIterable<T>): Promise<T[]> {
   return found;
 }
 
-it('carries payloads of twice the message limit, and small ones as ever', async () => {
+it('carries payloads of twice the message limit, and sends small ones inline', async () => {
   const bus = busOf('shop', claims());
   const seen: [isSame: boolean, rawBytes: number | undefined][] = [];
   bus.subscribe(Scanned, (page, { raw }) => void seen.push([page === large || page === 'small', raw?.byteLength]), {
     order: 'partition',
   });
-  bus.respond(Reverse, (said) => said.toUpperCase());
+  bus.respond(Reverse, (value) => value.toUpperCase());
   await bus.start();
   await bus.publish(Scanned, large);
   await bus.publish(Scanned, 'small');
-  await until('both came', () => seen.length === 2);
+  await until('both arrived', () => seen.length === 2);
   expect(seen).toEqual([
     [true, 0],
     [true, 5],
@@ -60,17 +60,17 @@ it('carries payloads of twice the message limit, and small ones as ever', async 
   expect((await all(bus.history(Scanned))).map(({ payload }) => payload.length)).toEqual([2_000_000, 5]);
 });
 
-it('puts a message whose payload is lost to the dead letters, with the reason, and sends it back when it is found', async () => {
+it('dead-letters a message whose payload is damaged, and handles it after a redrive once the payload is restored', async () => {
   const bus = busOf('shop', claims());
   const printed: number[] = [];
-  const lane = bus.work(Print, (page) => void printed.push(page.byteLength));
+  const handler = bus.work(Print, (page) => void printed.push(page.byteLength));
   await bus.start();
-  lane.pause();
+  handler.pause();
   await bus.enqueue(Print, new Uint8Array(5_000));
   const [name = ''] = readdirSync(join(path, 'payloads'));
   writeFileSync(join(path, 'payloads', name), 'damaged');
-  lane.resume();
-  await until('it is dead', () => lane.health().deadLettered === 1);
+  handler.resume();
+  await until('it is dead-lettered', () => handler.health().deadLettered === 1);
   const [letter] = await all(bus.deadLetters('print.workers').list());
   expect(letter).toMatchObject({ attempts: 0, error: { code: 'PAYLOAD_LOST' } });
   expect(letter?.error.text).toContain(`payload ${name} is damaged`);
@@ -80,7 +80,7 @@ it('puts a message whose payload is lost to the dead letters, with the reason, a
   expect(printed).toEqual([5_000]);
 });
 
-it('waits for a store that is out of reach, longer than the attempts of the queue', async () => {
+it("waits for an unavailable store without using up the queue's attempts", async () => {
   const check = claims();
   let outages = 4;
   const bus = busOf('shop', {
@@ -92,21 +92,21 @@ it('waits for a store that is out of reach, longer than the attempts of the queu
     },
   });
   const attempts: number[] = [];
-  const lane = bus.work(Print, (_, { attempt }) => void attempts.push(attempt));
+  const handler = bus.work(Print, (_, { attempt }) => void attempts.push(attempt));
   await bus.start();
   await bus.enqueue(Print, new Uint8Array(5_000));
-  await until('it is printed', () => lane.health().handled === 1);
+  await until('it is printed', () => handler.health().handled === 1);
   expect(attempts).toEqual([5]);
-  expect(lane.health().deadLettered).toBe(0);
+  expect(handler.health().deadLettered).toBe(0);
 });
 
-it('is told by a service that has no claims what it lacks', async () => {
+it('reports the missing claims option in a service that has none', async () => {
   const shop = busOf('shop', claims());
   const plain = busOf('plain');
-  const lane = plain.subscribe(Scanned, () => {});
+  const handler = plain.subscribe(Scanned, () => {});
   await Promise.all([shop.start(), plain.start()]);
   await shop.publish(Scanned, large);
-  await until('it is dead', () => lane.health().deadLettered === 1);
+  await until('it is dead-lettered', () => handler.health().deadLettered === 1);
   const [letter] = await all(plain.deadLetters('scanned.plain').list());
   expect(letter?.error.text).toContain('its payload lies in a store, and this bus has none');
   await expect(plain.publish(Scanned, large)).rejects.toThrow('or give the bus claims (@trunkline/claims)');

@@ -29,17 +29,17 @@ const payload = new Uint8Array(300_000).map((_, index) => index % 251);
 describe.each<[name: string, make: () => PayloadStore]>([
   ['a folder', () => folder(join(path, 'payloads'))],
   ['a bucket', bucket],
-])('%s', (_, make) => {
-  it('gives back what it was given', async () => {
-    const claims = claimCheck({ store: make() });
+])('%s', (_, createStore) => {
+  it('returns the payload that was stored', async () => {
+    const claims = claimCheck({ store: createStore() });
     const ticket = await claims.put(payload);
     expect(ticket).toMatchObject({ bytes: 300_000, sha256: expect.stringMatching(/^[0-9a-f]{64}$/) });
     expect(bytesEqual(await claims.get(ticket), payload)).toBe(true);
     expect(await claims.get(await claims.put(new Uint8Array()))).toHaveLength(0);
   });
 
-  it('tells a payload that is gone from one that is damaged', async () => {
-    const store = make();
+  it('distinguishes a missing payload from a damaged one', async () => {
+    const store = createStore();
     const claims = claimCheck({ store });
     const ticket = await claims.put(payload);
     for (const damaged of [payload.toReversed(), payload.subarray(1), new Uint8Array([...payload, 1])]) {
@@ -56,9 +56,9 @@ describe.each<[name: string, make: () => PayloadStore]>([
   it('removes what has expired, and nothing else', async () => {
     let hours = 0;
     const clock = { ...nodeClock, nowMs: () => nodeClock.nowMs() + hours * 3_600_000 };
-    const store = make();
+    const store = createStore();
     const long = await claimCheck({ store, clock }).put(payload);
-    const claims = claimCheck({ store, clock, keepMs: 3_600_000 });
+    const claims = claimCheck({ store, clock, retentionMs: 3_600_000 });
     const short = await claims.put(payload);
     expect(await claims.removeExpired()).toBe(0);
     hours = 2;
@@ -67,8 +67,8 @@ describe.each<[name: string, make: () => PayloadStore]>([
     expect(bytesEqual(await claims.get(long), payload)).toBe(true);
   });
 
-  it('keeps no more than a mark of what was removed before its time', async () => {
-    const store = make();
+  it('keeps only a tombstone of a payload that was removed early', async () => {
+    const store = createStore();
     const claims = claimCheck({ store });
     for (const bytes of [payload, new Uint8Array([1, 2])]) {
       const ticket = await claims.put(bytes);
@@ -79,48 +79,52 @@ describe.each<[name: string, make: () => PayloadStore]>([
   });
 });
 
-it('leaves nothing half written in a folder, and removes what a crash left', async () => {
-  const place = join(path, 'half');
-  const claims = claimCheck({ store: folder(place) });
+it('leaves no temporary file in a folder, and removes those that a crash left', async () => {
+  const directory = join(path, 'half');
+  const claims = claimCheck({ store: folder(directory) });
   const { key } = await claims.put(payload);
-  expect(readdirSync(place)).toEqual([key]);
-  writeFileSync(join(place, '1000000000000-abcdefghijklmnopqrstuv.new'), 'half');
+  expect(readdirSync(directory)).toEqual([key]);
+  writeFileSync(join(directory, '1000000000000-abcdefghijklmnopqrstuv.new'), 'half');
   expect(await claims.removeExpired()).toBe(1);
-  expect(readdirSync(place)).toEqual([key]);
+  expect(readdirSync(directory)).toEqual([key]);
 });
 
-it('reads no other file, whatever a ticket says', async () => {
+it('reads no file outside the store, whatever a ticket contains', async () => {
   writeFileSync(join(path, 'secret'), 'x');
-  const claims = claimCheck({ store: folder(join(path, 'payloads')), bytesMax: 1_000, overBytes: 10 });
+  const claims = claimCheck({ store: folder(join(path, 'payloads')), maxPayloadBytes: 1_000, thresholdBytes: 10 });
   const ticket = { key: '../secret', bytes: 1, sha256: 'f'.repeat(64) };
-  await expect(claims.get(ticket)).rejects.toThrow('[DECODE_FAILED] the ticket names "../secret"');
+  await expect(claims.get(ticket)).rejects.toThrow(
+    '[DECODE_FAILED] the ticket is invalid or exceeds maxPayloadBytes (1000): "../secret"',
+  );
   const large = { ...ticket, key: '1000000000000-abcdefghijklmnopqrstuv', bytes: 1_001 };
-  await expect(claims.get(large)).rejects.toThrow('of 1001 bytes; bytesMax is 1000');
+  await expect(claims.get(large)).rejects.toThrow('(1000): "1000000000000-abcdefghijklmnopqrstuv" of 1001 bytes');
   await expect(claims.put(payload)).rejects.toThrow(
-    '[MESSAGE_TOO_LARGE] a payload of 300000 bytes, over the limit of 1000',
+    '[MESSAGE_TOO_LARGE] the payload has 300000 bytes, over the limit of 1000',
   );
 });
 
-it('says that a store is out of reach, which is no loss', async () => {
+it('reports an unavailable store as an outage, not as a lost payload', async () => {
   const ticket = await claimCheck({ store: bucket() }).put(payload);
-  const away = claimCheck({ store: folder(join(path, 'not mounted')) });
-  await expect(away.get(ticket)).rejects.toThrow('[STORE_UNAVAILABLE]');
+  const unmounted = claimCheck({ store: folder(join(path, 'not mounted')) });
+  await expect(unmounted.get(ticket)).rejects.toThrow('[STORE_UNAVAILABLE]');
   const options = { endpoint: server.endpoint, credentials };
   const other = claimCheck({ store: s3({ ...options, bucket: 'others' }) });
-  await expect(other.get(ticket)).rejects.toThrow('cannot be fetched: S3 answered 404 NoSuchBucket no');
+  await expect(other.get(ticket)).rejects.toThrow('cannot be fetched: S3 responded with 404 NoSuchBucket no');
   const wrong = { ...credentials, secretAccessKey: 'of the sea' };
-  const stranger = claimCheck({ store: s3({ ...options, bucket: 'payloads', credentials: async () => wrong }) });
-  await expect(stranger.put(payload)).rejects.toThrow('[STORE_UNAVAILABLE]');
-  await expect(stranger.get(ticket)).rejects.toThrow('S3 answered 403 SignatureDoesNotMatch no');
+  const unauthorized = claimCheck({ store: s3({ ...options, bucket: 'payloads', credentials: async () => wrong }) });
+  await expect(unauthorized.put(payload)).rejects.toThrow('[STORE_UNAVAILABLE]');
+  await expect(unauthorized.get(ticket)).rejects.toThrow('S3 responded with 403 SignatureDoesNotMatch no');
   server.outage = 503;
-  await expect(claimCheck({ store: bucket() }).get(ticket)).rejects.toThrow('S3 answered 503 SlowDown no');
+  await expect(claimCheck({ store: bucket() }).get(ticket)).rejects.toThrow('S3 responded with 503 SlowDown no');
   server.outage = undefined;
 });
 
-it('refuses options that cannot be meant', () => {
+it('rejects invalid options', () => {
   const store = folder(path);
-  expect(() => claimCheck({ store, keepMs: 0 })).toThrow(
-    '[MISUSE] claimCheck: keepMs is 0; give a whole number from 1',
+  expect(() => claimCheck({ store, retentionMs: 0 })).toThrow(
+    '[MISUSE] claimCheck: retentionMs must be an integer from 1',
   );
-  expect(() => s3({ endpoint: 'minio:9000', bucket: 'payloads', credentials })).toThrow('[MISUSE] s3: endpoint is');
+  expect(() => s3({ endpoint: 'minio:9000', bucket: 'payloads', credentials })).toThrow(
+    '[MISUSE] s3: endpoint must be',
+  );
 });

@@ -5,44 +5,44 @@ import { nodeRandom } from '@trunkline/platform';
 import type { PayloadStore } from './payload-store.js';
 
 /**
- * Payloads as files of one folder, which all processes of the bus must see: one machine, or a shared disk. Made when it is
- * missing. A payload is on the disk when `put` resolves.
+ * Stores payloads as files in one directory, which is created if necessary. Every process of the bus must see it, so
+ * use a single machine or a shared disk. A payload has been flushed to disk when `put` resolves.
  */
 export function folder(path: string): PayloadStore {
-  return new Folder(path);
+  return new FolderStore(path);
 }
 
-class Folder implements PayloadStore {
-  #made: Promise<unknown> | undefined;
+class FolderStore implements PayloadStore {
+  #created: Promise<unknown> | undefined;
 
   constructor(private readonly path: string) {}
 
   async put(key: string, payload: Uint8Array): Promise<void> {
-    this.#made ??= mkdir(this.path, { recursive: true, mode: 0o700 });
-    await this.#made.catch((reason: unknown) => {
-      this.#made = undefined;
+    this.#created ??= mkdir(this.path, { recursive: true, mode: 0o700 });
+    await this.#created.catch((reason: unknown) => {
+      this.#created = undefined;
       throw reason;
     });
     const target = join(this.path, key);
-    const unfinished = `${target}.${nodeRandom.uuid()}.new`; // Two may remove one payload at a time.
+    const temporary = `${target}.${nodeRandom.uuid()}.new`; // The name is unique because two callers may remove the same payload concurrently.
     try {
-      await withFile(unfinished, 'wx', async (file) => {
+      await withFile(temporary, 'wx', async (file) => {
         await file.writeFile(payload);
         await file.sync();
       });
-      await rename(unfinished, target);
-      await withFile(this.path, 'r', (file) => file.sync()); // Or a power cut takes the name.
+      await rename(temporary, target);
+      await withFile(this.path, 'r', (file) => file.sync()); // Otherwise a power failure could undo the rename.
     } catch (reason) {
-      await rm(unfinished, { force: true });
+      await rm(temporary, { force: true });
       throw reason;
     }
   }
 
-  async get(key: string, bytesMax: number): Promise<Uint8Array | undefined> {
+  async get(key: string, maxBytes: number): Promise<Uint8Array | undefined> {
     try {
       return await withFile(join(this.path, key), 'r', async (file) => {
         const { size } = await file.stat();
-        const payload = new Uint8Array(Math.min(size, bytesMax));
+        const payload = new Uint8Array(Math.min(size, maxBytes));
         let length = 0;
         while (length < payload.byteLength) {
           const { bytesRead } = await file.read(payload, length, payload.byteLength - length, length);
@@ -53,7 +53,7 @@ class Folder implements PayloadStore {
       });
     } catch (reason) {
       if (!isMissing(reason)) throw reason;
-      await readdir(this.path); // A disk that is not mounted has lost nothing.
+      await readdir(this.path); // Throws if the directory itself is missing: an unmounted disk is an outage, not a lost payload.
       return undefined;
     }
   }

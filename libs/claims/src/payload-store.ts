@@ -1,16 +1,17 @@
 /**
- * Where large payloads lie: a folder, a bucket, or a store of your own. Any rejection counts as "out of reach now".
+ * Storage for large payloads: a folder, a bucket or your own implementation. Any rejection counts as a temporary
+ * outage.
  *
- * Keys are 36 of `[A-Za-z0-9_-]`, begin with the time at which the payload expires, and so sort by it. A key is written once,
- * and written over when its payload is removed before its time.
+ * A key consists of 36 characters from `[A-Za-z0-9_-]`. It starts with the payload's expiry time, so keys sort by
+ * expiry. A key is written once, and overwritten only when its payload is removed early.
  */
 export interface PayloadStore {
-  /** Resolves once the store is answerable for the bytes. `sha256`: of them, in hexadecimal digits. */
+  /** Resolves once the payload is durable. `sha256` is its checksum in hexadecimal. */
   put(key: string, payload: Uint8Array, sha256: string): Promise<void>;
-  /** The bytes, undefined when there are none. Of more than `bytesMax` the first ones. */
-  get(key: string, bytesMax: number): Promise<Uint8Array | undefined>;
-  /** Deleting what is not there is no error. */
+  /** Resolves with the first `maxBytes` bytes of the payload, or with undefined if the key does not exist. */
+  get(key: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  /** Deleting a key that does not exist is not an error. */
   delete(key: string): Promise<void>;
-  /** At most `limit` keys, the first in order. Other things may be among them. */
+  /** Resolves with the first `limit` keys in ascending order. They may include names that are not payloads. */
   list(limit: number): Promise<readonly string[]>;
 }

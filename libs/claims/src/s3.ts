@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TrunklineError } from '@trunkline/bus';
+import { type BackoffPolicy, backoffDelayMs } from '@trunkline/kernel';
+import { nodeRandom } from '@trunkline/platform';
 import type { AwsClient } from 'aws4fetch';
 import type { PayloadStore } from './payload-store.js';
 import { type S3Response, isTransient, networkError, readResponse, responseError } from './s3-response.js';
@@ -7,36 +9,42 @@ import { type S3Response, isTransient, networkError, readResponse, responseError
 export interface S3Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** Of temporary credentials. */
+  /** Required for temporary credentials. */
   readonly sessionToken?: string;
 }
 
-/** What `s3` takes. */
+/** Options for {@link s3}. */
 export interface S3Options {
-  /** `https://s3.eu-central-1.amazonaws.com`, `http://minio:9000`, … The bucket stands in the path. */
+  /** For example `https://s3.eu-central-1.amazonaws.com` or `http://minio:9000`. Requests use path-style addressing. */
   readonly endpoint: string;
   readonly bucket: string;
-  /** Default `us-east-1`. */
+  /** Default: `us-east-1`. */
   readonly region?: string;
-  /** A function is asked before each request: for credentials that change. */
+  /** Pass a function for credentials that rotate. It is called before each request. */
   readonly credentials: S3Credentials | (() => S3Credentials | Promise<S3Credentials>);
-  /** Before each key, so that a bucket may hold other things: `claims/`. Default: nothing. */
+  /** Prepended to every key, such as `claims/`, so that the bucket can hold other objects. Default: none. */
   readonly prefix?: string;
-  /** For one request, including its retries and all of a payload's bytes. Default 30,000. */
+  /** The timeout of one request, including its retries and the transfer of the payload. Default: 30,000. */
   readonly timeoutMs?: number;
 }
 
 /** Every request is idempotent, so it is retried after a network error or a transient status. */
 const ATTEMPTS = 3;
-const BACKOFF_FIRST_MS = 50;
+const BACKOFF: BackoffPolicy = { initialMs: 100, maxMs: 200, jitter: 'equal' };
 const LISTING_BYTES_MAX = 4_194_304;
 
-/** Payloads in a bucket of S3, or of anything that speaks it. Needs the package `aws4fetch`. Throws `MISUSE`. */
+/**
+ * Stores payloads in S3 or an S3-compatible service. Requires the package `aws4fetch`.
+ *
+ * @throws {TrunklineError} `MISUSE` for an invalid endpoint, bucket or prefix.
+ * @example
+ * claimCheck({ store: s3({ endpoint: 'https://s3.example.com', bucket: 'payloads', credentials }) });
+ */
 export function s3(options: S3Options): PayloadStore {
-  return new Bucket(options);
+  return new S3Store(options);
 }
 
-class Bucket implements PayloadStore {
+class S3Store implements PayloadStore {
   readonly #url: string;
   readonly #prefix: string;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
@@ -44,33 +52,40 @@ class Bucket implements PayloadStore {
   constructor(private readonly options: S3Options) {
     const { endpoint, bucket, prefix = '' } = options;
     if (!URL.canParse(endpoint) || !/^https?:/.test(endpoint)) {
-      throw new TrunklineError('MISUSE', `s3: endpoint is "${endpoint}"; give an address as https://s3.example.com`);
+      throw new TrunklineError(
+        'MISUSE',
+        `s3: endpoint must be an HTTP(S) URL such as https://s3.example.com, got "${endpoint}"`,
+      );
     }
     if (!/^[A-Za-z0-9._-]{3,255}$/.test(bucket))
-      throw new TrunklineError('MISUSE', `s3: "${bucket}" is no bucket's name`);
+      throw new TrunklineError('MISUSE', `s3: "${bucket}" is not a valid bucket name`);
     if (!/^[A-Za-z0-9._/-]{0,200}$/.test(prefix)) {
-      throw new TrunklineError('MISUSE', `s3: prefix is "${prefix}"; give up to 200 of A-Z a-z 0-9 . _ / -`);
+      throw new TrunklineError(
+        'MISUSE',
+        `s3: prefix must be at most 200 characters from A-Z a-z 0-9 . _ / -, got "${prefix}"`,
+      );
     }
     this.#url = `${endpoint.replace(/\/+$/, '')}/${bucket}`;
     this.#prefix = prefix;
   }
 
   async put(key: string, payload: Uint8Array, sha256: string): Promise<void> {
-    // Node sends memory that is shared between threads too; its type says otherwise.
+    // Node also sends a SharedArrayBuffer, although the type declaration excludes it.
     const body = payload as Uint8Array<ArrayBuffer>;
     const init = { method: 'PUT', body, headers: { 'x-amz-content-sha256': sha256 } };
     const response = await this.#request(this.#path(key), init);
     if (!response.ok) throw responseError(response, `s3:PutObject on ${this.#objects}`);
   }
 
-  async get(key: string, bytesMax: number): Promise<Uint8Array | undefined> {
-    const response = await this.#request(this.#path(key), { method: 'GET' }, bytesMax);
+  async get(key: string, maxBytes: number): Promise<Uint8Array | undefined> {
+    const response = await this.#request(this.#path(key), { method: 'GET' }, maxBytes);
     if (response.ok) return response.body;
     // A missing bucket is a 404 too, but does not mean that the payload is lost.
     if (response.status === 404 && response.code === 'NoSuchKey') return undefined;
     const permission = `s3:GetObject on ${this.#objects}`;
     if (response.code !== 'AccessDenied') throw responseError(response, permission);
-    // S3 responds with 403 to a missing key unless the caller may list the bucket. A listing tells the two cases apart.
+    // S3 responds with 403 to a missing key unless the caller may list the bucket. A listing distinguishes the two
+    // cases.
     const listing = await this.#list(key, 1);
     if (listing.code === 'AccessDenied') {
       const why = 'without it, S3 responds with 403 to a missing key';
@@ -115,17 +130,17 @@ class Bucket implements PayloadStore {
   }
 
   /** The body is read inside the retry loop, because a connection can also be reset after the headers. */
-  async #request(path: string, init: RequestInit, bytesMax?: number): Promise<S3Response> {
+  async #request(path: string, init: RequestInit, maxBytes?: number): Promise<S3Response> {
     const client = await this.#client();
     const signal = AbortSignal.timeout(this.options.timeoutMs ?? 30_000);
     for (let attempt = 1; ; attempt++) {
       try {
-        const response = await readResponse(await client.fetch(`${this.#url}${path}`, { ...init, signal }), bytesMax);
+        const response = await readResponse(await client.fetch(`${this.#url}${path}`, { ...init, signal }), maxBytes);
         if (attempt === ATTEMPTS || !isTransient(response)) return response;
       } catch (reason) {
         if (attempt === ATTEMPTS || signal.aborted) throw networkError(reason);
       }
-      await sleep(Math.random() * BACKOFF_FIRST_MS * 2 ** attempt);
+      await sleep(backoffDelayMs(BACKOFF, attempt, nodeRandom));
     }
   }
 
