@@ -1,11 +1,11 @@
-import type { Clock, Logger } from '@trunkline/kernel';
+import { type BackoffPolicy, type Clock, type Logger, backoffDelayMs } from '@trunkline/kernel';
 
-const BACKOFF_FIRST_MS = 20;
-const BACKOFF_MAX_MS = 1_000;
+const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
 
 interface Hold {
   readonly error: string;
   readonly failedAtMs: number;
+  readonly failures: number;
   readonly backoffMs: number;
   /** How long the failed send kept the relay waiting. */
   readonly tookMs: number;
@@ -29,7 +29,10 @@ export class HeldChannels {
     return this.#holds.values().next().value?.error;
   }
 
-  /** The channels to retry now. While others have a backlog, one that fails slowly gets at most half of the relay's time. */
+  /**
+   * The channels to retry now. While other channels have a backlog, one that fails slowly gets at most half of the
+   * relay's time.
+   */
   due(hasBacklog: boolean): readonly string[] {
     const nowMs = this.clock.monotonicMs();
     return [...this.#holds]
@@ -40,11 +43,12 @@ export class HeldChannels {
   hold(channel: string, error: string, tookMs: number): void {
     const previous = this.#holds.get(channel);
     if (previous === undefined) this.logger.error('the outbox cannot send to a channel; retrying', { channel, error });
-    const backoffMs = previous === undefined ? BACKOFF_FIRST_MS : Math.min(BACKOFF_MAX_MS, previous.backoffMs * 2);
-    this.#holds.set(channel, { error, failedAtMs: this.clock.monotonicMs(), backoffMs, tookMs });
+    const failures = (previous?.failures ?? 0) + 1;
+    const backoffMs = backoffDelayMs(BACKOFF, failures);
+    this.#holds.set(channel, { error, failedAtMs: this.clock.monotonicMs(), failures, backoffMs, tookMs });
   }
 
   release(channel: string): void {
-    if (this.#holds.delete(channel)) this.logger.info('the outbox no longer holds a channel', { channel });
+    if (this.#holds.delete(channel)) this.logger.info('the outbox can send to a channel again', { channel });
   }
 }

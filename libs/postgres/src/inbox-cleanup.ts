@@ -3,18 +3,21 @@ import type { Clock, Logger } from '@trunkline/kernel';
 import { driverError } from './database-errors.js';
 import { type Sql, type Transaction, rowsOf, tryLock } from './sql.js';
 
-/** What an {@link InboxCleanup} needs. */
+/** Options for an {@link InboxCleanup}. */
 export interface CleanupOptions {
   readonly transaction: Transaction;
   readonly table: string;
-  readonly keepMs: number;
+  readonly retentionMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 const INTERVAL_MS = 600_000;
 const BATCH_ROWS = 10_000;
-/** CREATE INDEX blocks writes, and its CONCURRENTLY form cannot run in a transaction. These limits bound the pause. */
+/**
+ * CREATE INDEX blocks writes, and its CONCURRENTLY form cannot run in a transaction. These limits bound the blocking
+ * time.
+ */
 const INDEX_TABLE_BYTES_MAX = 134_217_728;
 const INDEX_LOCK_TIMEOUT_MS = 250;
 const INDEX_BUILD_TIMEOUT_MS = 3_000;
@@ -47,12 +50,12 @@ export class InboxCleanup {
     this.#nextAtMs = Infinity;
     try {
       // The usual pass is one transaction: Knex makes one that starts during `destroy()` wait for its acquire timeout.
-      let { isIndexed, isMore } = await transaction(async (sql) => {
+      let { isIndexed, hasMore } = await transaction(async (sql) => {
         const found = await inspect(sql, table);
-        return { isIndexed: found.isIndexed, isMore: !found.isIndexed || (await this.#deleteBatch(sql, true)) };
+        return { isIndexed: found.isIndexed, hasMore: !found.isIndexed || (await this.#deleteBatch(sql, true)) };
       });
       if (!isIndexed && !this.#isClosed) isIndexed = await this.#ensureIndex();
-      while (isMore && !this.#isClosed) isMore = await transaction((sql) => this.#deleteBatch(sql, isIndexed));
+      while (hasMore && !this.#isClosed) hasMore = await transaction((sql) => this.#deleteBatch(sql, isIndexed));
     } catch (reason) {
       logger.warn('expired inbox entries could not be deleted', { error: driverError(reason).message });
     } finally {
@@ -62,7 +65,7 @@ export class InboxCleanup {
 
   /** Resolves with whether there may be more to delete. */
   async #deleteBatch(sql: Sql, isIndexed: boolean): Promise<boolean> {
-    const { table, keepMs } = this.options;
+    const { table, retentionMs } = this.options;
     if (!(await tryLock(sql, table))) return false;
     // ORDER BY makes the planner use the index. Without one, it would sort all expired rows for every batch.
     const order = isIndexed ? 'ORDER BY handled_at' : '';
@@ -74,7 +77,7 @@ export class InboxCleanup {
     SELECT ctid FROM ${table} WHERE handled_at < now() - $2 * interval '1 millisecond' ${order} LIMIT $3
   )) RETURNING 1
 ) SELECT count(*)::text AS count FROM deleted`,
-      [keepMs, keepMs, BATCH_ROWS],
+      [retentionMs, retentionMs, BATCH_ROWS],
     );
     return Number(row?.['count']) >= BATCH_ROWS;
   }

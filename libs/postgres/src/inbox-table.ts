@@ -7,16 +7,16 @@ const TEXT_LENGTH_MAX = 200;
 const GENERATED_ID = /^[\w-]{22}\.\d+$/;
 
 /**
- * The statements of an inbox.
+ * The SQL statements of an inbox.
  *
  * Every message has an entry under its id alone, which is all that version 0.1.0 reads and writes. The id of a foreign
- * CloudEvent is unique only within its source, so it has two more: one for its source and id, and a marker that says that
- * this id is tracked by source. An id without the marker counts as handled for every source.
+ * CloudEvent is unique only within its source, so such a message has two more entries: one for its source and id, and a
+ * marker that records that this id is tracked by source. An id without the marker counts as handled for every source.
  */
 export class InboxTable {
   constructor(
     readonly name: string,
-    private readonly keepMs: number,
+    private readonly retentionMs: number,
   ) {}
 
   /** The cleanup's index is declared as a constraint, so that this stays one statement and never locks an existing table. */
@@ -56,7 +56,7 @@ export class InboxTable {
   async #isTrackedBySource(sql: Sql, handler: string, id: string, marker: string): Promise<boolean> {
     const text = `SELECT 1 FROM ${this.name} WHERE handler = $1
   AND (id = $2 OR (id = $3 AND handled_at < now() - $4 * interval '1 millisecond'))`;
-    return (await rowsOf(sql, text, [handler, marker, id, this.keepMs])).length > 0;
+    return (await rowsOf(sql, text, [handler, marker, id, this.retentionMs])).length > 0;
   }
 }
 

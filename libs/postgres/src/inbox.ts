@@ -1,61 +1,78 @@
 import { type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
-import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
+import { type BackoffPolicy, type Clock, type Logger, backoffDelayMs, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { driverError, isOutage, sqlState } from './database-errors.js';
 import { InboxCleanup } from './inbox-cleanup.js';
 import { InboxTable } from './inbox-table.js';
 import { SWALLOWED_ERROR_ADVICE, type Sql, type Transaction, tableName } from './sql.js';
 
-/** What an inbox is made of. */
+/** Options for a {@link PostgresInbox}. */
 export interface InboxOptions<S extends Sql> {
   readonly transaction: Transaction<S>;
-  /** Default `trunkline_inbox`. */
+  /** Default: `trunkline_inbox`. */
   readonly table?: string;
-  /** How long a handled message is remembered: longer than it may come again. Default 7 days. */
+  /**
+   * How long a handled message is remembered. It must exceed the time within which it can be redelivered. Default: 7
+   * days.
+   */
+  readonly retentionMs?: number;
+  /** @deprecated Use `retentionMs`. */
   readonly keepMs?: number;
-  /** Receives database outages and cleanup problems. Default: silent. */
+  /** Receives database outages and cleanup problems. Default: no logging. */
   readonly logger?: Logger;
-  /** Missing: Node's. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
 }
 
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 30_000;
+const BACKOFF: BackoffPolicy = { initialMs: 200, maxMs: 30_000 };
 const IN_FAILED_TRANSACTION = '25P02';
 /** SQLSTATEs that concern one call, not the database: invalid data (22), a conflict (40), an oversized value (54). */
-const STATES_OF_CALL = /^(22|40|54)/;
+const PER_CALL_STATES = /^(22|40|54)/;
 
-/** Makes the effects of a handler once, by the transaction that has them: a message that comes again has none. */
+/**
+ * Applies a handler's database changes once, by recording each message in the same transaction. A redelivered message
+ * changes nothing.
+ *
+ * @example
+ * await inbox.once('stock', message, async (sql) => {
+ *    await sql.decrement(Product, { id: order.product }, 'stock', 1);
+ * });
+ */
 export class PostgresInbox<S extends Sql = Sql> {
   readonly #transaction: Transaction<S>;
   readonly #table: InboxTable;
   readonly #cleanup: InboxCleanup;
   readonly #logger: Logger;
 
-  /** Throws `MISUSE` for options that cannot be meant. */
+  /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: InboxOptions<S>) {
-    const { table = 'trunkline_inbox', keepMs = 604_800_000 } = options;
-    if (!(Number.isSafeInteger(keepMs) && keepMs >= 1)) {
-      throw new TrunklineError('MISUSE', `PostgresInbox: keepMs is ${keepMs}; give a whole number of milliseconds`);
+    const { table = 'trunkline_inbox' } = options;
+    const option = options.keepMs === undefined ? 'retentionMs' : 'keepMs';
+    const retentionMs = options[option] ?? 604_800_000;
+    if (!(Number.isSafeInteger(retentionMs) && retentionMs >= 1)) {
+      throw new TrunklineError('MISUSE', `PostgresInbox: ${option} must be a positive integer, got ${retentionMs}`);
     }
     const { transaction, clock = nodeClock, logger = silentLogger } = options;
     this.#transaction = transaction;
-    this.#table = new InboxTable(tableName(table), keepMs);
-    this.#cleanup = new InboxCleanup({ transaction, table, keepMs, clock, logger });
+    this.#table = new InboxTable(tableName(table), retentionMs);
+    this.#cleanup = new InboxCleanup({ transaction, table, retentionMs, clock, logger });
     this.#logger = logger;
   }
 
-  /** The table's definition, for a migration. */
+  /** The `CREATE TABLE` statement to run in a migration. */
   get definition(): string {
     return this.#table.definition;
   }
 
   /**
-   * Runs `run` in a transaction unless `handler` has handled the message before. Resolves with whether it ran. When it
-   * rejects nothing of it is kept, and the message may be handled again. Two handlers of one topic need two names.
+   * Runs `run` in a transaction unless `handler` has handled the message before, and resolves with whether it ran. If
+   * it rejects, the transaction is rolled back and the message can be handled again. Two handlers of one topic need
+   * different names.
    *
-   * @throws {RetryLater} if the database is unavailable or the inbox table is not usable, so the message loses no attempt.
-   * @throws {TrunklineError} `HANDLER_FAILED` if `run` resolved although its transaction had been aborted or rolled back.
+   * @throws {RetryLater} if the database is unavailable or the inbox table is not usable, so the message loses no
+   * attempt.
+   * @throws {TrunklineError} `HANDLER_FAILED` if `run` resolved although its transaction had been aborted or rolled
+   * back.
    */
   async once(handler: string, message: Message, run: (sql: S) => Promise<void>): Promise<boolean> {
     let isClaimed = false;
@@ -87,8 +104,9 @@ export class PostgresInbox<S extends Sql = Sql> {
   }
 
   /**
-   * The same in a transaction of yours: whether the message is new to `handler`, which it no longer is once that commits. Waits
-   * for another transaction that has the message right now.
+   * Records the message in your own transaction, and resolves with whether `handler` has not handled it before. It
+   * counts as handled once that transaction commits. Waits for any other transaction that is recording the same
+   * message.
    */
   async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
     const isNew = await this.#table.claim(sql, handler, message);
@@ -106,7 +124,9 @@ export class PostgresInbox<S extends Sql = Sql> {
     return this.close();
   }
 
-  /** PostgreSQL responds to the COMMIT of an aborted transaction with ROLLBACK, and SQL libraries take that for success. */
+  /**
+   * PostgreSQL responds to the COMMIT of an aborted transaction with ROLLBACK, which SQL libraries treat as success.
+   */
   async #isCommittable(sql: Sql, handler: string, message: Message): Promise<boolean> {
     try {
       return await this.#table.has(sql, handler, message);
@@ -119,7 +139,7 @@ export class PostgresInbox<S extends Sql = Sql> {
   #retryLater(handler: string, { attempt }: Message, cause: unknown): RetryLater {
     const error = driverError(cause).message;
     this.#logger.error('the inbox is unavailable; the message will be retried', { handler, error });
-    const delayMs = Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** (attempt || 1));
+    const delayMs = backoffDelayMs(BACKOFF, attempt || 1);
     return new RetryLater(delayMs, `inbox ${this.#table.name} is unavailable: ${error}`, { cause });
   }
 }
@@ -129,9 +149,12 @@ function rolledBack(handler: string): TrunklineError {
   return new TrunklineError('HANDLER_FAILED', detail);
 }
 
-/** Before the handler runs, nearly every failure is the environment's: a connection, a permission, a missing table. */
+/**
+ * Before the handler runs, nearly every failure comes from the environment: a connection, a permission or a missing
+ * table.
+ */
 function isInboxUnusable(reason: unknown): boolean {
-  return !(reason instanceof TrunklineError) && !STATES_OF_CALL.test(sqlState(reason) ?? '');
+  return !(reason instanceof TrunklineError) && !PER_CALL_STATES.test(sqlState(reason) ?? '');
 }
 
 /** A handler's socket error may come from any service, so the transaction's own connection is tested. */

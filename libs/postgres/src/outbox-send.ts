@@ -1,5 +1,5 @@
 import { type Bus, TrunklineError } from '@trunkline/bus';
-import type { WaitingMessage } from './outbox-table.js';
+import type { OutboxRow } from './outbox-table.js';
 
 /** What happened to one channel's rows of a batch. Rows that are neither sent nor rejected keep waiting. */
 export interface SendResult {
@@ -8,25 +8,28 @@ export interface SendResult {
   readonly sent: readonly string[];
   /** Rows that can never be sent as they are, by position. */
   readonly rejected: ReadonlyMap<string, TrunklineError>;
-  /** The error that holds the remaining rows: an outage, a login, a permission. */
+  /** The error that blocks the remaining rows, such as an outage, a rejected login or a missing permission. */
   readonly heldBy?: TrunklineError;
 }
 
 type Sender = Bus['prepared'];
-type Errors = ReadonlyMap<WaitingMessage, TrunklineError | undefined>;
+type Errors = ReadonlyMap<OutboxRow, TrunklineError | undefined>;
 
-/** Errors that concern one message. Any other error is taken for the environment's, so that no row is skipped by mistake. */
+/**
+ * Errors that concern one message. Any other error is attributed to the environment, so that no row is skipped by
+ * mistake.
+ */
 const MESSAGE_CODES: readonly string[] = ['MESSAGE_TOO_LARGE', 'INVALID_PAYLOAD', 'ENCODE_FAILED'];
 /** Kafka errors that concern one record, but fail its whole record batch. */
 const RECORD_CODES: readonly unknown[] = ['INVALID_RECORD', 'CORRUPT_MESSAGE'];
 
 /** Sends rows in order and reports the result by channel. Never rejects. */
-export async function sendRows(sender: Sender, rows: readonly WaitingMessage[]): Promise<readonly SendResult[]> {
+export async function sendRows(sender: Sender, rows: readonly OutboxRow[]): Promise<readonly SendResult[]> {
   const errors = await send(sender, rows);
   return await Promise.all(Array.from(byChannel(rows), ([channel, own]) => resultOf(sender, channel, own, errors)));
 }
 
-async function send(sender: Sender, rows: readonly WaitingMessage[]): Promise<Errors> {
+async function send(sender: Sender, rows: readonly OutboxRow[]): Promise<Errors> {
   try {
     const errors = await sender.send(rows);
     return new Map(rows.map((row, index) => [row, errors[index]]));
@@ -43,7 +46,7 @@ async function send(sender: Sender, rows: readonly WaitingMessage[]): Promise<Er
 async function resultOf(
   sender: Sender,
   channel: string,
-  rows: readonly WaitingMessage[],
+  rows: readonly OutboxRow[],
   errors: Errors,
 ): Promise<SendResult> {
   const sent: string[] = [];
@@ -65,8 +68,8 @@ function isInvalidRecord({ code, cause }: TrunklineError): boolean {
   return code === 'ENGINE_REFUSED' && RECORD_CODES.includes(Reflect.get(Object(cause) as object, 'code'));
 }
 
-function byChannel(rows: readonly WaitingMessage[]): ReadonlyMap<string, readonly WaitingMessage[]> {
-  const groups = new Map<string, WaitingMessage[]>();
+function byChannel(rows: readonly OutboxRow[]): ReadonlyMap<string, readonly OutboxRow[]> {
+  const groups = new Map<string, OutboxRow[]>();
   for (const row of rows) {
     const group = groups.get(row.message.channel);
     if (group === undefined) groups.set(row.message.channel, [row]);

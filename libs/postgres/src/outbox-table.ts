@@ -1,19 +1,19 @@
 import { type Dedupe, type PreparedMessage, TrunklineError } from '@trunkline/bus';
 import { type Sql, rowsOf, tryLock } from './sql.js';
 
-/** A message that waits, with its place. */
-export interface WaitingMessage extends PreparedMessage {
+/** An unsent message with its position in the table. */
+export interface OutboxRow extends PreparedMessage {
   readonly position: string;
 }
 
-/** Bytes of values in one batch, unless the first has more. */
+/** The total size of the values in one batch. The row that crosses the limit is still included. */
 const BATCH_BYTES_MAX = 16_777_216;
 
-/** The statements of an outbox. */
+/** The SQL statements of an outbox. */
 export class OutboxTable {
   constructor(readonly name: string) {}
 
-  /** For a migration. */
+  /** The `CREATE TABLE` statement. */
   get definition(): string {
     return `CREATE TABLE IF NOT EXISTS ${this.name} (
   position bigserial PRIMARY KEY,
@@ -44,22 +44,22 @@ export class OutboxTable {
     );
   }
 
-  /** Whether this transaction may send now: one at a time, so that the order holds. Given back when it ends. */
+  /** Takes the relay lock until the transaction ends. Only its holder sends, which preserves the order. */
   lock(sql: Sql): Promise<boolean> {
     return tryLock(sql, this.name);
   }
 
   /** The oldest waiting messages, in order, except those of the `skipped` channels. */
-  first(sql: Sql, limit: number, skipped: readonly string[]): Promise<readonly WaitingMessage[]> {
+  oldest(sql: Sql, limit: number, skipped: readonly string[]): Promise<readonly OutboxRow[]> {
     return this.#select(sql, `channel <> ALL(string_to_array($1, ','))`, skipped.join(','), limit);
   }
 
   /** The oldest waiting message of one channel. */
-  async firstOf(sql: Sql, channel: string): Promise<WaitingMessage | undefined> {
+  async oldestOf(sql: Sql, channel: string): Promise<OutboxRow | undefined> {
     return (await this.#select(sql, 'channel = $1', channel, 1))[0];
   }
 
-  async #select(sql: Sql, condition: string, parameter: string, limit: number): Promise<readonly WaitingMessage[]> {
+  async #select(sql: Sql, condition: string, parameter: string, limit: number): Promise<readonly OutboxRow[]> {
     const rows = await rowsOf(
       sql,
       `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due_at_ms, dedupe FROM (
@@ -68,21 +68,21 @@ export class OutboxTable {
 ) AS sized WHERE before < $3 ORDER BY sized.position`,
       [parameter, limit, BATCH_BYTES_MAX],
     );
-    return rows.map(waiting);
+    return rows.map(toOutboxRow);
   }
 
   async remove(sql: Sql, positions: readonly string[]): Promise<void> {
     if (positions.length === 0) return;
-    const list = `string_to_array($1, ',')::bigint[]`; // One text: each library has its own idea of lists.
+    const list = `string_to_array($1, ',')::bigint[]`; // The list is one string, because SQL libraries encode arrays differently.
     await sql.query(`DELETE FROM ${this.name} WHERE position = ANY(${list})`, [positions.join(',')]);
   }
 
-  /** Leaves it where it is, with the reason; it is not tried again. */
-  async refuse(sql: Sql, position: string, reason: string): Promise<void> {
+  /** Marks a row as rejected. It stays in the table with the reason and is not retried automatically. */
+  async markRejected(sql: Sql, position: string, reason: string): Promise<void> {
     await sql.query(`UPDATE ${this.name} SET refused = $1 WHERE position = $2`, [reason, position]);
   }
 
-  async retry(sql: Sql): Promise<void> {
+  async clearRejected(sql: Sql): Promise<void> {
     await sql.query(`UPDATE ${this.name} SET refused = NULL WHERE refused IS NOT NULL`, []);
   }
 }
@@ -91,10 +91,13 @@ function bytea(bytes: Uint8Array | null | undefined): Buffer | null {
   return bytes === null || bytes === undefined ? null : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-function waiting(row: Readonly<Record<string, unknown>>): WaitingMessage {
+function toOutboxRow(row: Readonly<Record<string, unknown>>): OutboxRow {
   const { position, channel, key, value, headers, due_at_ms: dueAtMs, dedupe } = row;
   if (typeof position !== 'string' || typeof channel !== 'string' || typeof headers !== 'string') {
-    throw new TrunklineError('MISUSE', 'a row of the outbox is none of ours; is the table as its definition says?');
+    throw new TrunklineError(
+      'MISUSE',
+      'the outbox table has a row with unexpected column types; create the table with outbox.definition',
+    );
   }
   const pairs = JSON.parse(headers) as readonly (readonly [name: string, base64: string])[];
   const message = {

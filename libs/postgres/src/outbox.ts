@@ -1,5 +1,5 @@
-import { type Bus, type EnqueueOptions, GrowingPause, type Queue, type Topic, TrunklineError } from '@trunkline/bus';
-import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
+import { type Bus, type EnqueueOptions, type Queue, type Topic, TrunklineError } from '@trunkline/bus';
+import { type Clock, ExponentialBackoff, type Logger, silentLogger, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { driverError } from './database-errors.js';
 import { HeldChannels } from './held-channels.js';
@@ -7,20 +7,20 @@ import { type SendResult, sendRows } from './outbox-send.js';
 import { OutboxTable } from './outbox-table.js';
 import { type Sql, type Transaction, tableName } from './sql.js';
 
-/** What an outbox is made of. */
+/** Options for a {@link PostgresOutbox}. */
 export interface OutboxOptions {
   readonly bus: Pick<Bus, 'prepared' | 'health'>;
-  /** Transactions of the relay's own. */
+  /** Runs the relay's own transactions. */
   readonly transaction: Transaction;
-  /** Default `trunkline_outbox`. */
+  /** Default: `trunkline_outbox`. */
   readonly table?: string;
-  /** How often the table is looked at when nothing waits. Default 200. */
+  /** How often the relay polls an empty table. Default: 200. */
   readonly pollMs?: number;
-  /** Messages of one transaction of the relay; their values have at most 16 MiB together. Default 500. */
+  /** The most messages that the relay sends in one transaction. A batch also ends at 16 MiB of values. Default: 500. */
   readonly batchSize?: number;
-  /** Hears of outages and refused messages. Missing: nobody. */
+  /** Receives outages and rejected messages. Default: no logging. */
   readonly logger?: Logger;
-  /** Missing: Node's. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
 }
 
@@ -28,48 +28,60 @@ export interface OutboxOptions {
 const HELD_POLL_MAX_MS = 1_000;
 
 /**
- * Messages that are sent if, and only if, a transaction of yours commits.
+ * A transactional outbox: a message is sent if and only if your transaction commits.
  *
- * `publish` writes them into a table; a relay in each process that called `start` sends them, in their order, one process
- * at a time. At least once, with the same id each time: a handler with an inbox, or `idempotent`, handles them once.
+ * `publish` writes the message to a table. Each process that called `start` runs a relay, and one relay at a time sends
+ * the rows in order. Delivery is at least once, and a resent message keeps its id, so an inbox or `idempotent`
+ * deduplicates it.
+ *
+ * @example
+ * await dataSource.transaction(async (sql) => {
+ *    await sql.save(order);
+ *    await outbox.publish(sql, OrderPlaced, order);
+ * });
  */
 export class PostgresOutbox {
   readonly #options: OutboxOptions;
   readonly #table: OutboxTable;
   readonly #batchSize: number;
   readonly #pollMs: number;
-  readonly #pause: GrowingPause;
+  readonly #backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #held: HeldChannels;
   #relaying: Promise<void> | undefined;
+  #sleeping: AbortController | undefined;
   #isClosed = false;
   #databaseError: string | undefined;
 
-  /** Throws `MISUSE` for options that cannot be meant. */
+  /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: OutboxOptions) {
     const { table = 'trunkline_outbox', batchSize = 500, pollMs = 200 } = options;
     this.#options = options;
     this.#table = new OutboxTable(tableName(table));
-    this.#batchSize = within('batchSize', batchSize, 10_000);
-    this.#pollMs = within('pollMs', pollMs, 60_000);
+    this.#batchSize = checkInteger('batchSize', batchSize, 10_000);
+    this.#pollMs = checkInteger('pollMs', pollMs, 60_000);
     this.#clock = options.clock ?? nodeClock;
-    this.#pause = new GrowingPause(this.#clock);
     this.#logger = options.logger ?? silentLogger;
     this.#held = new HeldChannels(this.#clock, this.#logger);
   }
 
-  /** The table's definition, for a migration. */
+  /** The `CREATE TABLE` statement to run in a migration. */
   get definition(): string {
     return this.#table.definition;
   }
 
   /** The error that keeps some or all messages from being sent; undefined when there is none. */
-  get trouble(): string | undefined {
+  get lastError(): string | undefined {
     return this.#databaseError ?? this.#held.firstError;
   }
 
-  /** Sends the message once the transaction of `sql` commits. Takes topics and queues, and the options of both. */
+  /** @deprecated Use `lastError`. */
+  get trouble(): string | undefined {
+    return this.lastError;
+  }
+
+  /** Sends the message once the transaction of `sql` commits. Accepts topics and queues, with the options of either. */
   async publish<T, In>(
     sql: Sql,
     contract: Topic<T, In> | Queue<T, In>,
@@ -79,35 +91,35 @@ export class PostgresOutbox {
     await this.#table.add(sql, await this.#options.bus.prepared.make(contract, value, options));
   }
 
-  /** Relays from now on, as soon as the bus runs. */
+  /** Starts the relay. It sends as soon as the bus is running. */
   start(): void {
     if (!this.#isClosed) this.#relaying ??= this.#relay();
   }
 
-  /** Looks at the table now: call it after a commit that somebody waits for. */
+  /** Polls the table immediately. Call it after a commit to avoid waiting for `pollMs`. */
   wake(): void {
-    this.#pause.wake();
+    this.#sleeping?.abort();
   }
 
   /** Retries the messages that the engine rejected as too large or invalid. They stay in the table, with the reason. */
   async retryRefused(): Promise<void> {
-    await this.#options.transaction((sql) => this.#table.retry(sql));
+    await this.#options.transaction((sql) => this.#table.clearRejected(sql));
     this.wake();
   }
 
-  /** Ends after the batch that is on its way; the rest waits for the next process. */
+  /** Stops the relay after the batch in flight. The remaining rows are left to the next relay. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.wake();
     await this.#relaying;
   }
 
-  /** Nest calls it when the application has started. */
+  /** Nest calls it on start-up if the outbox is a provider. */
   onApplicationBootstrap(): void {
     this.start();
   }
 
-  /** Nest calls it when handlers have finished, before the bus closes. */
+  /** Nest calls it after the handlers have finished and before the bus closes. */
   async beforeApplicationShutdown(): Promise<void> {
     await this.close();
   }
@@ -116,21 +128,28 @@ export class PostgresOutbox {
     const { bus } = this.#options;
     while (!this.#isClosed) {
       try {
-        const isMore = bus.health().state === 'running' && (await this.#sendBatch());
-        this.#pause.reset();
+        const hasMore = bus.health().state === 'running' && (await this.#sendBatch());
+        this.#backoff.reset();
         this.#databaseError = undefined;
         this.#reportHealth();
         const pollMs = this.#held.names.length === 0 ? this.#pollMs : Math.min(this.#pollMs, HELD_POLL_MAX_MS);
-        if (!isMore && !this.#isClosed) await this.#pause.sleep(pollMs);
+        if (!hasMore && !this.#isClosed) await this.#sleep(pollMs);
       } catch (reason) {
         const error = driverError(reason).message;
-        if (this.#databaseError === undefined) this.#logger.error('the outbox cannot be sent for now', { error });
+        if (this.#databaseError === undefined)
+          this.#logger.error('the outbox cannot use its table; retrying', { error });
         this.#databaseError = error;
         this.#reportHealth();
-        if (!this.#isClosed) await this.#pause.pause();
+        if (!this.#isClosed) await this.#sleep(this.#backoff.next());
       }
     }
     bus.prepared.stalled.delete(this);
+  }
+
+  /** Waits `delayMs`, or until `wake` is called. */
+  #sleep(delayMs: number): Promise<void> {
+    this.#sleeping = new AbortController();
+    return sleep(this.#clock, delayMs, this.#sleeping.signal);
   }
 
   #reportHealth(): void {
@@ -147,10 +166,10 @@ export class PostgresOutbox {
     const { bus, transaction } = this.#options;
     return transaction(async (sql) => {
       if (!(await this.#table.lock(sql))) return false;
-      const batch = await this.#table.first(sql, this.#batchSize, this.#held.names);
+      const batch = await this.#table.oldest(sql, this.#batchSize, this.#held.names);
       const batches = batch.length === 0 ? [] : [batch];
       for (const channel of this.#held.due(batch.length > 0)) {
-        const oldest = await this.#table.firstOf(sql, channel);
+        const oldest = await this.#table.oldestOf(sql, channel);
         if (oldest === undefined) this.#held.release(channel);
         else batches.push([oldest]);
       }
@@ -172,14 +191,17 @@ export class PostgresOutbox {
     );
     for (const { channel, rejected } of results) {
       for (const [position, { message: error }] of rejected) {
-        this.#logger.error('a message of the outbox is refused, and stays there', { channel, error });
-        await this.#table.refuse(sql, position, error);
+        this.#logger.error(
+          'the engine rejected an outbox message; it stays in the table until retryRefused() is called',
+          { channel, error },
+        );
+        await this.#table.markRejected(sql, position, error);
       }
     }
   }
 }
 
-function within(name: string, value: number, most: number): number {
-  if (Number.isSafeInteger(value) && value >= 1 && value <= most) return value;
-  throw new TrunklineError('MISUSE', `PostgresOutbox: ${name} is ${value}; give a whole number from 1 to ${most}`);
+function checkInteger(name: string, value: number, max: number): number {
+  if (Number.isSafeInteger(value) && value >= 1 && value <= max) return value;
+  throw new TrunklineError('MISUSE', `PostgresOutbox: ${name} must be an integer from 1 to ${max}, got ${value}`);
 }

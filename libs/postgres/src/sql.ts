@@ -3,30 +3,31 @@ import { TrunklineError } from '@trunkline/bus';
 type Row = Readonly<Record<string, unknown>>;
 
 /**
- * Runs statements in a transaction of yours. A client of `pg` and an `EntityManager` of TypeORM are such as they are; the
- * README has the lines for Drizzle and Knex.
+ * Runs statements in one of your transactions. A `pg` client and a TypeORM `EntityManager` implement it as they are;
+ * docs/postgres.md has adapters for Drizzle and Knex.
  *
- * Placeholders are `$1`, `$2`, … in the order of the parameters, each once; parameters are texts, numbers, bytes and null.
+ * Placeholders are `$1`, `$2` and so on, each used once and in parameter order. Parameters are strings, numbers, bytes
+ * or null.
  */
 export interface Sql {
   query(text: string, parameters: unknown[]): Promise<unknown>;
 }
 
 /**
- * Runs `run` in a transaction of its own: commits when it resolves, rolls back when it rejects, and gives back what it gave.
- * In the isolation level READ COMMITTED, which is PostgreSQL's own.
+ * Runs `run` in a new transaction and resolves with its result. It commits if `run` resolves and rolls back if it
+ * rejects. The isolation level must be READ COMMITTED, which is PostgreSQL's default.
  */
 export type Transaction<S extends Sql = Sql> = <T>(run: (sql: S) => Promise<T>) => Promise<T>;
 
-/** What a statement answered: rows, alone or in an object. */
+/** Runs a query and returns its rows. Libraries return either an array or an object with `rows`. */
 export async function rowsOf(sql: Sql, text: string, parameters: unknown[]): Promise<readonly Row[]> {
-  const answer = await sql.query(text, parameters);
-  const rows: unknown = Array.isArray(answer) ? answer : Reflect.get(Object(answer) as object, 'rows');
+  const result = await sql.query(text, parameters);
+  const rows: unknown = Array.isArray(result) ? result : Reflect.get(Object(result) as object, 'rows');
   if (Array.isArray(rows)) return rows as readonly Row[];
-  throw new TrunklineError('MISUSE', 'query(text, parameters) resolves with neither rows nor { rows }');
+  throw new TrunklineError('MISUSE', 'query(text, parameters) must resolve with an array of rows or with { rows }');
 }
 
-/** Sets our advisory locks apart from those of the application. */
+/** Separates Trunkline's advisory locks from those of the application. */
 const LOCK_CLASS = 1_953_656_427;
 
 /** Takes the advisory lock of a table until the transaction ends. Resolves with false if another transaction has it. */
@@ -39,8 +40,8 @@ export async function tryLock(sql: Sql, table: string): Promise<boolean> {
 export const SWALLOWED_ERROR_ADVICE =
   'PostgreSQL aborts a transaction when a statement fails; rethrow the error, or use a SAVEPOINT or ON CONFLICT';
 
-/** Checks the name of a table, with or without its schema. Returns it. */
+/** Validates and returns a table name, which may include its schema. */
 export function tableName(name: string): string {
   if (/^[a-z_][a-z0-9_]{0,62}(\.[a-z_][a-z0-9_]{0,50})?$/.test(name)) return name;
-  throw new TrunklineError('MISUSE', `table "${name}": give a name of a-z 0-9 _, or schema.name`);
+  throw new TrunklineError('MISUSE', `table must be a name or schema.name made of a-z 0-9 _, got "${name}"`);
 }
