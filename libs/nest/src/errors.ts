@@ -1,17 +1,18 @@
 import { HttpException } from '@nestjs/common';
 import { CallFailed, Reject, TrunklineError } from '@trunkline/bus';
 
-/** Statuses of the 4xx family that may pass when the same thing is tried again. */
+/** The 4xx statuses for which a retry may succeed. */
 const RETRIABLE_STATUSES: ReadonlySet<number> = new Set([408, 409, 423, 425, 429]);
 
 /**
- * What an error of Nest means to the bus.
+ * Maps an error of a Nest handler to an outcome for the bus.
  *
- * Nest's guards and pipes throw HttpExceptions whatever the transport. One of the 4xx family says that the message itself
- * is at fault, so it is not tried again: a `Reject` for topics and queues, and for calls an answer whose code is the
- * exception's name (`FORBIDDEN`). Everything else stays what it is and follows the retry policy.
+ * Nest's guards and pipes throw HttpExceptions on every transport. A 4xx status means that the message itself is
+ * invalid, so for topics and queues it becomes a `Reject` and is not retried. For calls, an HttpException becomes an
+ * error response whose code is the exception's name (`FORBIDDEN`). Any other error is unchanged and follows the retry
+ * policy.
  */
-export function outcomeOf(reason: unknown, isCall: boolean): unknown {
+export function toBusError(reason: unknown, isCall: boolean): unknown {
   if (!(reason instanceof HttpException)) return reason;
   const status = reason.getStatus();
   const final = status >= 400 && status < 500 && !RETRIABLE_STATUSES.has(status);
@@ -38,7 +39,7 @@ function detailsOf(reason: HttpException): unknown {
   return typeof response === 'object' ? Reflect.get(response, 'message') : response;
 }
 
-/** A mistake in the program, said at start-up. */
+/** The error for a programming mistake, usually thrown at start-up. */
 export function misuse(text: string): TrunklineError {
   return new TrunklineError('MISUSE', text);
 }

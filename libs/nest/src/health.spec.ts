@@ -12,7 +12,7 @@ import { Bus, Subscribe, TrunklineHealthIndicator, TrunklineModule, Work, json, 
 const Report = queue('reports.make', json<number>());
 const Made = topic('reports.made', json<number>());
 
-/** Lets a test stop what a handler reads, behind the bus's back. */
+/** Lets a test close a handler's subscription without the bus knowing. */
 class OpenEngine extends MemoryEngine {
   readonly subscriptions = new Map<string, Subscription>();
 
@@ -37,7 +37,7 @@ class HealthController {
   }
 }
 
-/** Each job waits until it is let go. */
+/** Each job waits until the test releases it. */
 @Injectable()
 class Reports {
   readonly running: (() => void)[] = [];
@@ -48,7 +48,7 @@ class Reports {
   }
 
   @Subscribe(Made)
-  made(): Promise<void> {
+  onMade(): Promise<void> {
     return this.make();
   }
 }
@@ -57,10 +57,10 @@ let app: NestFastifyApplication;
 afterEach(() => app.close());
 
 async function start() {
-  const world = new BusWorld();
-  const { clock, store } = world;
+  const simulation = new BusWorld();
+  const { clock, store } = simulation;
   const engine = new OpenEngine({ store, clock });
-  const made = await Test.createTestingModule({
+  const module = await Test.createTestingModule({
     imports: [
       TerminusModule.forRoot({ logger: false }),
       TrunklineModule.forRoot({ service: 'reports', engine, clock, drainMs: 0 }),
@@ -68,69 +68,69 @@ async function start() {
     controllers: [HealthController],
     providers: [Reports],
   }).compile();
-  app = made.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
+  app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   await app.init();
   const health = async () => {
     const { statusCode, body } = await app.inject({ url: '/health' });
     const { details } = JSON.parse(body) as { details: { bus: { status: string; message?: string } } };
     return [statusCode, details.bus.status, details.bus.message];
   };
-  return { world, engine, health, bus: app.get(Bus), reports: app.get(Reports) };
+  return { simulation, engine, health, bus: app.get(Bus), reports: app.get(Reports) };
 }
 
-it('is an indicator of Terminus, green while all is well', async () => {
+it('works as a Terminus indicator and is up while the bus is healthy', async () => {
   const { health } = await start();
   expect(await health()).toEqual([200, 'up', undefined]);
 });
 
-it('is red when what a handler reads was stopped', async () => {
+it("is down when a handler's subscription was closed", async () => {
   const { engine, health } = await start();
   await engine.subscriptions.get('reports.make')?.close(0);
   expect(await health()).toEqual([503, 'down', 'work reports.make is closed']);
 });
 
-it('is red when a handler is stuck and messages wait for it; a long job that is alone is no fault', async () => {
-  const { world, health, bus, reports } = await start();
+it('is down when messages wait for a stalled handler, but not for a long job that blocks nothing', async () => {
+  const { simulation, health, bus, reports } = await start();
   await bus.enqueue(Report, 1, { key: 'a' });
   await until('it runs', () => reports.running.length === 1);
-  await world.pass(3_600_000);
+  await simulation.pass(3_600_000);
   expect(await health()).toEqual([200, 'up', undefined]);
 
   await bus.enqueue(Report, 2, { key: 'b' });
-  await until('another runs beside it', () => reports.running.length === 2);
+  await until('another runs concurrently', () => reports.running.length === 2);
   expect(await health()).toEqual([200, 'up', undefined]);
 
   await bus.enqueue(Report, 3, { key: 'a' });
   expect(await health()).toEqual([
     503,
     'down',
-    'work reports.make is stuck: a handler keeps messages waiting for 3600000 ms',
+    'work reports.make is stalled: messages are waiting for a handler that has run for 3600000 ms',
   ]);
   for (const release of reports.running.splice(0)) release();
   await until('the next one runs', () => reports.running.length === 1);
   expect(await health()).toEqual([200, 'up', undefined]);
-  reports.running[0]?.(); // Time stands still: closing would wait for it.
+  reports.running[0]?.(); // The clock is virtual, so closing would wait for this job indefinitely.
 });
 
-it('gives subscribers five minutes when nobody says more, and workers all the time that they need', async () => {
-  const { world, bus, reports } = await start();
+it('allows subscribers five minutes by default, and workers unlimited time', async () => {
+  const { simulation, bus, reports } = await start();
   const indicator = app.get(TrunklineHealthIndicator);
   for (const _ of [1, 2]) await bus.enqueue(Report, 1, { key: 'a' });
   await until('a job runs', () => reports.running.length === 1);
-  await world.pass(3_600_000);
+  await simulation.pass(3_600_000);
   expect(await indicator.check()).toMatchObject({ trunkline: { status: 'up' } });
 
   for (const _ of [1, 2]) await bus.publish(Made, 1, { key: 'a' });
   await until('an event is handled', () => reports.running.length === 2);
-  await world.pass(299_000);
+  await simulation.pass(299_000);
   expect(indicator.ready).toBe(true);
-  await world.pass(1_000);
+  await simulation.pass(1_000);
   expect(indicator.ready).toBe(false);
   expect(await indicator.check()).toMatchObject({
-    trunkline: { status: 'down', message: expect.stringMatching(/^subscribe reports\.made is stuck/) },
+    trunkline: { status: 'down', message: expect.stringMatching(/^subscribe reports\.made is stalled/) },
   });
   expect(await indicator.check('bus', { stalledAfterMs: Infinity })).toMatchObject({ bus: { status: 'up' } });
   for (const release of reports.running.splice(0)) release();
   await until('the next ones run', () => reports.running.length === 2);
-  for (const release of reports.running) release(); // Time stands still: closing would wait for them.
+  for (const release of reports.running) release(); // The clock is virtual, so closing would wait for them indefinitely.
 });

@@ -2,51 +2,56 @@ import { Injectable } from '@nestjs/common';
 import { DiscoveryService } from '@nestjs/core';
 import { Bus, type BusHealth, type LaneHealth } from '@trunkline/bus';
 
-/** What a health check answers, in the form of Terminus: one entry a bus. */
+/** The result of a health check in Terminus's format, with one entry per bus. */
 export type HealthResult = Record<string, BusHealth & { readonly message?: string }>;
 
-/** What counts as ill. */
+/** Options for {@link TrunklineHealthIndicator.check}. */
 export interface HealthOptions {
   /**
-   * A handler that is not through after so long, with messages waiting behind it or for its place, counts as deaf. Give a
-   * function where handlers differ: `(lane) => (lane.name === 'work reports.make' ? 3_600_000 : 60_000)`. Missing: five
-   * minutes for subscribers and responders; workers may take as long as they like. A long job that keeps nobody waiting is
-   * never a fault.
+   * A handler is stalled if it has run this long while other messages wait behind it or for its slot. A long job that
+   * blocks no message is never stalled. Default: five minutes for subscribers and responders, and no limit for workers.
+   *
+   * @example
+   * { stalledAfterMs: (handler) => (handler.name === 'work reports.make' ? 3_600_000 : 60_000) }
    */
-  readonly stalledAfterMs?: number | ((lane: LaneHealth) => number);
+  readonly stalledAfterMs?: number | ((handler: LaneHealth) => number);
 }
 
-/** As long as Kafka lets a consumer take by default (`max.poll.interval.ms`). How long a job may take only its owner knows. */
+/**
+ * Kafka's default `max.poll.interval.ms`. Workers have no default, because only the application knows how long a job
+ * may take.
+ */
 const STALLED_AFTER_MS = 300_000;
-const usualLimitMs = ({ name }: LaneHealth): number => (name.startsWith('work ') ? Infinity : STALLED_AFTER_MS);
+const defaultLimitMs = ({ name }: LaneHealth): number => (name.startsWith('work ') ? Infinity : STALLED_AFTER_MS);
 
-/** What says of itself how it is: a bus, a `TrunklineServer`. */
-export interface Watched {
+/** An object that reports its health, such as a bus or a `TrunklineServer`. */
+export interface HealthSource {
   health(): BusHealth;
 }
 
 /**
- * Whether the buses of this application do what they are for. Red when a handler's subscription failed or was closed, the
- * engine is out of reach, or a handler is stuck; never "up but deaf".
+ * A Terminus health indicator for all buses of the application. It is down when a handler's subscription has failed or
+ * was closed, when the engine is unreachable, or when a handler is stalled.
  *
- * An indicator for Terminus: `health.check([() => trunkline.check('bus', { stalledAfterMs: 60_000 })])`.
+ * @example
+ * health.check([() => trunkline.check('bus', { stalledAfterMs: 60_000 })]);
  */
 @Injectable()
 export class TrunklineHealthIndicator {
-  readonly #watched = new Set<Watched>();
+  readonly #sources = new Set<HealthSource>();
 
   constructor(private readonly discovery: DiscoveryService) {}
 
-  /** Looks at this one too: a `TrunklineServer` is no provider, and must be named. */
-  watch(other: Watched): void {
-    this.#watched.add(other);
+  /** Includes another source in the checks. A `TrunklineServer` is not a provider, so it must be added here. */
+  watch(source: HealthSource): void {
+    this.#sources.add(source);
   }
 
-  /** Every bus of the application with what it says of itself; the first is the one without a name. */
+  /** The health of every bus of the application, followed by that of the watched sources. */
   all(): readonly BusHealth[] {
-    const buses = new Set<Watched>();
+    const buses = new Set<HealthSource>();
     for (const { instance } of this.discovery.getProviders()) if (instance instanceof Bus) buses.add(instance);
-    return [...buses, ...this.#watched].map((bus) => bus.health());
+    return [...buses, ...this.#sources].map((bus) => bus.health());
   }
 
   get ready(): boolean {
@@ -54,8 +59,8 @@ export class TrunklineHealthIndicator {
   }
 
   /**
-   * Resolves with `{ [key]: { status: 'up', … } }`, or with `status: 'down'` and a `message` that says why; never rejects,
-   * which Terminus would take for a fault of the check. With several buses the second one is `<key>.2`, and so on.
+   * Resolves with `{ [key]: { status: 'up', … } }`, or with `status: 'down'` and the reason in `message`. It never
+   * rejects, because Terminus would report that as a failure of the check itself. A second bus is `<key>.2`, and so on.
    */
   async check(key = 'trunkline', options: HealthOptions = {}): Promise<HealthResult> {
     const entries = this.all().map((health, index) => {
@@ -67,23 +72,25 @@ export class TrunklineHealthIndicator {
   }
 }
 
-/** Why a bus is ill, in words; undefined when it is not. */
+/** Returns why a bus is unhealthy, or undefined if it is healthy. */
 function problemOf(
-  { status, state, lanes, inbox, reason: own }: BusHealth,
-  { stalledAfterMs = usualLimitMs }: HealthOptions,
+  { status, state, lanes, inbox, reason: busReason }: BusHealth,
+  { stalledAfterMs = defaultLimitMs }: HealthOptions,
 ): string | undefined {
-  if (own !== undefined && (state === 'starting' || state === 'failed')) return own;
-  const silent = lanes.filter((lane) => lane.state !== 'running' && lane.state !== 'paused');
-  const said = silent.map(
-    ({ name, state: at, reason }) => `${name} is ${at}${reason === undefined ? '' : `: ${reason}`}`,
+  if (busReason !== undefined && (state === 'starting' || state === 'failed')) return busReason;
+  const notConsuming = lanes.filter((handler) => handler.state !== 'running' && handler.state !== 'paused');
+  const problems = notConsuming.map(
+    ({ name, state: handlerState, reason }) => `${name} is ${handlerState}${reason === undefined ? '' : `: ${reason}`}`,
   );
-  for (const lane of lanes) {
-    const limitMs = typeof stalledAfterMs === 'function' ? stalledAfterMs(lane) : stalledAfterMs;
-    if (lane.stalledMs < limitMs || lane.stalledMs === 0) continue;
-    said.push(`${lane.name} is stuck: a handler keeps messages waiting for ${Math.round(lane.stalledMs)} ms`);
+  for (const handler of lanes) {
+    const limitMs = typeof stalledAfterMs === 'function' ? stalledAfterMs(handler) : stalledAfterMs;
+    if (handler.stalledMs < limitMs || handler.stalledMs === 0) continue;
+    problems.push(
+      `${handler.name} is stalled: messages are waiting for a handler that has run for ${Math.round(handler.stalledMs)} ms`,
+    );
   }
-  if (said.length > 0) return said.join(', ');
+  if (problems.length > 0) return problems.join(', ');
   if (status === 'up') return undefined;
   if (inbox?.reason !== undefined) return `the inbox is ${inbox.state}: ${inbox.reason}`;
-  return state === 'running' && own !== undefined ? own : `the bus is ${state}`;
+  return state === 'running' && busReason !== undefined ? busReason : `the bus is ${state}`;
 }

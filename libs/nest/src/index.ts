@@ -1,16 +1,3 @@
 export * from '@trunkline/bus';
-export { type HealthOptions, type HealthResult, type Watched, TrunklineHealthIndicator } from './health.js';
-export { CONTEXT_TYPE, type TrunklineRequest } from './handler-runner.js';
-export { type CronOptions, cron } from './cron.js';
-export { type Answer, Respond, Schedule, Subscribe, Work } from './decorators.js';
-export { Ctx, Headers, Key, Payload } from './parameters.js';
-export { dto } from './dto.js';
-export { proto } from './proto.js';
-export { nestLogger } from './nest-logger.js';
-export type { OnBus } from './contract-metadata.js';
-export type { MetricsRegistry } from './metrics/prometheus.js';
-export type { GlobalEnhancers } from './global-enhancers.js';
-export type { HandlerSettings } from './handler-settings.js';
-export type { AsyncApiPage, ModuleExtras, TrunklineModuleOptions } from './module-options.js';
-export { busToken, InjectBus } from './tokens.js';
-export { TrunklineModule } from './trunkline.module.js';
+export * from './api.js';
+export type * from './deprecated.js';

@@ -43,7 +43,7 @@ const documentOf = (of: readonly Contract[], handled: readonly string[] = []) =>
   asyncApi({ title: 'Shop', version: '1.2.0', contracts: of, handled });
 
 describe('the AsyncAPI document', () => {
-  it('is one for the official parser', async () => {
+  it('is accepted by the official parser', async () => {
     const { document, diagnostics } = await new Parser().parse(JSON.stringify(documentOf(contracts, ['email.send'])));
     expect(diagnostics.filter(({ severity }) => severity === 0)).toEqual([]);
     expect(document?.operations().filterByReceive()).toHaveLength(1);
@@ -51,7 +51,7 @@ describe('the AsyncAPI document', () => {
     expect(document?.channels().get('price.of.inbox')?.messages()).toHaveLength(3);
   });
 
-  it('says what the classes and schemas of payloads say, classes in classes too', () => {
+  it('describes payloads from their classes and schemas, including nested classes', () => {
     const { channels } = documentOf(contracts);
     const line = {
       type: 'object',
@@ -75,14 +75,14 @@ describe('the AsyncAPI document', () => {
 });
 
 describe('errors that a call declares', () => {
-  it.each(['price.of', 'lines.of', 'lines.import'])('are answers of %s, told by a header', (name) => {
+  it.each(['price.of', 'lines.of', 'lines.import'])('are responses of %s, identified by a header', (name) => {
     expect(documentOf(contracts).channels[`${name}.inbox`]?.messages['error.NOT_SOLD']).toMatchObject({
       name: 'NOT_SOLD',
       headers: { properties: { 'tl-error-code': { const: 'NOT_SOLD' } }, required: ['tl-error-code'] },
     });
   });
 
-  it('break older callers when they are gone, not when they are new', () => {
+  it('break older callers when they are removed, not when they are added', () => {
     const [before, after] = [[NotSold], []].map((errors) =>
       documentOf([call('price.of', { request: text(), reply: text(), errors })]),
     );
@@ -92,29 +92,32 @@ describe('errors that a call declares', () => {
 });
 
 describe('a newer document', () => {
-  const of = (said: JsonSchema) => ({ ...json<unknown>(), jsonSchema: () => said });
+  const of = (jsonSchema: JsonSchema) => ({ ...json<unknown>(), jsonSchema: () => jsonSchema });
   const object = (properties: JsonSchema, ...required: string[]): JsonSchema => ({
     type: 'object',
     properties,
     required,
   });
-  const changes = (make: (said: JsonSchema) => Contract, was: JsonSchema, is: JsonSchema): string[] =>
-    breakingChanges(documentOf([make(was)]), documentOf([make(is)]));
-  const job = (said: JsonSchema): Contract => queue('jobs', of(said));
-  const event = (said: JsonSchema): Contract => topic('events', of(said));
-  const answer = (said: JsonSchema): Contract => call('ask', { request: text(), reply: of(said) });
+  const changes = (
+    create: (jsonSchema: JsonSchema) => Contract,
+    oldSchema: JsonSchema,
+    newSchema: JsonSchema,
+  ): string[] => breakingChanges(documentOf([create(oldSchema)]), documentOf([create(newSchema)]));
+  const job = (jsonSchema: JsonSchema): Contract => queue('jobs', of(jsonSchema));
+  const event = (jsonSchema: JsonSchema): Contract => topic('events', of(jsonSchema));
+  const response = (jsonSchema: JsonSchema): Contract => call('ask', { request: text(), reply: of(jsonSchema) });
   const a = { type: 'string' };
   const b = { type: 'integer' };
 
   it('breaks nothing with new contracts and new optional properties', () => {
     expect(breakingChanges(documentOf(contracts.slice(1)), documentOf(contracts))).toEqual([]);
-    for (const make of [job, event, answer])
-      expect(changes(make, object({ a }, 'a'), object({ a, b }, 'a'))).toEqual([]);
+    for (const create of [job, event, response])
+      expect(changes(create, object({ a }, 'a'), object({ a, b }, 'a'))).toEqual([]);
     expect(changes(job, object({ b }), object({ b: { type: 'number' } }))).toEqual([]);
-    expect(changes(answer, object({ a }), object({ a, b }, 'a', 'b'))).toEqual([]);
+    expect(changes(response, object({ a }), object({ a, b }, 'a', 'b'))).toEqual([]);
   });
 
-  it('names each contract that is gone, or is another kind', () => {
+  it('reports each contract that was removed or changed its kind', () => {
     expect(breakingChanges(documentOf(contracts), documentOf(contracts.slice(1)))).toEqual([
       'publish.orders.placed: the operation is gone',
       'orders.placed: the channel is gone',
@@ -122,7 +125,7 @@ describe('a newer document', () => {
     expect(breakingChanges(documentOf([job({})]), documentOf([topic('jobs', json())]))).toHaveLength(1);
   });
 
-  it('breaks senders by what it requires, and where it takes less', () => {
+  it('breaks senders when it requires more or accepts less', () => {
     expect(changes(job, object({ a }, 'a'), object({ a, b }, 'a', 'b'))).toEqual([
       'jobs: payload.b is required now; older messages may not fit',
     ]);
@@ -136,10 +139,10 @@ describe('a newer document', () => {
     expect(changes(job, { type: 'array', items: a }, { type: 'array', items: b })).toHaveLength(1);
   });
 
-  it('breaks readers by what is not always there any more', () => {
-    const gone = 'payload.a is required by older readers; newer messages may not fit';
-    expect(changes(answer, object({ a }, 'a'), object({ a }))).toEqual([`ask.inbox: ${gone}`]);
-    expect(changes(event, object({ a }, 'a'), object({}))).toEqual([`events: ${gone}`]);
+  it('breaks readers when a required property becomes optional or is removed', () => {
+    const removed = 'payload.a is required by older readers; newer messages may not fit';
+    expect(changes(response, object({ a }, 'a'), object({ a }))).toEqual([`ask.inbox: ${removed}`]);
+    expect(changes(event, object({ a }, 'a'), object({}))).toEqual([`events: ${removed}`]);
     expect(changes(job, object({ a }, 'a'), object({}))).toEqual([]);
   });
 });

@@ -1,15 +1,18 @@
 import { createRequire } from 'node:module';
 import type { Type } from '@nestjs/common';
 import type { JsonSchema } from '@trunkline/bus';
-import { transformerMetadata } from '../transformer-metadata.js';
+import { transformerMetadata } from '../codecs/transformer-metadata.js';
 
-/** Classes within classes deeper than this may be anything; so may a class within itself. */
+/** A class that is nested deeper than this, or inside itself, is described as any object. */
 const DEPTH_MAX = 16;
 const DEFINITIONS = '#/definitions/';
 
-/** What the class-validator decorators of a class say, as one JSON Schema. Classes are known by name: give two of them two. */
+/**
+ * Converts the class-validator decorators of a class to one JSON Schema. Classes are identified by name, so names must
+ * be unique.
+ */
 export function schemaOfClass(type: Type<object>): JsonSchema {
-  // Only documents need it, so only they pay for loading it.
+  // Loaded lazily, because only AsyncAPI documents need it.
   const load = createRequire(import.meta.url);
   const { validationMetadatasToSchemas } = load(
     'class-validator-jsonschema',
@@ -17,21 +20,27 @@ export function schemaOfClass(type: Type<object>): JsonSchema {
   type Storage = NonNullable<
     NonNullable<Parameters<typeof validationMetadatasToSchemas>[0]>['classTransformerMetadataStorage']
   >;
-  const all: Readonly<Record<string, unknown>> = validationMetadatasToSchemas({
+  const schemas: Readonly<Record<string, unknown>> = validationMetadatasToSchemas({
     classTransformerMetadataStorage: transformerMetadata() as unknown as Storage,
     refPointerPrefix: DEFINITIONS,
   });
-  return (inlined(all[type.name], all, []) ?? { type: 'object' }) as JsonSchema;
+  return (inlineReferences(schemas[type.name], schemas, []) ?? { type: 'object' }) as JsonSchema;
 }
 
-function inlined(part: unknown, all: Readonly<Record<string, unknown>>, within: readonly string[]): unknown {
-  if (Array.isArray(part)) return part.map((one) => inlined(one, all, within));
-  if (typeof part !== 'object' || part === null) return part;
-  const { $ref } = part as { $ref?: unknown };
+function inlineReferences(
+  node: unknown,
+  schemas: Readonly<Record<string, unknown>>,
+  ancestors: readonly string[],
+): unknown {
+  if (Array.isArray(node)) return node.map((item) => inlineReferences(item, schemas, ancestors));
+  if (typeof node !== 'object' || node === null) return node;
+  const { $ref } = node as { $ref?: unknown };
   if (typeof $ref === 'string' && $ref.startsWith(DEFINITIONS)) {
     const name = $ref.slice(DEFINITIONS.length);
-    if (within.includes(name) || within.length >= DEPTH_MAX) return { type: 'object' };
-    return inlined(all[name], all, [...within, name]) ?? { type: 'object' };
+    if (ancestors.includes(name) || ancestors.length >= DEPTH_MAX) return { type: 'object' };
+    return inlineReferences(schemas[name], schemas, [...ancestors, name]) ?? { type: 'object' };
   }
-  return Object.fromEntries(Object.entries(part).map(([key, value]) => [key, inlined(value, all, within)]));
+  return Object.fromEntries(
+    Object.entries(node).map(([key, value]) => [key, inlineReferences(value, schemas, ancestors)]),
+  );
 }

@@ -1,6 +1,6 @@
 import type { JsonSchema } from '@trunkline/bus';
 
-const OF_FORMAT: Readonly<Record<string, string>> = {
+const EXAMPLES_BY_FORMAT: Readonly<Record<string, string>> = {
   email: 'ada@example.com',
   'date-time': '2026-01-31T12:00:00.000Z',
   date: '2026-01-31',
@@ -14,13 +14,13 @@ const OF_FORMAT: Readonly<Record<string, string>> = {
 };
 
 /**
- * A payload that looks like those of a schema: what it gives as an example, else something of the right types. Patterns
- * are not kept. Undefined where the schema says nothing.
+ * Returns a sample payload: the schema's own example, or else a value of the right types. Patterns are ignored. Returns
+ * undefined if the schema has no type information.
  */
 export function exampleOf(schema: JsonSchema): unknown {
-  const { examples, example, default: usual, const: only, enum: some, properties, items } = schema;
-  for (const list of [examples, some]) if (Array.isArray(list) && list.length > 0) return list[0];
-  for (const given of [example, only, usual]) if (given !== undefined) return given;
+  const { examples, example, default: defaultValue, const: constant, enum: enumValues, properties, items } = schema;
+  for (const list of [examples, enumValues]) if (Array.isArray(list) && list.length > 0) return list[0];
+  for (const given of [example, constant, defaultValue]) if (given !== undefined) return given;
   const other = alternatives(schema).find(({ type }) => type !== 'null');
   if (other !== undefined) return exampleOf(other);
   switch (firstType(schema)) {
@@ -32,11 +32,11 @@ export function exampleOf(schema: JsonSchema): unknown {
         ]),
       );
     case 'array': {
-      const one = isSchema(items) ? exampleOf(items) : undefined;
-      return one === undefined ? [] : [one];
+      const item = isSchema(items) ? exampleOf(items) : undefined;
+      return item === undefined ? [] : [item];
     }
     case 'string':
-      return OF_FORMAT[String(schema['format'])] ?? 'text';
+      return EXAMPLES_BY_FORMAT[String(schema['format'])] ?? 'text';
     case 'integer':
     case 'number':
       return numberOf(schema);
@@ -49,7 +49,7 @@ export function exampleOf(schema: JsonSchema): unknown {
   }
 }
 
-/** What a schema offers to choose from. */
+/** The alternatives of an `anyOf` or `oneOf` schema. */
 export function alternatives({ anyOf, oneOf }: JsonSchema): readonly JsonSchema[] {
   const all: unknown = anyOf ?? oneOf;
   return Array.isArray(all) ? all.filter(isSchema) : [];
@@ -61,12 +61,12 @@ export function isSchema(value: unknown): value is JsonSchema {
 
 function firstType({ type, properties }: JsonSchema): unknown {
   if (type === undefined) return properties === undefined ? undefined : 'object';
-  return Array.isArray(type) ? type.find((one) => one !== 'null') : type;
+  return Array.isArray(type) ? type.find((item) => item !== 'null') : type;
 }
 
-/** 1, or what is nearest to it within the limits. */
+/** The number closest to 1 that is within the schema's limits. */
 function numberOf({ minimum, exclusiveMinimum, maximum }: JsonSchema): number {
   const above = typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : -Infinity;
-  const least = Math.max(above, typeof minimum === 'number' ? minimum : -Infinity);
-  return Math.max(least, Math.min(1, typeof maximum === 'number' ? maximum : 1));
+  const lowest = Math.max(above, typeof minimum === 'number' ? minimum : -Infinity);
+  return Math.max(lowest, Math.min(1, typeof maximum === 'number' ? maximum : 1));
 }

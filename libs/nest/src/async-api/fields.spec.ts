@@ -16,13 +16,13 @@ const Job = z.object({
     .optional(),
 });
 
-it('describes a payload field by field, those in lists too', () => {
+it('describes a payload field by field, including fields inside arrays', () => {
   const fields = fieldsOf(schema(Job).jsonSchema!());
   expect(
     fields.map(({ path, type, isRequired, rules }) => `${path}: ${type}${isRequired ? '' : '?'} (${rules})`),
   ).toEqual([
     'id: string (uuid)',
-    'priority: "high" | "normal"? (normal if missing)',
+    'priority: "high" | "normal"? (default normal)',
     'copies: integer (> 0)',
     'tags: string[] (items ≤ 5, length ≤ 20)',
     'parts: object[] ()',
@@ -31,12 +31,12 @@ it('describes a payload field by field, those in lists too', () => {
   ]);
 });
 
-it('makes an example that the schema takes', () => {
+it('creates an example that the schema accepts', () => {
   const example = exampleOf(schema(Job).jsonSchema!());
   expect(Job.parse(example)).toMatchObject({ priority: 'high', copies: 1, tags: ['text'], note: 'by hand' });
 });
 
-it('knows payloads that are no objects, and those of which nothing is said', () => {
+it('handles payloads that are not objects, and payloads without a schema', () => {
   expect(fieldsOf({ type: 'string' })).toEqual([{ path: '', type: 'string', isRequired: true, rules: '' }]);
   expect([fieldsOf({}), exampleOf({})]).toEqual([[], undefined]);
 });

@@ -1,59 +1,62 @@
 import type { JsonSchema } from '@trunkline/bus';
 import { alternatives, isSchema } from './example.js';
 
-/** A line of a payload's description. */
+/** One row of a payload's description. */
 export interface Field {
-  /** `lines[].product`; empty for a payload that is no object. */
+  /** For example `lines[].product`. Empty if the payload is not an object. */
   readonly path: string;
   readonly type: string;
   readonly isRequired: boolean;
-  /** What else must hold, in words. */
+  /** Further constraints, as readable text. */
   readonly rules: string;
 }
 
-/** Every field of a payload, those within others too, in the order of the schema. Empty when nothing is known. */
+/**
+ * Lists every field of a payload, nested ones included, in schema order. The list is empty if the schema has no type
+ * information.
+ */
 export function fieldsOf(schema: JsonSchema): readonly Field[] {
   const fields: Field[] = [];
-  const add = (path: string, part: JsonSchema, isRequired: boolean): void => {
-    const [inner, lists] = innermost(part);
+  const add = (path: string, node: JsonSchema, isRequired: boolean): void => {
+    const [inner, arraySuffix] = innermost(node);
     const { properties, required } = inner;
-    const type = typeOf(part);
-    const isWhole = path === '' && isSchema(properties) && lists === '';
-    if (!isWhole && type !== 'anything') {
-      const rules = [...new Set([part, inner])].map(rulesOf).filter((said) => said !== '');
+    const type = typeOf(node);
+    const isRootObject = path === '' && isSchema(properties) && arraySuffix === '';
+    if (!isRootObject && type !== 'anything') {
+      const rules = [...new Set([node, inner])].map(rulesOf).filter((rendered) => rendered !== '');
       fields.push({ path, type, isRequired, rules: rules.join(', ') });
     }
     if (!isSchema(properties)) return;
     for (const [name, property] of Object.entries(properties)) {
-      const within = path + lists;
-      const isWanted = Array.isArray(required) && required.includes(name);
-      if (isSchema(property)) add(within === '' ? name : `${within}.${name}`, property, isWanted);
+      const prefix = path + arraySuffix;
+      const isPropertyRequired = Array.isArray(required) && required.includes(name);
+      if (isSchema(property)) add(prefix === '' ? name : `${prefix}.${name}`, property, isPropertyRequired);
     }
   };
   add('', schema, true);
   return fields;
 }
 
-/** What is in the lists around it, of several forms the first that is an object; and `[]` for each list. */
+/** Unwraps arrays and picks the first alternative that is an object. Also returns one `[]` for each unwrapped array. */
 function innermost(schema: JsonSchema): readonly [inner: JsonSchema, lists: string] {
   const { items } = schema;
   if (isSchema(items)) {
-    const [inner, lists] = innermost(items);
-    return [inner, `[]${lists}`];
+    const [inner, arraySuffix] = innermost(items);
+    return [inner, `[]${arraySuffix}`];
   }
-  for (const form of alternatives(schema)) {
-    const found = innermost(form);
+  for (const alternative of alternatives(schema)) {
+    const found = innermost(alternative);
     if (isSchema(found[0]['properties'])) return found;
   }
   return [schema, ''];
 }
 
 function typeOf(schema: JsonSchema): string {
-  const { type, items, enum: some, const: only, properties } = schema;
-  if (only !== undefined) return JSON.stringify(only);
-  if (Array.isArray(some)) return some.map((one) => JSON.stringify(one)).join(' | ');
-  const forms = alternatives(schema);
-  if (forms.length > 0) return [...new Set(forms.map(typeOf))].join(' | ');
+  const { type, items, enum: enumValues, const: constant, properties } = schema;
+  if (constant !== undefined) return JSON.stringify(constant);
+  if (Array.isArray(enumValues)) return enumValues.map((value) => JSON.stringify(value)).join(' | ');
+  const choices = alternatives(schema);
+  if (choices.length > 0) return [...new Set(choices.map(typeOf))].join(' | ');
   if (isSchema(items)) return `${grouped(typeOf(items))}[]`;
   if (Array.isArray(type)) return type.join(' | ');
   if (typeof type === 'string') return type;
@@ -76,17 +79,17 @@ const RULES: readonly (readonly [keyword: string, say: (value: string) => string
   ['maxLength', (value) => `length ≤ ${value}`],
   ['minItems', (value) => `items ≥ ${value}`],
   ['maxItems', (value) => `items ≤ ${value}`],
-  ['default', (value) => `${value} if missing`],
+  ['default', (value) => `default ${value}`],
   ['description', (value) => value],
 ];
 
 function rulesOf(schema: JsonSchema): string {
-  const said = RULES.flatMap(([keyword, say]) => {
+  const rendered = RULES.flatMap(([keyword, render]) => {
     const value = schema[keyword];
-    const isSaidAlready = keyword === 'pattern' && schema['format'] !== undefined;
+    const isRedundant = keyword === 'pattern' && schema['format'] !== undefined;
     const isNoLimit = typeof value === 'number' && Math.abs(value) === Number.MAX_SAFE_INTEGER;
-    if (value === undefined || isSaidAlready || isNoLimit) return [];
-    return [say(typeof value === 'string' ? value : JSON.stringify(value))];
+    if (value === undefined || isRedundant || isNoLimit) return [];
+    return [render(typeof value === 'string' ? value : JSON.stringify(value))];
   });
-  return said.join(', ');
+  return rendered.join(', ');
 }

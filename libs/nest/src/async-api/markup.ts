@@ -1,19 +1,19 @@
-/** Text that is HTML already. */
+/** A string that is already HTML. */
 export class Markup {
   constructor(readonly text: string) {}
 }
 
-type Part = Markup | string | number | readonly Part[];
+type Interpolation = Markup | string | number | readonly Interpolation[];
 
-/** HTML with values in it: texts are escaped, HTML and lists of it are taken as they are. */
-export function markup(pieces: TemplateStringsArray, ...values: readonly Part[]): Markup {
-  return new Markup(pieces.reduce((said, piece, at) => said + written(values[at - 1] ?? '') + piece));
+/** A template tag for HTML. It escapes strings, and inserts `Markup` and arrays of it unchanged. */
+export function markup(strings: TemplateStringsArray, ...values: readonly Interpolation[]): Markup {
+  return new Markup(strings.reduce((html, piece, index) => html + render(values[index - 1] ?? '') + piece));
 }
 
-function written(part: Part): string {
-  if (part instanceof Markup) return part.text;
-  if (typeof part === 'string') return escaped(part);
-  return typeof part === 'number' ? String(part) : part.map(written).join('');
+function render(value: Interpolation): string {
+  if (value instanceof Markup) return value.text;
+  if (typeof value === 'string') return escapeHtml(value);
+  return typeof value === 'number' ? String(value) : value.map(render).join('');
 }
 
 const ENTITIES: Readonly<Record<string, string>> = {
@@ -24,6 +24,6 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-function escaped(text: string): string {
+function escapeHtml(text: string): string {
   return text.replaceAll(/[&<>"']/g, (character) => ENTITIES[character] ?? '');
 }

@@ -6,11 +6,11 @@ import { STYLE } from './style.js';
 
 const DIRECTIONS = { receive: 'Handled here', send: 'Sent from here' } as const;
 
-/** An AsyncAPI document for people: one page without scripts, and nothing in it that another host must serve. */
+/** Renders an AsyncAPI document as one HTML page that has no scripts and loads nothing from other hosts. */
 export function pageOf(document: AsyncApiDocument, jsonHref: string): string {
   const { title, version, description } = document.info;
   const all = Object.values(document.operations);
-  const groups = (['receive', 'send'] as const).map((action) => all.filter((one) => one.action === action));
+  const groups = (['receive', 'send'] as const).map((action) => all.filter((entry) => entry.action === action));
   const page = markup`<!doctype html>
 <html lang="en">
 <head>
@@ -24,7 +24,7 @@ export function pageOf(document: AsyncApiDocument, jsonHref: string): string {
 <header>
 <h1>${title}</h1>
 ${description === undefined ? '' : markup`<p>${description}</p>`}
-<p class="soft">Version ${version}. The same for machines: <a href="${jsonHref}">AsyncAPI ${document.asyncapi}</a></p>
+<p class="soft">Version ${version}. Machine-readable document: <a href="${jsonHref}">AsyncAPI ${document.asyncapi}</a></p>
 </header>
 <nav aria-label="Messages">${groups.map(contents)}</nav>
 <div>
@@ -51,14 +51,16 @@ function contents(operations: readonly AsyncApiOperation[]): Markup | string {
 function section({ channels }: AsyncApiDocument, { channel, action, summary, reply }: AsyncApiOperation): Markup {
   const name = nameOf(channel);
   const [request] = Object.values(channels[name]?.messages ?? {});
-  const answers = reply === undefined ? [] : Object.values(channels[nameOf(reply.channel)]?.messages ?? {});
-  const [answer] = answers;
-  const errors = answers.flatMap((one) => (one.name === undefined ? [] : [markup`<li><code>${one.name}</code></li>`]));
+  const responses = reply === undefined ? [] : Object.values(channels[nameOf(reply.channel)]?.messages ?? {});
+  const [response] = responses;
+  const errors = responses.flatMap((entry) =>
+    entry.name === undefined ? [] : [markup`<li><code>${entry.name}</code></li>`],
+  );
   return markup`<section id="${name}">
 <h2>${name}</h2>
 <p class="soft">${summary} ${DIRECTIONS[action]}.</p>
-${request === undefined ? '' : message(reply === undefined ? 'Message' : 'Question', request)}
-${answer === undefined ? '' : message('Answer', answer)}
+${request === undefined ? '' : message(reply === undefined ? 'Message' : 'Request', request)}
+${response === undefined ? '' : message('Response', response)}
 ${errors.length === 0 ? '' : markup`<h3>Errors</h3><ul>${errors}</ul>`}
 </section>
 `;
@@ -69,19 +71,19 @@ function message(title: string, { contentType, payload }: AsyncApiMessage): Mark
   const example = exampleOf(payload);
   const rows = fields.map(
     ({ path, type, isRequired, rules }) =>
-      markup`<tr><td><code>${path === '' ? 'the whole' : path}</code></td><td><code>${type}</code></td><td>${isRequired ? 'yes' : 'no'}</td><td>${rules}</td></tr>`,
+      markup`<tr><td><code>${path === '' ? '(payload)' : path}</code></td><td><code>${type}</code></td><td>${isRequired ? 'yes' : 'no'}</td><td>${rules}</td></tr>`,
   );
   return markup`<h3>${title} <code class="soft">${contentType}</code></h3>
 ${
   fields.length === 0
-    ? markup`<p class="soft">Its contract says nothing of what is in it.</p>`
+    ? markup`<p class="soft">The contract does not describe this payload.</p>`
     : markup`<div class="wide"><table><thead><tr><th>Field</th><th>Type</th><th>Required</th><th>Rules</th></tr></thead><tbody>${rows}</tbody></table></div>`
 }
 ${example === undefined ? '' : markup`<h3>${contentType.includes('json') ? 'Example' : 'Example, as JSON'}</h3><pre>${JSON.stringify(example, null, 2)}</pre>`}
 `;
 }
 
-/** The channel's name at the end of a reference. */
+/** Extracts the channel name from a reference. */
 function nameOf({ $ref }: { readonly $ref: string }): string {
   return $ref.slice('#/channels/'.length);
 }

@@ -1,6 +1,9 @@
 import { Markup } from './markup.js';
 
-/** One sheet, in the page: it is read where no other host can be reached. Light or dark as the reader's system is. */
+/**
+ * The style sheet is inlined so that the page works without internet access. It follows the system's light or dark
+ * theme.
+ */
 export const STYLE = new Markup(`
 :root { color-scheme: light dark; --ink: #1c2430; --soft: #55606e; --line: #d8dee6; --page: #fafbfc; --box: #fff; --mark: #0b62c4; }
 @media (prefers-color-scheme: dark) {

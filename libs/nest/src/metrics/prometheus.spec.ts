@@ -36,14 +36,14 @@ async function start(service: string, metrics?: boolean | Registry): Promise<Bus
   return app.get(Bus);
 }
 
-/** The samples that begin with `name` and have all these labels, as `value` by what is left of the line. */
+/** The value of the first sample of `name` whose line contains all of `labels`. */
 async function value(name: string, ...labels: readonly string[]): Promise<number | undefined> {
   const lines = (await register.metrics()).split('\n');
-  const line = lines.find((said) => said.startsWith(`${name}{`) && labels.every((label) => said.includes(label)));
+  const line = lines.find((text) => text.startsWith(`${name}{`) && labels.every((label) => text.includes(label)));
   return line === undefined ? undefined : Number(line.slice(line.lastIndexOf(' ')));
 }
 
-it('tells what was sent, handled, tried again and given up, by contract and group', async () => {
+it('reports sent, handled, retried and dead-lettered messages by contract and group', async () => {
   const bus = await start('shop');
   await Promise.all(['ada', 'bob', 'nobody'].map((to) => bus.enqueue(Send, to)));
   await bus.request(Price, 'anvil');
@@ -61,7 +61,7 @@ it('tells what was sent, handled, tried again and given up, by contract and grou
   await until('all is acknowledged', async () => (await value('trunkline_group_lag_messages', group)) === 0);
 });
 
-it('tells of every bus in the process, until it is closed', async () => {
+it('reports every bus in the process until it is closed', async () => {
   await start('one');
   await start('two');
   await start('silent', false);
@@ -72,21 +72,21 @@ it('tells of every bus in the process, until it is closed', async () => {
   expect([await of('one'), await of('two')]).toEqual([undefined, 0]);
 });
 
-it('tells how requests ended', async () => {
+it('labels failed requests with their error', async () => {
   const bus = await start('asker');
-  const Nobody = call('nobody.answers', { request: json<string>(), reply: json<string>() });
+  const Nobody = call('unanswered', { request: json<string>(), reply: json<string>() });
   await expect(bus.request(Nobody, 'hello?')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
   const ended = 'messaging_client_operation_duration_seconds_count';
-  expect(await value(ended, '"nobody.answers"', 'error_type="NO_RESPONDER"')).toBe(1);
-  expect(await value(ended, '"nobody.answers"', '} 0')).toBe(0);
+  expect(await value(ended, '"unanswered"', 'error_type="NO_RESPONDER"')).toBe(1);
+  expect(await value(ended, '"unanswered"', '} 0')).toBe(0);
 });
 
-it('writes into a registry of the application’s own, a histogram as such', async () => {
+it('writes to a custom registry, with histograms typed as histograms', async () => {
   const registry = new Registry();
   const bus = await start('own', registry);
   await bus.request(Price, 'anvil');
-  const said = await registry.metrics();
-  expect(said).toContain(
+  const text = await registry.metrics();
+  expect(text).toContain(
     '# TYPE messaging_process_duration_seconds histogram\nmessaging_process_duration_seconds_bucket{',
   );
   expect(await value('trunkline_requests_pending', 'service_name="own"')).toBeUndefined();

@@ -1,58 +1,59 @@
 import { createRequire } from 'node:module';
 import type { Bus } from '@trunkline/bus';
 import { explainMissingPeer } from '@trunkline/kernel';
-import { FIGURES, type Figure, commonLabels } from './figures.js';
+import { METRICS, type MetricDefinition, commonLabels } from './definitions.js';
 
-/** Where figures are shown: a `Registry` of prom-client. */
+/** The part of a prom-client `Registry` that is used here. */
 export interface MetricsRegistry {
-  /** Keeps what has a name and answers `get` with its lines. */
+  /** Registers a metric, whose `get` returns its samples at each scrape. */
   registerMetric(metric: { get(): Promise<unknown> }): void;
   getSingleMetric(name: string): unknown;
 }
 
-/** The registry that the application means; undefined when there is none, or when no figures are wanted. */
-export function registryFor(wanted: boolean | MetricsRegistry | undefined): MetricsRegistry | undefined {
-  if (typeof wanted === 'object') return wanted;
-  if (wanted === false) return undefined;
+/** Returns the registry for the `metrics` option, or undefined if metrics are off or prom-client is not installed. */
+export function registryFor(option: boolean | MetricsRegistry | undefined): MetricsRegistry | undefined {
+  if (typeof option === 'object') return option;
+  if (option === false) return undefined;
   try {
     const { register } = createRequire(import.meta.url)('prom-client') as typeof import('prom-client');
     return register;
   } catch (reason) {
-    if (wanted === true) throw explainMissingPeer('prom-client', 'The option "metrics: true"', reason);
+    if (option === true) throw explainMissingPeer('prom-client', 'The option "metrics: true"', reason);
     return undefined;
   }
 }
 
-/** Several buses of a process share a registry, and each figure is there once. */
-const shown = new WeakMap<MetricsRegistry, Set<Bus>>();
+/** The buses of a process can share a registry, in which each metric is registered once. */
+const exposed = new WeakMap<MetricsRegistry, Set<Bus>>();
 
-/** Shows a bus in a registry until it is closed. The bus counts in plain numbers; they are read at each scrape. */
+/** Exposes a bus in a registry until the bus is closed. The bus keeps plain counters, which are read at each scrape. */
 export function exposeMetrics(registry: MetricsRegistry, bus: Bus): void {
-  const buses = shown.get(registry) ?? new Set();
-  shown.set(registry, buses);
+  const buses = exposed.get(registry) ?? new Set();
+  exposed.set(registry, buses);
   forgetClosed(buses);
   buses.add(bus);
-  for (const figure of FIGURES) {
-    // Missing after `registry.clear()`, too.
-    if (registry.getSingleMetric(figure.name) === undefined) registry.registerMetric(new ShownFigure(figure, buses));
+  for (const definition of METRICS) {
+    // The metric is also missing after `registry.clear()`.
+    if (registry.getSingleMetric(definition.name) === undefined)
+      registry.registerMetric(new ExposedMetric(definition, buses));
   }
 }
 
-/** What prom-client asks of a metric of its own. */
-class ShownFigure {
+/** Implements the interface that prom-client expects of its own metrics. */
+class ExposedMetric {
   readonly help: string;
-  readonly type: Figure['type'];
+  readonly type: MetricDefinition['type'];
   readonly aggregator = 'sum';
-  /** Not `readonly`: for OpenMetrics prom-client takes `_total` away. */
+  /** Not `readonly`, because prom-client removes the suffix `_total` for OpenMetrics. */
   name: string;
 
   constructor(
-    readonly figure: Figure,
+    readonly definition: MetricDefinition,
     readonly buses: Set<Bus>,
   ) {
-    this.name = figure.name;
-    this.help = figure.help;
-    this.type = figure.type;
+    this.name = definition.name;
+    this.help = definition.help;
+    this.type = definition.type;
   }
 
   async get(): Promise<unknown> {
@@ -62,13 +63,13 @@ class ShownFigure {
     return { name, help, type, aggregator, values: values.flat() };
   }
 
-  /** Counters of a bus go on: `resetMetrics` of a registry leaves them as they are. */
+  /** The counters belong to the bus, so the registry's `resetMetrics` does not reset them. */
   reset(): void {}
 
   async #valuesOf(bus: Bus): Promise<object[]> {
-    const figures = bus.figures();
-    const common = commonLabels(figures);
-    const samples = await this.figure.read(figures);
+    const metrics = bus.figures();
+    const common = commonLabels(metrics);
+    const samples = await this.definition.read(metrics);
     return samples.map(({ labels, value, suffix }) => ({
       labels: { ...common, ...labels },
       value,

@@ -7,17 +7,17 @@ const chaosOf = (seed: number): Chaos => new Chaos(new SeededRandom(seed), new V
 const delivery = { channel: 'x', partition: 0, offset: 0, attempt: 3 } as Delivery;
 
 describe('chaos', () => {
-  it('leaves a send under way without an answer when the connection drops', async () => {
+  it('fails a send in flight when the connection drops', async () => {
     const chaos = chaosOf(1);
     let write = (): void => {};
     const sent = chaos.send(() => new Promise((resolve) => (write = resolve)));
-    chaos.drop();
+    chaos.dropConnection();
     write();
     await expect(sent).rejects.toThrow('[ENGINE_UNAVAILABLE] the test dropped the connection');
     await chaos.send(() => Promise.resolve());
   });
 
-  it('falls the same way for the same seed, as often as it was told', async () => {
+  it('duplicates the same messages for the same seed, at the requested rate', async () => {
     const twice = async (seed: number): Promise<readonly number[]> => {
       const chaos = chaosOf(seed);
       chaos.duplicate(0.25);
@@ -31,12 +31,14 @@ describe('chaos', () => {
     const first = await twice(7);
     expect(await twice(7)).toEqual(first);
     expect(await twice(8)).not.toEqual(first);
-    const share = first.filter((times) => times === 2).length / first.length;
-    expect(Math.abs(share - 0.25)).toBeLessThan(0.05);
+    const rate = first.filter((times) => times === 2).length / first.length;
+    expect(Math.abs(rate - 0.25)).toBeLessThan(0.05);
   });
 
-  it('refuses what is no share and no time', () => {
-    expect(() => chaosOf(1).duplicate(50)).toThrow('[MISUSE] duplicate(50): give a share from 0 to 1');
-    expect(() => chaosOf(1).delay(-1)).toThrow('[MISUSE] delay(-1): give 0 to 3600000 ms');
+  it('rejects an invalid probability or delay', () => {
+    expect(() => chaosOf(1).duplicate(50)).toThrow(
+      '[MISUSE] chaos.duplicate: the probability must be from 0 to 1, got 50',
+    );
+    expect(() => chaosOf(1).delay(-1)).toThrow('[MISUSE] chaos.delay: the delay must be from 0 to 3600000 ms, got -1');
   });
 });

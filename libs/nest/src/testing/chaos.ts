@@ -2,12 +2,12 @@ import { type Delivery, TrunklineError } from '@trunkline/bus';
 import type { Clock } from '@trunkline/kernel';
 import type { SeededRandom } from '@trunkline/platform';
 
-const DICE_SIDES = 1_000_000;
+const RANDOM_RANGE = 1_000_000;
 
-/** What may go wrong between the buses of a test and their engine. Nothing does until it is asked for. */
+/** Injects faults between the buses of a test and their engine. All faults are off initially. */
 export class Chaos {
-  #duplicated = 0;
-  #refused = 0;
+  #duplicateProbability = 0;
+  #rejectProbability = 0;
   #delayMs = 0;
   #connection = 0;
 
@@ -16,67 +16,83 @@ export class Chaos {
     readonly clock: Clock,
   ) {}
 
-  /** This share (0 to 1) of what was handled is delivered once more, as after a crash before its acknowledgement. */
-  duplicate(share: number): void {
-    this.#duplicated = shareOf('duplicate', share);
+  /** Redelivers each handled message with this probability (0 to 1), as after a crash before the acknowledgement. */
+  duplicate(probability: number): void {
+    this.#duplicateProbability = checkProbability('duplicate', probability);
   }
 
-  /** Each message comes up to `ms` late. Those of one key keep their order. */
+  /** Delays each delivery by up to `ms`. Messages with the same key keep their order. */
   delay(ms: number): void {
-    if (!(ms >= 0 && ms <= 3_600_000)) throw misuse(`delay(${ms}): give 0 to 3600000 ms`);
+    if (!(ms >= 0 && ms <= 3_600_000)) throw misuse(`chaos.delay: the delay must be from 0 to 3600000 ms, got ${ms}`);
     this.#delayMs = ms;
   }
 
-  /** This share (0 to 1) of sends is refused with `ENGINE_UNAVAILABLE`; nothing of them is written. */
-  refuse(share = 1): void {
-    this.#refused = shareOf('refuse', share);
+  /** Rejects each send with `ENGINE_UNAVAILABLE` with this probability (0 to 1). A rejected send writes nothing. */
+  rejectSends(probability = 1): void {
+    this.#rejectProbability = checkProbability('rejectSends', probability);
   }
 
   /**
-   * The connection breaks, and is there again at once: sends under way fail although they may have arrived, and what
-   * handlers have in their hands is delivered again.
+   * Drops the connection and restores it immediately. Sends in flight fail although they may have been stored, and
+   * messages that are being handled are redelivered.
    */
-  drop(): void {
+  dropConnection(): void {
     this.#connection += 1;
   }
 
-  /** All is well again. */
-  end(): void {
-    [this.#duplicated, this.#refused, this.#delayMs] = [0, 0, 0];
+  /** Turns all faults off. */
+  reset(): void {
+    [this.#duplicateProbability, this.#rejectProbability, this.#delayMs] = [0, 0, 0];
   }
 
-  /** A send through the broken world. */
+  /** @deprecated Use `rejectSends`. */
+  refuse(probability = 1): void {
+    this.rejectSends(probability);
+  }
+
+  /** @deprecated Use `dropConnection`. */
+  drop(): void {
+    this.dropConnection();
+  }
+
+  /** @deprecated Use `reset`. */
+  end(): void {
+    this.reset();
+  }
+
+  /** Runs a send with the faults applied. */
   async send(publish: () => Promise<void>): Promise<void> {
-    if (this.#falls(this.#refused)) throw unavailable('refused this send');
+    if (this.#occurs(this.#rejectProbability)) throw unavailable('rejected this send');
     const connection = this.#connection;
     await publish();
-    if (connection !== this.#connection) throw unavailable('dropped the connection before the answer came');
+    if (connection !== this.#connection) throw unavailable('dropped the connection before the response arrived');
   }
 
-  /** How late the next delivery is, ms. */
-  lateMs(): number {
+  /** Returns the delay of the next delivery. */
+  nextDelayMs(): number {
     return this.#delayMs === 0 ? 0 : this.random.below(this.#delayMs + 1);
   }
 
   async deliver(delivery: Delivery, deliver: (delivery: Delivery) => Promise<void>): Promise<void> {
     const connection = this.#connection;
     await deliver(delivery);
-    const isLost = connection !== this.#connection || this.#falls(this.#duplicated);
+    const isLost = connection !== this.#connection || this.#occurs(this.#duplicateProbability);
     if (isLost) await deliver({ ...delivery, attempt: 1 });
   }
 
-  #falls(share: number): boolean {
-    return share > 0 && this.random.below(DICE_SIDES) < share * DICE_SIDES;
+  #occurs(probability: number): boolean {
+    return probability > 0 && this.random.below(RANDOM_RANGE) < probability * RANDOM_RANGE;
   }
 }
 
-function shareOf(what: string, share: number): number {
-  if (!(share >= 0 && share <= 1)) throw misuse(`${what}(${share}): give a share from 0 to 1`);
-  return share;
+function checkProbability(description: string, probability: number): number {
+  if (!(probability >= 0 && probability <= 1))
+    throw misuse(`chaos.${description}: the probability must be from 0 to 1, got ${probability}`);
+  return probability;
 }
 
-function unavailable(what: string): TrunklineError {
-  return new TrunklineError('ENGINE_UNAVAILABLE', `the test ${what}`);
+function unavailable(description: string): TrunklineError {
+  return new TrunklineError('ENGINE_UNAVAILABLE', `the test ${description}`);
 }
 
 function misuse(detail: string): TrunklineError {

@@ -21,13 +21,13 @@ class Printer {
 beforeEach(() => void jest.useFakeTimers());
 afterEach(() => void jest.useRealTimers());
 
-it('runs handlers in memory while the timers are fake', async () => {
+it('runs handlers in memory under fake timers', async () => {
   const testBus = await createTestBus();
   const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() })];
   const app = await testBus.override(Test.createTestingModule({ imports, providers: [Printer] })).compile();
   await app.init();
   await app.get(Bus).enqueue(Print, 7);
-  await testBus.quiet();
+  await testBus.idle();
   expect(app.get(Printer).printed).toEqual([7]);
   await app.close();
 });

@@ -50,19 +50,19 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all(apps.map((app) => app.close())));
 
-it('two services on one broker are quiet when the last mail is out, the one that was tried again included', async () => {
+it('two services on one broker are idle once the last email is sent, including the one that was retried', async () => {
   const orders = Array.from({ length: 20 }, (_, id) => id);
   await Promise.all(orders.map((id) => apps[0]!.get(Bus).publish(OrderPlaced, id)));
-  await bus.quiet({ deadlineMs: 20_000 });
+  await bus.idle({ timeoutMs: 20_000 });
   expect(apps[1]!.get(Mailer).sent.toSorted()).toEqual(orders.map((id) => `order ${id}`).toSorted());
   expect(await bus.deadLetters(SendEmail)).toEqual([]);
 });
 
-it('has the client of its engine', async () => {
+it('exposes the native client of its engine', async () => {
   const { topics } = apps[0]!.get(Bus).native(KafkaClient).admin();
   expect(await topics.list()).toContainEqual(expect.objectContaining({ name: 'orders.placed' }));
 });
 
-it('has no time to move', () => {
-  expect(() => bus.time).toThrow('[MISUSE] the engine embedded lives in real time');
+it('has no virtual time', () => {
+  expect(() => bus.time).toThrow('[MISUSE] bus.time is unavailable, because the embedded engine uses real time');
 });

@@ -12,21 +12,22 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import type { FoundHandler } from '../explorer.js';
-import type { RunHandler } from '../wiring.js';
+import type { DiscoveredHandler } from '../discovery/explorer.js';
+import type { RunHandler } from '../module/test-hooks.js';
+import { type WaitOptions, timeoutOf } from './wait-options.js';
 
-/** One run of a handler, once it is over. Of a batch: one for each message. */
+/** One finished run of a handler. A batch yields one entry per message. */
 export interface HandlerCall<T> {
   readonly payload: T;
   readonly message: Message;
-  /** 1 the first time. */
+  /** 1 for the first delivery. */
   readonly attempt: number;
-  /** `Billing.onOrder`. */
+  /** The handler's method, such as `Billing.onOrder`. */
   readonly handler: string;
   readonly outcome: 'done' | 'failed';
-  /** What it answered; of a stream: its items, not read. */
+  /** The handler's return value. For a stream it is the iterable, which the spy does not read. */
   readonly result?: unknown;
-  /** What it threw. */
+  /** The error that the handler threw. */
   readonly error?: unknown;
 }
 
@@ -34,70 +35,70 @@ export interface HandlerCall<T> {
 export interface SentMessage<T> {
   readonly kind: SendKind;
   readonly payload: T;
-  /** As the sender gave them: `key`, `delayMs`, … */
+  /** The options that the sender passed, such as `key` and `delayMs`. */
   readonly options: SendOptions;
 }
 
-/** Runs and sends that are remembered of each contract; beyond it the oldest go. */
-const REMEMBERED_MAX = 10_000;
-const NEXT_DEADLINE_MS = 4_000;
+/** The number of runs and sends that are kept per contract. Older ones are dropped. */
+const MAX_RECORDED = 10_000;
 
-/** What the handlers of one contract did since somebody began to look. */
+/** Records the handler runs of one contract from the moment it is created. */
 export class HandlerSpy<T> {
-  /** The first to be over first. */
+  /** The runs in the order in which they finished. */
   readonly calls: HandlerCall<T>[] = [];
   #taken = 0;
-  #told: (() => void) | undefined;
+  #notify: (() => void) | undefined;
 
   constructor(readonly name: string) {}
 
   /**
-   * The next run that `next` did not give yet, once it is over. Rejects with `TIMED_OUT` when there is none within
-   * `deadlineMs` (4,000) of real time.
+   * Resolves with the next finished run that `next` has not returned yet. Rejects with `TIMED_OUT` if there is none
+   * within `timeoutMs` (default: 4,000) of real time.
    */
-  async next({ deadlineMs = NEXT_DEADLINE_MS }: { readonly deadlineMs?: number } = {}): Promise<HandlerCall<T>> {
-    const place = this.#taken++;
-    const untilMs = performance.now() + deadlineMs;
-    for (let call = this.calls[place]; ; call = this.calls[place]) {
+  async next(options: WaitOptions = {}): Promise<HandlerCall<T>> {
+    const timeoutMs = timeoutOf(options);
+    const index = this.#taken++;
+    const untilMs = performance.now() + timeoutMs;
+    for (let call = this.calls[index]; ; call = this.calls[index]) {
       if (call !== undefined) return call;
-      const leftMs = untilMs - performance.now();
-      if (leftMs > 0) await this.#more(leftMs);
+      const remainingMs = untilMs - performance.now();
+      if (remainingMs > 0) await this.#waitForCall(remainingMs);
       else break;
     }
     this.#taken -= 1;
-    const detail = `${this.name}: no handler was done with a message for ${deadlineMs} ms; ${this.calls.length} runs before`;
+    const detail = `${this.name}: no handler finished a message within ${timeoutMs} ms; ${this.calls.length} runs were recorded earlier`;
     throw new TrunklineError('TIMED_OUT', detail);
   }
 
   add(call: HandlerCall<T>): void {
     this.calls.push(call);
-    if (this.calls.length > REMEMBERED_MAX) {
+    if (this.calls.length > MAX_RECORDED) {
       this.calls.shift();
       this.#taken = Math.max(0, this.#taken - 1);
     }
-    this.#told?.();
+    this.#notify?.();
   }
 
-  #more(waitMs: number): Promise<void> {
+  #waitForCall(waitMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const before = this.#told;
+      const before = this.#notify;
       const timer = setTimeout(resolve, waitMs);
-      this.#told = () => {
+      this.#notify = () => {
         before?.();
         clearTimeout(timer);
-        this.#told = undefined;
+        this.#notify = undefined;
         resolve();
       };
     });
   }
 }
 
-/** Looks on while handlers run and messages leave. Nothing is replaced: handlers are the application's own. */
+/** Observes handler runs and sends. Nothing is mocked: the application's own handlers run. */
 export class Spies {
   readonly #spies = new Map<string, HandlerSpy<unknown>[]>();
   readonly #sent = new Map<string, SentMessage<unknown>[]>();
 
-  /** What the handlers of a contract do from now on. */
+  /** Returns a spy that records the handler runs of a contract from now on. */
   on<T, In>(contract: Topic<T, In> | Queue<T, In>): HandlerSpy<T>;
   on<Req, Rep, ReqIn, RepIn>(
     contract: Call<Req, Rep, ReqIn, RepIn> | StreamCall<Req, Rep, ReqIn, RepIn>,
@@ -113,36 +114,38 @@ export class Spies {
     return [...(this.#sent.get(channel) ?? [])];
   }
 
-  /** Remembers what the engine has taken; a request once it is asked. */
+  /** Records a publish or enqueue once the engine has accepted it, and a request as soon as it starts. */
   readonly sender: SendInterceptor = (next) => async (exchange) => {
     const { kind, channel, payload, options } = exchange;
-    const isAsked = kind !== 'publish' && kind !== 'enqueue';
-    if (isAsked) this.#remember(channel, { kind, payload, options });
+    const isRequest = kind !== 'publish' && kind !== 'enqueue';
+    if (isRequest) this.#recordSend(channel, { kind, payload, options });
     const result = await next(exchange);
-    if (!isAsked) this.#remember(channel, { kind, payload, options });
+    if (!isRequest) this.#recordSend(channel, { kind, payload, options });
     return result;
   };
 
-  handler(run: RunHandler, { metadata, where }: FoundHandler): RunHandler {
-    const name = metadata.verb === 'schedule' ? metadata.name : nameOf(metadata.contract);
+  handler(run: RunHandler, { metadata, label }: DiscoveredHandler): RunHandler {
+    const name = metadata.kind === 'schedule' ? metadata.name : nameOf(metadata.contract);
     return async (payload, message) => {
       const spies = this.#spies.get(name);
       if (spies === undefined) return await run(payload, message);
-      const tell = (how: (index: number) => Pick<HandlerCall<unknown>, 'outcome' | 'result' | 'error'>): void => {
+      const record = (
+        outcomeAt: (index: number) => Pick<HandlerCall<unknown>, 'outcome' | 'result' | 'error'>,
+      ): void => {
         const messages = Array.isArray(message) ? (message as Message[]) : [message];
         for (const [index, each] of messages.entries()) {
           const own: unknown = Array.isArray(message) ? (payload as unknown[])[index] : payload;
-          const call = { payload: own, message: each, attempt: each.attempt, handler: where, ...how(index) };
+          const call = { payload: own, message: each, attempt: each.attempt, handler: label, ...outcomeAt(index) };
           for (const spy of spies) spy.add(call);
         }
       };
       try {
         const result = await run(payload, message);
-        tell(() => ({ outcome: 'done', result }));
+        record(() => ({ outcome: 'done', result }));
         return result;
       } catch (error) {
         const failures = error instanceof BatchFailed ? error.failures : undefined;
-        tell((index) => {
+        record((index) => {
           if (failures !== undefined && !failures.has(index)) return { outcome: 'done' };
           return { outcome: 'failed', error: failures === undefined ? error : failures.get(index) };
         });
@@ -151,11 +154,11 @@ export class Spies {
     };
   }
 
-  #remember(channel: string, message: SentMessage<unknown>): void {
+  #recordSend(channel: string, message: SentMessage<unknown>): void {
     const sent = this.#sent.get(channel) ?? [];
     this.#sent.set(channel, sent);
     sent.push(message);
-    if (sent.length > REMEMBERED_MAX) sent.shift();
+    if (sent.length > MAX_RECORDED) sent.shift();
   }
 }
 

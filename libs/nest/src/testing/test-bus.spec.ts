@@ -18,8 +18,8 @@ const Print = queue('print', json<number>());
 @Injectable()
 class Shop {
   readonly log: string[] = [];
-  /** What `slow` waits for. */
-  answer = Promise.resolve('at once');
+  /** The promise that `slow` waits for. */
+  reply = Promise.resolve('at once');
   constructor(private readonly bus: Bus) {}
 
   @Subscribe(OrderPlaced)
@@ -44,8 +44,8 @@ class Shop {
   }
 
   @Respond(Slow)
-  async slow(question: string): Promise<string> {
-    return `${question}: ${await this.answer}`;
+  async slow(request: string): Promise<string> {
+    return `${request}: ${await this.reply}`;
   }
 
   @Schedule('hourly', every(3_600_000))
@@ -54,7 +54,7 @@ class Shop {
   }
 }
 
-/** Its engine is out of reach, and its service and retries are its own. */
+/** The test bus replaces this engine, and keeps the module's other options. */
 @Module({ imports: [TrunklineModule.forRoot({ service: 'shop', engine: memory() })], providers: [Shop] })
 class ShopModule {}
 
@@ -70,10 +70,10 @@ beforeEach(async () => {
 afterEach(() => app.close());
 
 describe('a test bus in memory', () => {
-  it('is quiet when all that was caused is done, and knows what was sent and handled', async () => {
+  it('is idle when all resulting work is done, and records what was sent and handled', async () => {
     const [orders, mails] = [bus.spy.on(OrderPlaced), bus.spy.on(SendEmail)];
     await Promise.all([1, 2, 3].map((id) => app.get(Bus).publish(OrderPlaced, { id })));
-    await bus.quiet();
+    await bus.idle();
     expect(shop.log.toSorted()).toEqual([1, 2, 3].map((id) => `order ${id}, attempt 1`));
     expect(orders.calls).toHaveLength(3);
     expect(await mails.next()).toMatchObject({ payload: 'order 1', handler: 'Shop.send', outcome: 'done' });
@@ -81,16 +81,16 @@ describe('a test bus in memory', () => {
     expect(app.get(Bus).service).toBe('shop');
   });
 
-  it('tries again when time has passed, and shows what died', async () => {
+  it('retries when time advances, and lists the dead letters', async () => {
     const mails = bus.spy.on(SendEmail);
     await app.get(Bus).enqueue(SendEmail, 'late');
     await app.get(Bus).enqueue(SendEmail, 'bad');
-    await bus.quiet();
+    await bus.idle();
     expect(shop.log).toEqual(['late, attempt 1', 'bad, attempt 1']);
-    await bus.time.pass(60_000);
+    await bus.time.advance(60_000);
     expect(shop.log.slice(2)).toEqual(['late, attempt 2', 'bad, attempt 2']);
     expect(await bus.deadLetters(SendEmail)).toEqual([]);
-    await bus.time.pass(60_000);
+    await bus.time.advance(60_000);
     expect(mails.calls.map(({ payload, attempt, outcome }) => `${payload} ${attempt} ${outcome}`)).toEqual([
       'late 1 failed',
       'bad 1 failed',
@@ -103,47 +103,47 @@ describe('a test bus in memory', () => {
     ]);
   });
 
-  it('runs schedules and gathers batches at their time', async () => {
+  it('runs schedules and batches when they are due', async () => {
     await app.get(Bus).enqueue(Gather, 1);
     await app.get(Bus).enqueue(Gather, 2);
-    await bus.time.pass(1_000);
+    await bus.time.advance(1_000);
     expect(shop.log).toEqual(['gathered 1 2']);
-    await bus.time.pass(2 * 3_600_000);
+    await bus.time.advance(2 * 3_600_000);
     expect(shop.log.slice(1)).toEqual(['an hour has passed', 'an hour has passed']);
   });
 
-  it('is quiet while jobs wait for their rate, and lets them run at their time', async () => {
+  it('is idle while jobs wait for their rate limit, and runs them when they are due', async () => {
     await Promise.all(Array.from({ length: 10 }, (_, page) => app.get(Bus).enqueue(Print, page)));
-    await bus.quiet();
+    await bus.idle();
     for (const done of [2, 4, 6, 8, 10]) {
       expect(shop.log).toHaveLength(done);
-      await bus.time.pass(1_000);
-      await bus.quiet();
+      await bus.time.advance(1_000);
+      await bus.idle();
     }
   });
 
-  it('waits for the world outside before time goes on', async () => {
-    let answer = (_text: string): void => {};
-    shop.answer = new Promise((resolve) => (answer = resolve));
-    const asked = app.get(Bus).request(Slow, 'how long');
-    setTimeout(answer, 20, 'some time');
-    await bus.time.pass(60_000);
-    expect(await asked).toBe('how long: some time');
+  it('waits for real I/O before it advances time', async () => {
+    let reply = (_text: string): void => {};
+    shop.reply = new Promise((resolve) => (reply = resolve));
+    const response = app.get(Bus).request(Slow, 'how long');
+    setTimeout(reply, 20, 'some time');
+    await bus.time.advance(60_000);
+    expect(await response).toBe('how long: some time');
   });
 
-  it('says what is not done', async () => {
-    shop.answer = new Promise(() => {});
-    const asked = app.get(Bus).request(Slow, 'x');
-    const words =
-      /not quiet after 50 ms: slow\.responders: a handler works at slow\/\d\/0, attempt 1; shop: 1 requests/;
-    await expect(bus.quiet({ deadlineMs: 50 })).rejects.toThrow(words);
-    const failed = expect(asked).rejects.toThrow('TIMED_OUT');
-    await bus.time.pass(30_000);
+  it('lists the unfinished work when it times out', async () => {
+    shop.reply = new Promise(() => {});
+    const response = app.get(Bus).request(Slow, 'x');
+    const expected =
+      /not idle after 50 ms: slow\.responders: a handler is running slow\/\d\/0, attempt 1; shop: 1 requests/;
+    await expect(bus.idle({ timeoutMs: 50 })).rejects.toThrow(expected);
+    const failed = expect(response).rejects.toThrow('TIMED_OUT');
+    await bus.time.advance(30_000);
     await failed;
-    await expect(bus.spy.on(SendEmail).next({ deadlineMs: 10 })).rejects.toThrow('email.send: no handler was done');
+    await expect(bus.spy.on(SendEmail).next({ timeoutMs: 10 })).rejects.toThrow('email.send: no handler finished');
   });
 
-  it('closes though somebody waits for an answer that never comes', async () => {
+  it('closes although a request is still waiting for its response', async () => {
     const failed = expect(app.get(Bus).request(Nobody, 'x')).rejects.toThrow(/CLOSED|NO_RESPONDER|TIMED_OUT/);
     await app.close();
     await failed;
@@ -151,21 +151,21 @@ describe('a test bus in memory', () => {
 });
 
 describe('chaos', () => {
-  it('delivers again what was done, and a handler that is idempotent does not mind', async () => {
+  it('redelivers handled messages, which an idempotent handler skips', async () => {
     bus.chaos.duplicate(1);
     const [orders, mails] = [bus.spy.on(OrderPlaced), bus.spy.on(SendEmail)];
     await app.get(Bus).publish(OrderPlaced, { id: 1 });
-    await bus.quiet();
+    await bus.idle();
     expect([orders.calls.length, bus.sent(SendEmail).length]).toEqual([2, 2]);
     expect(mails.calls).toHaveLength(2); // Two jobs, each delivered twice.
   });
 
-  it('refuses sends until it ends', async () => {
-    bus.chaos.refuse();
-    await expect(app.get(Bus).publish(OrderPlaced, { id: 1 })).rejects.toThrow('the test refused this send');
-    bus.chaos.end();
+  it('rejects sends until it is reset', async () => {
+    bus.chaos.rejectSends();
+    await expect(app.get(Bus).publish(OrderPlaced, { id: 1 })).rejects.toThrow('the test rejected this send');
+    bus.chaos.reset();
     await app.get(Bus).publish(OrderPlaced, { id: 2 });
-    await bus.quiet();
+    await bus.idle();
     expect(shop.log).toEqual(['order 2, attempt 1']);
     expect(bus.sent(OrderPlaced)).toMatchObject([{ payload: { id: 2 } }]);
   });
@@ -173,23 +173,23 @@ describe('chaos', () => {
   it('delays messages', async () => {
     bus.chaos.delay(10_000);
     await app.get(Bus).publish(OrderPlaced, { id: 1 });
-    await bus.quiet();
+    await bus.idle();
     expect(shop.log).toEqual([]);
-    await bus.time.pass(20_000);
+    await bus.time.advance(20_000);
     expect(shop.log).toEqual(['order 1, attempt 1']);
   });
 
-  it('drops the connection under a handler, which gets its message again', async () => {
-    let answer = (_text: string): void => {};
-    shop.answer = new Promise((resolve) => (answer = resolve));
-    const questions = bus.spy.on(Slow);
-    const asked = app.get(Bus).request(Slow, 'x');
-    await bus.time.pass(0);
-    bus.chaos.drop();
-    answer('done');
-    expect(await asked).toBe('x: done');
-    await bus.quiet();
-    expect(questions.calls).toHaveLength(2);
+  it('drops the connection during a handler, whose message is then redelivered', async () => {
+    let reply = (_text: string): void => {};
+    shop.reply = new Promise((resolve) => (reply = resolve));
+    const requests = bus.spy.on(Slow);
+    const response = app.get(Bus).request(Slow, 'x');
+    await bus.time.advance(0);
+    bus.chaos.dropConnection();
+    reply('done');
+    expect(await response).toBe('x: done');
+    await bus.idle();
+    expect(requests.calls).toHaveLength(2);
     expect(app.get(Bus).health().lateReplies).toBe(1);
   });
 });

@@ -11,52 +11,54 @@ import {
 } from '@trunkline/bus';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
-import type { TrunklineModuleOptions } from '../module-options.js';
-import { sharedEngine } from '../shared-engine.js';
-import { WIRING, type Wiring } from '../wiring.js';
+import type { TrunklineModuleOptions } from '../module/module-options.js';
+import { sharedEngine } from '../module/shared-engine.js';
+import { TEST_HOOKS, type TestHooks } from '../module/test-hooks.js';
 import { Chaos } from './chaos.js';
-import { Ledger } from './ledger.js';
+import { ActivityTracker } from './activity-tracker.js';
 import { type SentMessage, Spies } from './spies.js';
 import { TestTime } from './test-time.js';
-import { WatchedEngine } from './watched-engine.js';
+import { TrackedEngine } from './tracked-engine.js';
+import { type WaitOptions, timeoutOf } from './wait-options.js';
 
 export interface TestBusOptions {
   /**
-   * What the buses of the test share instead of the engines of the application: `embedded({ memory: true })` for a real
-   * broker in the process. Missing: memory, in a time that the test moves; needs `@trunkline/engine-memory`.
+   * The engine that replaces those of the application, such as `embedded({ memory: true })` for a real broker in the
+   * test's process. Default: the memory engine with virtual time.
    */
   readonly engine?: Engine;
-  /** Of the dice: ids, pauses between attempts, chaos. Default 1. */
+  /** Seeds the random source of ids, retry backoff and chaos. Default: 1. */
   readonly seed?: number;
-  /** When the test's time begins; without an engine only. Default: now. */
+  /** The initial virtual time. It cannot be combined with `engine`. Default: now. */
   readonly startAt?: Date;
   /** The logger of buses whose module sets none. `nestLogger()` shows failures while you debug a test. Default: no logging. */
   readonly logger?: Logger;
 }
 
-/** A letter that a test looks at. */
+/** A dead letter with its group and decoded payload. */
 export interface TestDeadLetter<T> extends DeadLetter {
-  /** `email.send.workers`. */
+  /** The consumer group, such as `email.send.workers`. */
   readonly group: string;
-  /** Undefined when its bytes cannot be read. */
+  /** Undefined if the payload cannot be decoded. */
   readonly payload: T | undefined;
 }
 
-/** A test builder of Nest, as far as it is needed. */
+/** The part of Nest's `TestingModuleBuilder` that is used here. */
 interface Overridable<Builder> {
   overrideProvider(token: symbol): { useValue(value: unknown): Builder };
 }
 
-const QUIET_DEADLINE_MS = 4_000;
-
-/** The engine, the time and the eyes of a test. Made by {@link createTestBus}. */
+/** Provides the engine, the clock, spies and fault injection for a test. Create it with {@link createTestBus}. */
 export class TestBus {
   readonly spy: Pick<Spies, 'on'>;
-  readonly chaos: Pick<Chaos, 'duplicate' | 'delay' | 'refuse' | 'drop' | 'end'>;
+  readonly chaos: Pick<
+    Chaos,
+    'duplicate' | 'delay' | 'rejectSends' | 'dropConnection' | 'reset' | 'refuse' | 'drop' | 'end'
+  >;
   readonly #spies = new Spies();
   readonly #chaos: Chaos;
   readonly #random: SeededRandom;
-  readonly #ledger: Ledger;
+  readonly #activity: ActivityTracker;
   readonly #time: TestTime | undefined;
   readonly #buses: Bus[] = [];
 
@@ -67,43 +69,61 @@ export class TestBus {
     private readonly logger: Logger = silentLogger,
   ) {
     this.#random = new SeededRandom(seed);
-    this.#ledger = new Ledger(clock, clock instanceof VirtualClock);
+    this.#activity = new ActivityTracker(clock, clock instanceof VirtualClock);
     this.#chaos = new Chaos(new SeededRandom(seed), clock);
     [this.spy, this.chaos] = [this.#spies, this.#chaos];
-    this.#time = clock instanceof VirtualClock ? new TestTime(clock, this.#ledger) : undefined;
+    this.#time = clock instanceof VirtualClock ? new TestTime(clock, this.#activity) : undefined;
   }
 
-  /** Throws `MISUSE` on an engine that lives in real time. */
-  get time(): Pick<TestTime, 'nowMs' | 'pass'> {
+  /** The virtual clock. Throws `MISUSE` if the test bus was created with an `engine`, which uses real time. */
+  get time(): Pick<TestTime, 'nowMs' | 'advance' | 'pass'> {
     if (this.#time !== undefined) return this.#time;
-    throw new TrunklineError('MISUSE', `the engine ${this.engine.name} lives in real time; leave it out to move time`);
+    throw new TrunklineError(
+      'MISUSE',
+      `bus.time is unavailable, because the ${this.engine.name} engine uses real time; omit the engine option to get virtual time`,
+    );
   }
 
   /**
-   * Every bus of the application gets this test's engine, clock and dice; all else stays as its modules say. Several
-   * applications of one test are several services on one broker.
+   * Gives every bus of the application this test's engine, clock and random source. All other options are unchanged.
+   * Several applications in one test behave like several services on one broker.
    */
   override<Builder>(builder: Overridable<Builder>): Builder {
-    return builder.overrideProvider(WIRING).useValue(this.#wiring());
+    return builder.overrideProvider(TEST_HOOKS).useValue(this.#createHooks());
   }
 
   /**
-   * Resolves when all that was caused is done: nothing is being sent, delivered or handled, no request is open, and no
-   * retry is due. Where time stands still, what waits for its time is left out; elsewhere retries are waited for. Delayed
-   * jobs and paused handlers never are. Rejects with `TIMED_OUT`, and what is left, after `deadlineMs` (4,000) of real time.
+   * Resolves when all resulting work is done: nothing is being sent, delivered or handled, no request is open, and no
+   * retry is due. With virtual time, it ignores work that waits for the clock; with real time, it waits for retries. It
+   * never waits for delayed jobs or paused handlers.
+   *
+   * @throws {TrunklineError} `TIMED_OUT`, listing the unfinished work, after `timeoutMs` (default: 4,000) of real time.
+   * @example
+   * await app.get(Bus).publish(OrderPlaced, order);
+   * await bus.idle();
    */
-  async quiet({ deadlineMs = QUIET_DEADLINE_MS }: { readonly deadlineMs?: number } = {}): Promise<void> {
-    const untilMs = performance.now() + deadlineMs;
-    const isQuiet = await this.#ledger.calm(
-      () => this.#undone().length === 0,
+  async idle(options: WaitOptions = {}): Promise<void> {
+    const timeoutMs = timeoutOf(options);
+    const untilMs = performance.now() + timeoutMs;
+    const isIdle = await this.#activity.waitUntilIdle(
+      () => this.#describePending().length === 0,
       () => performance.now() > untilMs,
     );
-    if (isQuiet) return;
-    const hint = this.#time === undefined ? '' : '; time stands still, pass some if they wait for it';
-    throw new TrunklineError('TIMED_OUT', `not quiet after ${deadlineMs} ms: ${this.#undone().join('; ')}${hint}`);
+    if (isIdle) return;
+    const hint =
+      this.#time === undefined ? '' : '; if this work is waiting for the virtual clock, call bus.time.advance()';
+    throw new TrunklineError(
+      'TIMED_OUT',
+      `not idle after ${timeoutMs} ms: ${this.#describePending().join('; ')}${hint}`,
+    );
   }
 
-  /** What the buses of this test have sent so far, the oldest first. */
+  /** @deprecated Use `idle`. */
+  quiet(options: WaitOptions = {}): Promise<void> {
+    return this.idle(options);
+  }
+
+  /** The messages that the buses of this test have sent so far, oldest first. */
   sent<T, In>(contract: Topic<T, In> | Queue<T, In>): readonly SentMessage<In>[];
   sent<Req, Rep, ReqIn, RepIn>(
     contract: Call<Req, Rep, ReqIn, RepIn> | StreamCall<Req, Rep, ReqIn, RepIn>,
@@ -115,15 +135,15 @@ export class TestBus {
     return this.#spies.sent(name) as readonly SentMessage<never>[];
   }
 
-  /** The dead letters of a topic or queue, of all groups that read it. */
+  /** The dead letters of a topic or queue, from all groups that consume it. */
   async deadLetters<T, In>({ name, codec }: Topic<T, In> | Queue<T, In>): Promise<readonly TestDeadLetter<T>[]> {
     const bus = this.#buses.findLast((each) => each.health().state === 'running');
     if (bus === undefined)
-      throw new TrunklineError('CLOSED', `dead letters of ${name}: no bus of this test is running`);
+      throw new TrunklineError('CLOSED', `cannot list the dead letters of ${name}: no bus of this test is running`);
     const letters: TestDeadLetter<T>[] = [];
-    for (const group of this.#ledger.groupsOf(name)) {
+    for (const group of this.#activity.groupsOf(name)) {
       for await (const letter of bus.deadLetters(group).list()) {
-        const payload = await readable(async () =>
+        const payload = await undefinedOnError(async () =>
           letter.value === null ? undefined : await codec.decode(letter.value),
         );
         letters.push({ ...letter, group, payload });
@@ -132,26 +152,26 @@ export class TestBus {
     return letters;
   }
 
-  #undone(): readonly string[] {
+  #describePending(): readonly string[] {
     const open = this.#buses.flatMap((bus) => {
       const { state, pendingRequests, openStreams } = bus.health();
       if (state === 'closed' || pendingRequests + openStreams === 0) return [];
       return [`${bus.service}: ${pendingRequests} requests and ${openStreams} streams are open`];
     });
-    return [...this.#ledger.undone(), ...open];
+    return [...this.#activity.describePending(), ...open];
   }
 
-  /** What an application of the test gets. */
-  #wiring(): Wiring {
+  /** Creates the hooks for one application of the test. */
+  #createHooks(): TestHooks {
     let open = 0;
-    const opened = (by: 1 | -1): void => void (open += by);
+    const onOpenChange = (delta: 1 | -1): void => void (open += delta);
     return {
-      options: (given) =>
-        this.#options(given, new WatchedEngine(sharedEngine(this.engine), this.#ledger, this.#chaos, opened)),
-      made: (bus) => void this.#buses.push(bus),
-      handler: (run, found) => this.#spies.handler(run, found),
-      closing: () => void this.#time?.goOnWhile(() => open > 0),
-      unserved: () => {}, // Who tests handlers starts no server.
+      mapOptions: (given) =>
+        this.#options(given, new TrackedEngine(sharedEngine(this.engine), this.#activity, this.#chaos, onOpenChange)),
+      onBusCreated: (bus) => void this.#buses.push(bus),
+      wrapHandler: (run, found) => this.#spies.handler(run, found),
+      onClosing: () => void this.#time?.advanceWhile(() => open > 0),
+      onMissingHttpServer: () => {}, // A test of handlers need not start an HTTP server.
     };
   }
 
@@ -162,7 +182,7 @@ export class TestBus {
   }
 }
 
-async function readable<T>(read: () => Promise<T>): Promise<T | undefined> {
+async function undefinedOnError<T>(read: () => Promise<T>): Promise<T | undefined> {
   try {
     return await read();
   } catch {
@@ -171,22 +191,25 @@ async function readable<T>(read: () => Promise<T>): Promise<T | undefined> {
 }
 
 /**
- * A world for the buses of one test: `override` puts an application into it.
+ * Creates a test bus. Its `override` connects an application to it.
  *
- * ```ts
+ * @example
  * const bus = await createTestBus();
  * const app = await bus.override(Test.createTestingModule({ imports: [AppModule] })).compile();
- * ```
+ * await app.init();
  */
 export async function createTestBus({ engine, seed = 1, startAt, logger }: TestBusOptions = {}): Promise<TestBus> {
   if (engine !== undefined) {
     // Jest and Vitest mark their fake timer functions with this property.
     if ('clock' in setTimeout) {
-      const remedy = 'turn fake timers off, or leave out the engine and move time with bus.time.pass()';
+      const remedy = 'turn fake timers off, or omit the engine and use bus.time.advance()';
       throw new TrunklineError('MISUSE', `createTestBus: the ${engine.name} engine needs real timers; ${remedy}`);
     }
     if (startAt === undefined) return new TestBus(engine, nodeClock, seed, logger);
-    throw new TrunklineError('MISUSE', `startAt: the engine ${engine.name} lives in real time; leave one of them out`);
+    throw new TrunklineError(
+      'MISUSE',
+      `createTestBus: startAt cannot be combined with the ${engine.name} engine, which uses real time`,
+    );
   }
   const clock = new VirtualClock(startAt?.getTime() ?? nodeClock.nowMs());
   const { memory } = await import('@trunkline/engine-memory');

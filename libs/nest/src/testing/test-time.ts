@@ -1,53 +1,61 @@
 import type { Delivery } from '@trunkline/bus';
 import type { VirtualClock } from '@trunkline/platform';
-import type { Ledger } from './ledger.js';
+import type { ActivityTracker } from './activity-tracker.js';
 
-/** Looks without an event after which a handler is taken to wait for time itself, and not for the world outside. */
-const PATIENCE_LOOKS = 150;
-/** Looks for an application to close by itself before time goes on for it. */
-const CLOSING_LOOKS = 60;
+/**
+ * After this many polls without activity, a running handler is assumed to be waiting for the clock rather than for real
+ * I/O.
+ */
+const MAX_HANDLER_POLLS = 150;
+/** The number of polls that a closing application gets before the clock is advanced for it. */
+const MAX_CLOSING_POLLS = 60;
 
-/** Time that a test moves. */
+/** The virtual time of a test. */
 export class TestTime {
-  /** Handlers that wait for time. */
+  /** The deliveries whose handlers are waiting for the clock. */
   readonly #waiting = new WeakSet<Delivery>();
 
   constructor(
     readonly clock: VirtualClock,
-    readonly ledger: Ledger,
+    readonly activity: ActivityTracker,
   ) {}
 
-  /** Milliseconds since 1970. */
+  /** The current virtual time in milliseconds since the Unix epoch. */
   nowMs(): number {
     return this.clock.nowMs();
   }
 
   /**
-   * Moves on by `ms`. Whatever falls due on the way (delayed jobs, retries, schedules, timeouts) runs at its time, and
-   * time stands still until it has run through.
+   * Advances the clock by `ms`. Delayed jobs, retries, schedules and timeouts run at the time at which they are due,
+   * and the clock waits for each of them to finish.
    */
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     await this.clock.pass(ms, () => this.#settle());
   }
 
-  /** Who closes waits for deadlines that would never come. */
-  async goOnWhile(isClosing: () => boolean): Promise<void> {
+  /** @deprecated Use `advance`. */
+  pass(ms: number): Promise<void> {
+    return this.advance(ms);
+  }
+
+  /** Advances the clock while an application closes, because its shutdown deadlines would otherwise never expire. */
+  async advanceWhile(isClosing: () => boolean): Promise<void> {
     while (isClosing()) {
-      await this.ledger.calm(
+      await this.activity.waitUntilIdle(
         () => !isClosing(),
-        (looks) => looks >= CLOSING_LOOKS,
+        (polls) => polls >= MAX_CLOSING_POLLS,
       );
-      const leftMs = this.clock.untilNextMs;
-      if (isClosing() && leftMs !== undefined) this.clock.advance(leftMs);
+      const untilNextMs = this.clock.untilNextMs;
+      if (isClosing() && untilNextMs !== undefined) this.clock.advance(untilNextMs);
     }
   }
 
   async #settle(): Promise<void> {
-    const working = (): readonly Delivery[] => this.ledger.working().filter((each) => !this.#waiting.has(each));
-    const isThrough = await this.ledger.calm(
-      () => working().length === 0,
-      (looks) => looks >= PATIENCE_LOOKS,
+    const running = (): readonly Delivery[] => this.activity.running().filter((each) => !this.#waiting.has(each));
+    const isSettled = await this.activity.waitUntilIdle(
+      () => running().length === 0,
+      (polls) => polls >= MAX_HANDLER_POLLS,
     );
-    if (!isThrough) for (const delivery of working()) this.#waiting.add(delivery);
+    if (!isSettled) for (const delivery of running()) this.#waiting.add(delivery);
   }
 }

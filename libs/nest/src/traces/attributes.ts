@@ -1,7 +1,10 @@
 import type { Attributes } from '@opentelemetry/api';
 import type { Delivery, HandlerKind, Message, SendKind } from '@trunkline/bus';
 
-/** Names of OpenTelemetry's semantic conventions for messaging, 1.45; those of `trunkline.` are our own. */
+/**
+ * Attribute names from OpenTelemetry's semantic conventions for messaging (1.45). Those that start with `trunkline.`
+ * are custom.
+ */
 export const ATTRIBUTE = {
   system: 'messaging.system.name',
   destination: 'messaging.destination.name',
@@ -14,13 +17,13 @@ export const ATTRIBUTE = {
   batchSize: 'messaging.batch.message_count',
   kafkaOffset: 'kafka.offset',
   errorType: 'error.type',
-  /** Which attempt of a message this is; missing for the first. */
+  /** The delivery attempt. It is omitted for the first one. */
   attempt: 'trunkline.attempt',
-  /** After how many milliseconds it comes again. */
+  /** The delay before the message is redelivered. */
   retryAfterMs: 'trunkline.retry_after_ms',
 } as const;
 
-/** What each verb is called in span names. */
+/** The operation name in a span for each kind of send and handler. */
 export const OPERATIONS: Readonly<Record<SendKind | HandlerKind, string>> = {
   publish: 'publish',
   enqueue: 'enqueue',
@@ -34,13 +37,13 @@ export const OPERATIONS: Readonly<Record<SendKind | HandlerKind, string>> = {
   respondUpload: 'respond',
 };
 
-/** `messaging.system.name` of an engine: the embedded one speaks Kafka's protocol. */
+/** The `messaging.system.name` of an engine. The embedded engine uses the Kafka protocol. */
 export function systemOf(engine: string): string {
   return engine === 'embedded' ? 'kafka' : engine;
 }
 
-/** Where a message lies, and which attempt this is. */
-export function placeOf(system: string, { partition, offset, attempt }: Delivery | Message): Attributes {
+/** The attributes for a message's partition, offset and attempt. */
+export function positionAttributes(system: string, { partition, offset, attempt }: Delivery | Message): Attributes {
   return {
     [ATTRIBUTE.partition]: String(partition),
     ...(system === 'kafka' && { [ATTRIBUTE.kafkaOffset]: offset }),

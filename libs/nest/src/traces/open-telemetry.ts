@@ -1,35 +1,35 @@
 import { createRequire } from 'node:module';
 import { explainMissingPeer } from '@trunkline/kernel';
 
-/** Where every 1.x copy of the API keeps what an SDK has registered. */
+/** The global under which every 1.x copy of the API stores the registered SDK. */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 
-/** OpenTelemetry's API, as the application has it. */
+/** The application's OpenTelemetry API. */
 export type OpenTelemetry = typeof import('@opentelemetry/api');
 
 /**
- * The application's copy of `@opentelemetry/api`; undefined when it is not installed, or when no SDK has registered itself
- * and nobody says that one will: then traces cost nothing.
+ * Returns the application's copy of `@opentelemetry/api`. Returns undefined if it is not installed, or if no SDK is
+ * registered and the `traces` option is not `true`; tracing then has no cost.
  */
-export function openTelemetry(isWanted: boolean | undefined): OpenTelemetry | undefined {
-  if (isWanted === false) return undefined;
+export function openTelemetry(option: boolean | undefined): OpenTelemetry | undefined {
+  if (option === false) return undefined;
   // Other packages install the API too; without an SDK there is no need to load it.
-  if (isWanted === undefined && !(REGISTRY in globalThis)) return undefined;
+  if (option === undefined && !(REGISTRY in globalThis)) return undefined;
   let api: OpenTelemetry;
   try {
     api = createRequire(import.meta.url)('@opentelemetry/api');
   } catch (reason) {
-    if (isWanted === true) throw explainMissingPeer('@opentelemetry/api', 'The option "traces: true"', reason);
+    if (option === true) throw explainMissingPeer('@opentelemetry/api', 'The option "traces: true"', reason);
     return undefined;
   }
-  return isWanted === true || hasSdk(api) ? api : undefined;
+  return option === true || hasSdk(api) ? api : undefined;
 }
 
 function hasSdk(api: OpenTelemetry): boolean {
   const provider = api.trace.getTracerProvider();
-  // Before an SDK is there the API answers with a provider that has nobody to pass its calls to.
+  // Until an SDK is registered, the API returns a proxy provider that has no delegate.
   return !(provider instanceof api.ProxyTracerProvider) || provider.getDelegateTracer(TRACER) !== undefined;
 }
 
-/** The name of our tracer: the instrumentation scope of every span. */
+/** The tracer's name, which is the instrumentation scope of every span. */
 export const TRACER = '@trunkline/nest';

@@ -1,30 +1,30 @@
 import type { Delivery, MessageHeaders, OutgoingMessage } from '@trunkline/bus';
 import { utf8 } from '@trunkline/kernel';
 
-/** A message in the form that Nest's Kafka transport gives to parsers, deserializers and contexts: that of kafkajs. */
+/** A message in the kafkajs format, which Nest's Kafka transport passes to parsers, deserializers and contexts. */
 export interface KafkaRecord {
   readonly topic: string;
   readonly partition: number;
   readonly key: Buffer | null;
   readonly value: Buffer | null;
-  /** Milliseconds since 1970, in digits. */
+  /** Milliseconds since the Unix epoch, as a decimal string. */
   readonly timestamp: string;
   readonly offset: string;
   readonly attributes: number;
   readonly headers: Record<string, Buffer>;
 }
 
-/** What serializers make of a payload. */
+/** The output of a serializer. */
 export interface KafkaPacket {
   readonly key?: unknown;
   readonly value?: unknown;
   readonly headers?: Readonly<Record<string, unknown>>;
 }
 
-type Place = Pick<Delivery, 'channel' | 'partition' | 'offset' | 'timestampMs' | 'headers'>;
+type Received = Pick<Delivery, 'channel' | 'partition' | 'offset' | 'timestampMs' | 'headers'>;
 
-export function recordOf(received: Place, key: Uint8Array | null, value: Uint8Array | null): KafkaRecord {
-  // No prototype: a header may have any name.
+export function recordOf(received: Received, key: Uint8Array | null, value: Uint8Array | null): KafkaRecord {
+  // The object has no prototype, because a header can have any name.
   const headers = Object.create(null) as Record<string, Buffer>;
   for (const [name, bytes] of received.headers) headers[name] = buffer(bytes);
   return {
@@ -39,19 +39,23 @@ export function recordOf(received: Place, key: Uint8Array | null, value: Uint8Ar
   };
 }
 
-/** `own`: headers of the transport, over those of the packet. */
-export function outgoing(channel: string, packet: KafkaPacket, own: MessageHeaders = new Map()): OutgoingMessage {
+/** Builds the engine's message. `transportHeaders` take precedence over the packet's headers. */
+export function outgoing(
+  channel: string,
+  packet: KafkaPacket,
+  transportHeaders: MessageHeaders = new Map(),
+): OutgoingMessage {
   const headers = new Map<string, Uint8Array>();
   for (const [name, value] of Object.entries(packet.headers ?? {})) {
     const bytes = bytesOf(value);
     if (bytes !== null) headers.set(name, bytes);
   }
-  for (const [name, value] of own) headers.set(name, value);
+  for (const [name, value] of transportHeaders) headers.set(name, value);
   const key = bytesOf(packet.key);
   return { channel, value: bytesOf(packet.value), headers, ...(key !== null && { key }) };
 }
 
-/** Null for what is not there. What a serializer left as an object is JSON. */
+/** Returns null for a missing value. An object that the serializer left unserialized is encoded as JSON. */
 function bytesOf(value: unknown): Uint8Array | null {
   if (value === undefined || value === null) return null;
   if (value instanceof Uint8Array) return value;

@@ -1,14 +1,14 @@
 import type { Delivery, Engine, Subscription } from '@trunkline/bus';
 
-/** Partitions of the channel if it is made now; processes share them when there are more. */
+/** The partition count of a new reply channel. If there are more clients, they share partitions. */
 const PARTITIONS = 16;
 const RETENTION_MS = 600_000;
-const FRAMES_AT_ONCE = 1_000;
+const CONCURRENCY = 1_000;
 
 /**
- * Where the answers to a client come: one partition of `<service>.replies`, read from now on and in no group, so that
- * clients may come and go without a rebalance. Nest's transport needs a topic `<pattern>.reply` for each pattern, with a
- * partition for each client.
+ * Receives a client's responses from one partition of `<service>.replies`. It reads from the latest offset and joins no
+ * group, so clients can start and stop without a rebalance. Nest's transport instead needs a topic `<pattern>.reply`
+ * for each pattern, with one partition per client.
  */
 export class ReplyInbox {
   readonly channel: string;
@@ -18,12 +18,12 @@ export class ReplyInbox {
     service: string,
     public partition: number,
     readonly engine: Engine,
-    readonly receive: (answer: Delivery) => Promise<void>,
+    readonly receive: (response: Delivery) => Promise<void>,
   ) {
     this.channel = `${service}.replies`;
   }
 
-  /** Answers are received once it resolves. A failure is not kept: the next request tries again. */
+  /** Responses are received once this resolves. A failure is not cached, so the next request tries again. */
   async open(): Promise<void> {
     this.#opening ??= this.#open();
     try {
@@ -49,7 +49,7 @@ export class ReplyInbox {
         channels: [channel],
         mode: { kind: 'broadcast', partition: this.partition },
         order: 'partition',
-        concurrency: FRAMES_AT_ONCE,
+        concurrency: CONCURRENCY,
         from: 'latest',
       },
       this.receive,
@@ -57,7 +57,7 @@ export class ReplyInbox {
   }
 }
 
-/** A partition for one more client. */
-export function anyPartition(random: { below(limit: number): number }): number {
+/** Picks a partition for a new client. */
+export function randomPartition(random: { below(limit: number): number }): number {
   return random.below(PARTITIONS);
 }

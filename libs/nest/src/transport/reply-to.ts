@@ -2,12 +2,12 @@ import { KafkaHeaders } from '@nestjs/microservices';
 import type { MessageHeaders } from '@trunkline/bus';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 
-/** Where a caller waits for its answer. */
+/** The address at which a caller waits for its response. */
 export interface ReplyTo {
   readonly channel: string;
-  /** Missing: the caller reads them all. */
+  /** Undefined if the caller reads all partitions. */
   readonly partition?: number;
-  /** As it came: Spring's are 16 bytes that are no text. */
+  /** The raw bytes of the header. Spring's ids are 16 binary bytes. */
   readonly correlationId: Uint8Array;
 }
 
@@ -16,9 +16,9 @@ const INT32_BYTES = 4;
 const CORRELATION_BYTES_MAX = 1_024;
 
 /**
- * Reads the reply headers of Nest's Kafka transport, whose partition is digits, and of Spring's, whose partition is an
- * int32. Undefined when nobody waits for an answer, or none could reach him. Untrusted: a name that begins with `__`, as
- * the broker's own topics do, is no address.
+ * Reads the reply headers of Nest's Kafka transport, which writes the partition as digits, and of Spring, which writes
+ * an int32. Returns undefined if the message has no usable reply address. The headers are untrusted, so a topic that
+ * starts with `__`, like the broker's internal topics, is not accepted.
  */
 export function replyToOf(headers: MessageHeaders): ReplyTo | undefined {
   const correlationId = headers.get(KafkaHeaders.CORRELATION_ID);
@@ -31,22 +31,22 @@ export function replyToOf(headers: MessageHeaders): ReplyTo | undefined {
   return partition === undefined ? { channel, correlationId } : { channel, partition, correlationId };
 }
 
-function partitionOf(said: Uint8Array | undefined): number | undefined {
-  if (said === undefined) return undefined;
-  const text = fromUtf8(said);
+function partitionOf(header: Uint8Array | undefined): number | undefined {
+  if (header === undefined) return undefined;
+  const text = fromUtf8(header);
   const number = /^\d{1,7}$/.test(text)
     ? Number(text)
-    : said.byteLength === INT32_BYTES
-      ? new DataView(said.buffer, said.byteOffset).getInt32(0)
+    : header.byteLength === INT32_BYTES
+      ? new DataView(header.buffer, header.byteOffset).getInt32(0)
       : -1;
   return number >= 0 && number <= PARTITION_MAX ? number : undefined;
 }
 
-/** How a caller writes the partition: `text` is read by Nest and by us, `int32` by Spring and by us. */
-export type PartitionForm = 'text' | 'int32';
+/** The encoding of the reply partition. Nest reads `text`, Spring reads `int32`, and Trunkline reads both. */
+export type PartitionEncoding = 'text' | 'int32';
 
-export function partitionBytes(partition: number, form: PartitionForm): Uint8Array {
-  if (form === 'text') return utf8(String(partition));
+export function partitionBytes(partition: number, encoding: PartitionEncoding): Uint8Array {
+  if (encoding === 'text') return utf8(String(partition));
   const bytes = new Uint8Array(INT32_BYTES);
   new DataView(bytes.buffer).setInt32(0, partition);
   return bytes;

@@ -3,8 +3,8 @@ import { BaseRpcExceptionFilter, KafkaRetriableException, RpcException } from '@
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
 import { Reject, RetryLater } from '@trunkline/bus';
 import { Observable, isObservable, of, throwError } from 'rxjs';
-import type { FilterChain } from '../nest-internals.js';
-import { filtersOfOutcomes, isTranslation, withFilters } from '../outcome-filters.js';
+import type { FilterChain } from '../pipeline/nest-internals.js';
+import { filtersOfOutcomes, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
 import { TrunklineContext } from './trunkline-context.js';
 
 type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: never[]) => Observable<unknown>;

@@ -1,32 +1,35 @@
 import type { Deserializer, Serializer, Transport } from '@nestjs/microservices';
 import type { DeliveryOrder } from '@trunkline/bus';
-import type { TrunklineModuleOptions } from '../module-options.js';
+import type { TrunklineModuleOptions } from '../module/module-options.js';
 
-/** What client and server take as Nest's Kafka transport does. */
+/** Options that the client and the server share with Nest's Kafka transport. */
 export interface PacketOptions {
-  /** Makes `{ key, value, headers }` of a payload. Missing: Nest's `KafkaRequestSerializer`. */
+  /** Converts a payload to `{ key, value, headers }`. Default: Nest's `KafkaRequestSerializer`. */
   readonly serializer?: Serializer;
-  /** Makes a packet of a message as kafkajs has it. Missing: Nest's own for Kafka. */
+  /** Converts a message in the kafkajs format to a packet. Default: Nest's deserializer for Kafka. */
   readonly deserializer?: Deserializer;
-  /** `keepBinary`: payloads stay Buffers; else JSON objects and arrays are parsed, and all else is text. */
+  /**
+   * With `keepBinary`, payloads stay Buffers. Otherwise JSON objects and arrays are parsed, and anything else is a
+   * string.
+   */
   readonly parser?: { readonly keepBinary?: boolean };
 }
 
-/** What `new TrunklineServer` takes: what `TrunklineModule.forRoot` does, and how its handlers run. */
+/** Options for a `TrunklineServer`: those of `TrunklineModule.forRoot`, and settings for its handlers. */
 export interface TrunklineServerOptions
   extends Omit<TrunklineModuleOptions, 'name' | 'handlers' | 'asyncApi'>, PacketOptions {
-  /** Handlers of a pattern that run at once. Missing: `limits.concurrency`. */
+  /** The number of messages of one pattern that are handled concurrently. Default: `limits.concurrency`. */
   readonly concurrency?: number;
-  /** Missing: `key`. Nest's Kafka transport has `partition`. */
+  /** Default: `key`. Nest's Kafka transport behaves like `partition`. */
   readonly order?: DeliveryOrder;
   /**
-   * Where a service begins that never read a pattern's topic. Missing: `earliest` for events, so that none is lost;
-   * `latest` for requests, whose old callers are gone.
+   * Where a new group starts reading a pattern's topic. Default: `earliest` for events, so that none is lost, and
+   * `latest` for requests, because the callers of old ones have stopped waiting.
    */
   readonly from?: 'earliest' | 'latest';
   /**
-   * Which handlers it takes: those that name this transport, and those that name none. Missing: `Transport.KAFKA`, so that
-   * `@EventPattern('x', Transport.KAFKA)` stays as it is.
+   * The server binds the handlers that name this transport or none. Default: `Transport.KAFKA`, so that
+   * `@EventPattern('x', Transport.KAFKA)` works unchanged.
    */
   readonly transportId?: Transport | symbol;
 }

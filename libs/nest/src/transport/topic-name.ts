@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 
-/** What the name of a Kafka topic is made of. */
+/** A valid Kafka topic name. */
 const TOPIC_NAME = /^(?!\.{1,2}$)[a-zA-Z0-9._-]{1,200}$/;
 const SLUG_LENGTH_MAX = 100;
 const HASH_LENGTH = 8;
 
 /**
- * The topic of a pattern's route. A route that may be a topic's name is one, as with Nest's Kafka transport. That one hands
- * others to the broker as they are, which refuses them (`{"cmd":"sum"}`); here they get a name that can be read, and
- * a hash behind it that keeps two of them apart: `cmd-sum-c5a3c4c8`.
+ * Returns the topic of a pattern's route. A route that is a valid topic name is used unchanged, as in Nest's Kafka
+ * transport. That transport also passes other routes (`{"cmd":"sum"}`) to the broker, which rejects them. Here they
+ * become a readable slug followed by a hash that keeps them distinct, such as `cmd-sum-c5a3c4c8`.
  */
 export function topicOf(route: string): string {
   if (TOPIC_NAME.test(route)) return route;

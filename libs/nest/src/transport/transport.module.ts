@@ -1,5 +1,5 @@
 import { Module } from '@nestjs/common';
-import { TrunklineConsumersModule } from '../lifecycle-modules.js';
+import { TrunklineConsumersModule } from '../lifecycle/lifecycle-modules.js';
 
 /**
  * Makes every `TrunklineServer` of the application start consuming after the bootstrap hooks and stop before the destroy

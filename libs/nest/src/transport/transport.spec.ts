@@ -23,7 +23,7 @@ import { TrunklineClient, TrunklineContext, TrunklineServer, type TrunklineServe
 
 const seen: unknown[] = [];
 
-/** What a Nest team has already: nothing here knows of Trunkline but the last context. */
+/** An ordinary Nest controller. Only the context of the last handler is specific to Trunkline. */
 @Controller()
 class Orders {
   failures = 0;
@@ -58,8 +58,8 @@ class Orders {
     return of('a', null);
   }
 
-  @MessagePattern('refused')
-  refused(): never {
+  @MessagePattern('rejected')
+  rejected(): never {
     throw new RpcException({ code: 'NO_STOCK', message: 'sold out' });
   }
 
@@ -104,8 +104,8 @@ async function start(options: Partial<TrunklineServerOptions> = {}, timeoutMs = 
   const registered = { name: 'ORDERS', customClass: TrunklineClient, options: { service: 'shop', engine, timeoutMs } };
   @Module({ imports: [ClientsModule.register([registered])], controllers: [Orders], providers: [Shop] })
   class App {}
-  const made = await Test.createTestingModule({ imports: [App] }).compile();
-  app = made.createNestApplication(new FastifyAdapter());
+  const module = await Test.createTestingModule({ imports: [App] }).compile();
+  app = module.createNestApplication(new FastifyAdapter());
   server = new TrunklineServer({ service: 'orders', engine, retry: { attempts: 3, backoff: fixed(1) }, ...options });
   app.connectMicroservice({ strategy: server });
   await app.startAllMicroservices();
@@ -118,36 +118,36 @@ beforeEach(() => {
 });
 afterEach(() => app.close());
 
-describe('controllers and clients of Nest, unchanged', () => {
+describe('unchanged Nest controllers and clients', () => {
   beforeEach(() => start());
   const all = (pattern: unknown, data: unknown = ''): Promise<unknown[]> =>
     lastValueFrom(shop.send<unknown>(pattern, data).pipe(toArray()));
 
-  it('ask and answer, with patterns of any form', async () => {
-    expect(await all('sum', [1, 2, 3])).toEqual(['6']); // Numbers are text, as through Nest's Kafka transport.
+  it('exchange requests and responses with patterns of any form', async () => {
+    expect(await all('sum', [1, 2, 3])).toEqual(['6']); // Numbers arrive as strings, as with Nest's Kafka transport.
     expect(await all({ who: 'all', cmd: 'greet' }, 'Ada')).toEqual([{ greeting: 'hello Ada' }]);
   });
 
-  it('get every value of an observable, and its end without one more', async () => {
+  it('receive every value of an observable, and no extra value at its end', async () => {
     expect(await all('count', 4)).toEqual(['1', '2', '3', '4']);
     expect(await all('ticks')).toEqual(['0', '1', '2']);
     expect(await all('nothing')).toEqual([]);
     expect(await all('null')).toEqual(['a', null]);
   });
 
-  it('get errors as Nest makes them', async () => {
-    await expect(all('refused')).rejects.toEqual({ code: 'NO_STOCK', message: 'sold out' });
+  it("receive errors in Nest's format", async () => {
+    await expect(all('rejected')).rejects.toEqual({ code: 'NO_STOCK', message: 'sold out' });
     await expect(all('broken')).rejects.toEqual({ status: 'error', message: 'Internal server error' });
     expect(await all('third-time')).toEqual(['after 3']);
   });
 
-  it('hand over events with their context, and headers', async () => {
+  it('deliver events with their context and headers', async () => {
     await lastValueFrom(shop.emit('placed', { key: 'k', value: { id: 7 }, headers: { tenant: 'acme' } }));
-    await until('the event came', () => seen.length === 1);
+    await until('the event arrived', () => seen.length === 1);
     expect(seen).toEqual([[7, 'placed', true, 'acme']]);
   });
 
-  it('try a failed event again, then put it to the dead letters; Reject does so at once', async () => {
+  it('retry a failed event and then dead-letter it, and dead-letter a Reject immediately', async () => {
     shop.emit('fails', 'text');
     await until('three attempts', () => server.health().lanes.some(({ deadLettered }) => deadLettered === 1));
     shop.emit('fails', 'reject');

@@ -15,51 +15,56 @@ import { type Clock, type Random, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type Observable, from } from 'rxjs';
 import { misuse } from '../errors.js';
-import { sharedEngine } from '../shared-engine.js';
+import { sharedEngine } from '../module/shared-engine.js';
 import { type KafkaPacket, outgoing, recordOf } from './packets.js';
-import { ReplyInbox, anyPartition } from './reply-inbox.js';
-import { type PartitionForm, partitionBytes } from './reply-to.js';
+import { ReplyInbox, randomPartition } from './reply-inbox.js';
+import { type PartitionEncoding, partitionBytes } from './reply-to.js';
 import type { PacketOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 
-/** What a `TrunklineClient` takes. */
+/** Options for a {@link TrunklineClient}. */
 export interface TrunklineClientOptions extends PacketOptions {
-  /** The service that asks: its answers come in `<service>.replies`. */
+  /** The name of the calling service. Its responses arrive on `<service>.replies`. */
   readonly service: string;
-  /** May be the one of the module, of a `TrunklineServer` or of other clients, too. */
+  /** The engine can be shared with the module, a `TrunklineServer` and other clients. */
   readonly engine: Engine;
-  /** The longest silence of a responder, before its first answer and between two. Default 30,000. */
+  /** How long to wait for the first response, and between two responses. Default: 30,000. */
   readonly timeoutMs?: number;
-  /** How `kafka_replyPartition` is written. `text` (default): for responders of Nest and ours; `int32`: of Spring and ours. */
-  readonly replyPartition?: PartitionForm;
+  /**
+   * The encoding of `kafka_replyPartition`: `text` (default) for Nest responders, `int32` for Spring. Trunkline reads
+   * both.
+   */
+  readonly replyPartition?: PartitionEncoding;
   readonly limits?: LimitOptions;
-  /** Missing: Node's. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
   readonly random?: Random;
 }
 
 const TIMEOUT_MS = 30_000;
 
-/** A request that waits for answers. */
+/** A request that is waiting for responses. */
 interface Pending {
   readonly callback: (packet: WritePacket) => void;
   timer: { cancel(): void };
 }
 
 /**
- * Nest's `ClientProxy` over any engine of the bus:
- * `ClientsModule.register([{ name: 'BILLING', customClass: TrunklineClient, options: { service: 'shop', engine } }])`.
+ * A Nest `ClientProxy` for any engine of the bus.
  *
- * `emit` resolves when the engine is answerable for the event. `send` asks whoever has the pattern, be it a
- * `TrunklineServer` or Nest's Kafka transport on the same broker, and fails with `TIMED_OUT` after a silence of `timeoutMs`.
+ * `emit` resolves when the engine has stored the event. `send` reaches a `TrunklineServer` or Nest's Kafka transport on
+ * the same broker, and fails with `TIMED_OUT` after `timeoutMs` without a response.
+ *
+ * @example
+ * ClientsModule.register([{ name: 'BILLING', customClass: TrunklineClient, options: { service: 'shop', engine } }]);
  */
 export class TrunklineClient extends ClientProxy {
   readonly #options: TrunklineClientOptions;
   readonly #engine: Engine;
   readonly #clock: Clock;
   readonly #limits: Limits;
-  readonly #outbox: Outbox;
+  readonly #batcher: Outbox;
   readonly #inbox: ReplyInbox;
   readonly #parser: KafkaParser;
   readonly #pending = new Map<string, Pending>();
@@ -68,20 +73,21 @@ export class TrunklineClient extends ClientProxy {
   constructor(options: TrunklineClientOptions) {
     super();
     const { service, engine, limits, parser, clock = nodeClock, random = nodeRandom, timeoutMs = TIMEOUT_MS } = options;
-    if (!/^[a-zA-Z0-9._-]{1,100}$/.test(service)) throw misuse(`service "${service}": 1 to 100 of a-z A-Z 0-9 . _ -`);
-    if (!(timeoutMs >= 1)) throw misuse(`timeoutMs is ${timeoutMs}; give 1 or more`);
+    if (!/^[a-zA-Z0-9._-]{1,100}$/.test(service))
+      throw misuse(`service must be 1 to 100 characters from a-z A-Z 0-9 . _ -, got "${service}"`);
+    if (!(timeoutMs >= 1)) throw misuse(`timeoutMs must be at least 1, got ${timeoutMs}`);
     this.#options = options;
     this.#engine = sharedEngine(engine);
     this.#clock = clock;
     this.#limits = limitsOf(limits, engine);
-    this.#outbox = new Outbox(engine, this.#limits);
-    this.#inbox = new ReplyInbox(service, anyPartition(random), engine, (answer) => this.#receive(answer));
+    this.#batcher = new Outbox(engine, this.#limits);
+    this.#inbox = new ReplyInbox(service, randomPartition(random), engine, (response) => this.#receive(response));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaResponseDeserializer();
   }
 
-  /** Rejects when the engine is out of reach; the next call tries again. */
+  /** Rejects if the engine is unreachable. The next call tries again. */
   async connect(): Promise<Engine> {
     this.#connecting ??= this.#engine.start().then(() => {
       this._status$.next('connected');
@@ -95,33 +101,33 @@ export class TrunklineClient extends ClientProxy {
     }
   }
 
-  /** Requests that wait fail with `CLOSED`; what was emitted is sent. */
+  /** Fails pending requests with `CLOSED`, and waits until emitted events have been sent. */
   async close(): Promise<void> {
     for (const id of this.#pending.keys()) {
-      this.#settle(id, { err: new TrunklineError('CLOSED', 'the client was closed before the answer came') });
+      this.#settle(id, { err: new TrunklineError('CLOSED', 'the client was closed before the response arrived') });
     }
     if (this.#connecting === undefined) return;
     await this.#connecting.catch(() => {});
     this.#connecting = undefined;
     await this.#inbox.close();
-    await this.#outbox.idle();
+    await this.#batcher.idle();
     await this.#engine.close();
     this._status$.next('disconnected');
   }
 
-  /** Nothing has to be told before: it is here for code that was written for Nest's Kafka client. */
+  /** Does nothing. It exists for code that was written for Nest's Kafka client. */
   subscribeToResponseOf(_pattern: unknown): void {}
 
-  /** Several events at once, as Nest's Kafka client takes them. */
+  /** Emits several events, like the method of Nest's Kafka client. */
   emitBatch<T = unknown>(pattern: unknown, { messages }: { readonly messages: readonly T[] }): Observable<void> {
     const sent = this.connect().then(async () => {
       await Promise.all(messages.map((data) => this.dispatchEvent(this.createPacket(pattern, data))));
     });
-    sent.catch(() => {}); // Whoever subscribes is told; nobody has to.
+    sent.catch(() => {}); // A subscriber receives the error, but subscribing is optional.
     return from(sent);
   }
 
-  /** The engine. */
+  /** Returns the engine. */
   unwrap<T = Engine>(): T {
     return this.#engine as T;
   }
@@ -134,16 +140,16 @@ export class TrunklineClient extends ClientProxy {
   protected publish(partial: ReadPacket, callback: (packet: WritePacket) => void): () => void {
     const { id, ...packet } = this.assignPacketId(partial);
     if (this.#pending.size >= this.#limits.requestsPendingMax) {
-      const text = `${this.#pending.size} requests wait for answers (limits.requestsPendingMax); await earlier ones first`;
+      const text = `${this.#pending.size} requests are waiting for responses (limits.maxPendingRequests); await earlier ones first`;
       callback({ err: new TrunklineError('OVERLOADED', text) });
       return () => {};
     }
     this.#pending.set(id, { callback, timer: this.#timer(id, packet.pattern) });
-    this.#ask(id, packet).catch((err: unknown) => this.#settle(id, { err }));
+    this.#request(id, packet).catch((err: unknown) => this.#settle(id, { err }));
     return () => this.#forget(id);
   }
 
-  async #ask(id: string, packet: ReadPacket): Promise<void> {
+  async #request(id: string, packet: ReadPacket): Promise<void> {
     await this.#inbox.open();
     const { timeoutMs = TIMEOUT_MS, replyPartition = 'text' } = this.#options;
     const headers = new Map([
@@ -155,13 +161,18 @@ export class TrunklineClient extends ClientProxy {
     if (this.#pending.has(id)) await this.#send(packet, headers);
   }
 
-  async #send({ pattern, data, metadata }: ReadPacket, own: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  async #send(
+    { pattern, data, metadata }: ReadPacket,
+    transportHeaders: ReadonlyMap<string, Uint8Array>,
+  ): Promise<void> {
     const route = this.normalizePattern(pattern as string);
     const channel = topicOf(route);
-    StartupGate.beforeSend(channel, own.has(KafkaHeaders.REPLY_TOPIC));
+    StartupGate.beforeSend(channel, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
     await this.#engine.ensure([{ channel }]);
     const packet = (await this.serializer.serialize(data as never, { pattern: route })) as KafkaPacket;
-    await this.#outbox.send(outgoing(channel, { ...packet, headers: { ...metadata, ...packet.headers } }, own));
+    await this.#batcher.send(
+      outgoing(channel, { ...packet, headers: { ...metadata, ...packet.headers } }, transportHeaders),
+    );
   }
 
   async #receive(delivery: Delivery): Promise<void> {
@@ -183,12 +194,12 @@ export class TrunklineClient extends ClientProxy {
   #timer(id: string, pattern: unknown): { cancel(): void } {
     const { timeoutMs = TIMEOUT_MS } = this.#options;
     return this.#clock.after(timeoutMs, () => {
-      const text = `${JSON.stringify(pattern)}: no answer within ${timeoutMs} ms (timeoutMs)`;
+      const text = `${JSON.stringify(pattern)}: no response within ${timeoutMs} ms (timeoutMs)`;
       this.#settle(id, { err: new TrunklineError('TIMED_OUT', text) });
     });
   }
 
-  /** The last thing that a request hears. */
+  /** Ends a request with its final packet. */
   #settle(id: string, packet: WritePacket): void {
     const pending = this.#pending.get(id);
     this.#forget(id);

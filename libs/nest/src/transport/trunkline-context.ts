@@ -2,40 +2,43 @@ import { KafkaContext } from '@nestjs/microservices';
 import { type Message, TrunklineError } from '@trunkline/bus';
 
 /**
- * What `@Ctx()` gives to a handler: topic, partition and message as Nest's `KafkaContext` does, which it is a kind of, so
- * that handlers that ask for one stay as they are; and the message as the bus has it, with its attempt and its signal.
+ * The value of `@Ctx()` in a transport handler. It extends Nest's `KafkaContext`, so existing handlers work unchanged,
+ * and adds the bus's `message` with its attempt and abort signal.
  */
 export class TrunklineContext extends KafkaContext {
-  /** `record`: the message as the parser left it. */
+  /** `record` is the output of Nest's `KafkaParser`. */
   constructor(
     record: ReturnType<KafkaContext['getMessage']>,
     readonly message: Message,
   ) {
-    // Consumer and producer are kafkajs' own; there are none here, and asking for them says so.
-    super([record, message.partition, message.channel, undefined, resting, undefined] as unknown as ContextArgs);
+    // There is no kafkajs consumer or producer, and their getters throw.
+    super([record, message.partition, message.channel, undefined, heartbeat, undefined] as unknown as ContextArgs);
   }
 
-  /** Headers as the parser made them: texts, and objects where a header holds JSON. */
+  /** The parsed headers: strings, or objects for headers that contain JSON. */
   getHeaders(): NonNullable<ReturnType<KafkaContext['getMessage']>['headers']> {
     return this.getMessage().headers ?? {};
   }
 
-  /** Throws `UNSUPPORTED`: a message is acknowledged when its handler is through. */
+  /** Throws `UNSUPPORTED`. A message is acknowledged when its handler finishes. */
   override getConsumer(): never {
-    throw absent('consumer', 'a message is acknowledged when its handler is through; there are no offsets to commit');
+    throw unsupported(
+      'consumer',
+      'a message is acknowledged when its handler finishes, so there are no offsets to commit',
+    );
   }
 
   /** Throws `UNSUPPORTED`. */
   override getProducer(): never {
-    throw absent('producer', 'send with a ClientProxy, or with the Bus');
+    throw unsupported('producer', 'send with a ClientProxy, or with the Bus');
   }
 }
 
 type ContextArgs = ConstructorParameters<typeof KafkaContext>[0];
 
-/** The engine keeps its membership by itself, however long a handler takes. */
-const resting = (): Promise<void> => Promise.resolve();
+/** The engine sends heartbeats by itself, however long a handler takes. */
+const heartbeat = (): Promise<void> => Promise.resolve();
 
-function absent(what: string, instead: string): TrunklineError {
-  return new TrunklineError('UNSUPPORTED', `TrunklineContext has no ${what} of kafkajs: ${instead}`);
+function unsupported(what: string, instead: string): TrunklineError {
+  return new TrunklineError('UNSUPPORTED', `TrunklineContext has no kafkajs ${what}: ${instead}`);
 }

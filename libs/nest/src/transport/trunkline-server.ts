@@ -27,8 +27,8 @@ import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type Observable, lastValueFrom } from 'rxjs';
 import { misuse } from '../errors.js';
-import { makeBus } from '../trunkline.module.js';
-import { type Answer, Answers, asError } from './answers.js';
+import { createBus } from '../module/create-bus.js';
+import { type RpcResponse, ResponseSender, asError } from './response-sender.js';
 import { type KafkaPacket, outgoing, recordOf } from './packets.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
 import { markAsEvent, preserveRpcOutcomes } from './rpc-outcomes.js';
@@ -37,46 +37,52 @@ import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 import { TrunklineContext } from './trunkline-context.js';
 
-/** How long running handlers may take to finish when the server closes, ms, when the options do not say. */
-const DRAIN_MS = 10_000;
+/** The default of `drainMs`. */
+const DEFAULT_DRAIN_MS = 10_000;
 
 /**
- * Runs `@MessagePattern` and `@EventPattern` controllers over any engine of the bus:
- * `app.connectMicroservice({ strategy: new TrunklineServer({ service: 'billing', engine: kafka({ brokers }) }) })`.
+ * Runs `@MessagePattern` and `@EventPattern` controllers on any engine of the bus.
  *
- * Patterns, packets, headers and errors are those of Nest's Kafka transport, so that both may share a broker. Each pattern
- * is a lane of its own, in the group `<topic>.<service>`. An event is acknowledged when its handler is through; one that
- * throws is tried again by the retry policy, then dead-lettered. A request is acknowledged when its answers are written.
+ * Patterns, packets, headers and errors are those of Nest's Kafka transport, so both can share a broker. Each pattern
+ * has its own subscription, in the group `<topic>.<service>`. An event is acknowledged when its handler finishes; if
+ * the handler throws, it is retried according to the retry policy and then dead-lettered. A request is acknowledged
+ * when its responses have been written.
+ *
+ * @example
+ * app.connectMicroservice({ strategy: new TrunklineServer({ service: 'billing', engine: kafka({ brokers }) }) });
  */
 export class TrunklineServer
   extends Server<Record<string, () => void>, 'connected' | 'disconnected'>
   implements CustomTransportStrategy
 {
   override readonly propagatesEventHandlerErrors = true;
-  /** The bus that the handlers are on: its health, its dead letters. */
+  /** The bus that runs the handlers. Use it for health and dead letters. */
   readonly bus: Bus;
   /** @internal Lets the application's lifecycle delay the handlers until start-up has finished. */
   readonly startupGate: StartupGate;
   readonly #options: TrunklineServerOptions;
   readonly #parser: KafkaParser;
-  readonly #outbox: Outbox;
+  readonly #batcher: Outbox;
 
-  /** Throws `MISUSE` for a wrong name, limit or policy. */
+  /** @throws {TrunklineError} `MISUSE` for an invalid name, limit or retry policy. */
   constructor(options: TrunklineServerOptions) {
     super();
     preserveRpcOutcomes();
     const { engine, limits, parser, transportId = Transport.KAFKA } = options;
     this.#options = options;
     this.transportId = transportId;
-    this.bus = makeBus(options);
+    this.bus = createBus(options);
     this.startupGate = new StartupGate(this.bus);
-    this.#outbox = new Outbox(engine, limitsOf(limits, engine));
+    this.#batcher = new Outbox(engine, limitsOf(limits, engine));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaRequestDeserializer();
   }
 
-  /** Resolves the start of the microservice once every handler reads; hands `callback` what is wrong otherwise. */
+  /**
+   * Calls `callback` once every handler is consuming or is held until the end of start-up, or with the error that
+   * prevented it.
+   */
   async listen(callback: (error?: unknown) => void): Promise<void> {
     try {
       const handlers = new Map<string, HandlerLane>();
@@ -90,17 +96,17 @@ export class TrunklineServer
     callback();
   }
 
-  /** Stops fetching, lets running handlers finish, acknowledges, closes. */
+  /** Stops fetching, lets running handlers finish, acknowledges their messages and closes the bus. */
   async close(): Promise<void> {
     this.startupGate.cancel();
-    await this.bus.drain(this.#options.drainMs ?? DRAIN_MS);
+    await this.bus.drain(this.#options.drainMs ?? DEFAULT_DRAIN_MS);
     this._status$.next('disconnected');
   }
 
   /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
   stopConsuming(): Promise<void> {
     this.startupGate.cancel();
-    return this.bus.handlerControl.stop(this.#options.drainMs ?? DRAIN_MS);
+    return this.bus.handlerControl.stop(this.#options.drainMs ?? DEFAULT_DRAIN_MS);
   }
 
   health(): BusHealth {
@@ -108,18 +114,20 @@ export class TrunklineServer
   }
 
   on(event: string): never {
-    throw misuse(`TrunklineServer has no event "${event}"; look at status, or health()`);
+    throw misuse(`TrunklineServer does not emit the event "${event}"; use status or health()`);
   }
 
-  /** The bus. */
+  /** Returns the bus. */
   unwrap<T = Bus>(): T {
     return this.bus as T;
   }
 
-  /** Throws `MISUSE` for a regular expression: groups are made for topics, not for whatever may come. */
+  /** Throws `MISUSE` for a regular expression, because a group is created for each known topic. */
   override addHandler(pattern: MsPattern | RegExp, callback: MessageHandler, isEvent = false, extras = {}): void {
     if (pattern instanceof RegExp)
-      throw misuse(`the pattern ${String(pattern)} is no topic; name the topics one by one`);
+      throw misuse(
+        `the pattern ${String(pattern)} is a regular expression, which is not supported; list the topics individually`,
+      );
     super.addHandler(pattern, callback, isEvent, extras);
   }
 
@@ -142,12 +150,12 @@ export class TrunklineServer
       route === packet.pattern ? route : this.getRouteFromPattern(packet.pattern),
     );
     const context = new TrunklineContext(record, message);
-    // Without an address for the answer it is an event, whatever the handler was made for.
+    // A message without a reply address is an event, even for a `@MessagePattern` handler.
     const replyTo = handler?.isEventHandler === true ? undefined : replyToOf(message.headers);
-    if (replyTo !== undefined) return await this.#answer(handler, packet, context, replyTo);
+    if (replyTo !== undefined) return await this.#respond(handler, packet, context, replyTo);
     if (handler === undefined) throw misuse(`no handler for the pattern ${this.normalizePattern(packet.pattern)}`);
     markAsEvent(context);
-    await this.#hooked(context, async () => {
+    await this.#withProcessingHooks(context, async () => {
       const result = this.#run(handler, packet, context);
       await lastValueFrom(result, { defaultValue: undefined }).catch((reason: unknown) => {
         throw asError(reason);
@@ -155,17 +163,17 @@ export class TrunklineServer
     });
   }
 
-  async #answer(
+  async #respond(
     handler: MessageHandler | undefined,
     packet: ReadPacket,
     context: TrunklineContext,
     replyTo: ReplyTo,
   ): Promise<void> {
-    const send = (answer: Answer): Promise<void> => this.#send(answer, replyTo);
+    const send = (response: RpcResponse): Promise<void> => this.#send(response, replyTo);
     if (handler === undefined) return await send({ err: NO_MESSAGE_HANDLER, isDisposed: true });
-    const isThrown = (error: unknown): boolean => error instanceof KafkaRetriableException;
-    await this.#hooked(context, () =>
-      new Answers(send, isThrown).of(this.#run(handler, packet, context), context.message.signal),
+    const isHandlerFailure = (error: unknown): boolean => error instanceof KafkaRetriableException;
+    await this.#withProcessingHooks(context, () =>
+      new ResponseSender(send, isHandlerFailure).sendAll(this.#run(handler, packet, context), context.message.signal),
     );
   }
 
@@ -174,7 +182,7 @@ export class TrunklineServer
   }
 
   /** Runs a handler between Nest's processing hooks, which Nest 11.0 does not have. */
-  #hooked(context: TrunklineContext, run: () => Promise<void>): Promise<void> {
+  #withProcessingHooks(context: TrunklineContext, run: () => Promise<void>): Promise<void> {
     if (typeof this.onProcessingStartHook !== 'function') return run();
     const transportId = this.transportId ?? Transport.KAFKA;
     // The start hook need not return the result of its callback.
@@ -187,30 +195,32 @@ export class TrunklineServer
     });
   }
 
-  /** An answer that cannot be sent is logged: its caller times out, and the handler has done its work. */
-  async #send(answer: Answer, { channel, partition, correlationId }: ReplyTo): Promise<void> {
+  /** A response that cannot be sent is only logged. The handler has done its work, and the caller will time out. */
+  async #send(response: RpcResponse, { channel, partition, correlationId }: ReplyTo): Promise<void> {
     try {
-      const packet = (await this.serializer.serialize(answer.response as never)) as KafkaPacket;
+      const packet = (await this.serializer.serialize(response.response as never)) as KafkaPacket;
       const headers = new Map([[KafkaHeaders.CORRELATION_ID as string, correlationId]]);
-      if (answer.err !== undefined) headers.set(KafkaHeaders.NEST_ERR, utf8(errorText(answer.err)));
-      if (answer.isDisposed === true) headers.set(KafkaHeaders.NEST_IS_DISPOSED, new Uint8Array(1));
-      // Nest cannot tell an end from a last null; a client of ours reads it here.
-      if (!('response' in answer)) headers.set(HEADER.frame, utf8('end'));
+      if (response.err !== undefined) headers.set(KafkaHeaders.NEST_ERR, utf8(errorText(response.err)));
+      if (response.isDisposed === true) headers.set(KafkaHeaders.NEST_IS_DISPOSED, new Uint8Array(1));
+      // Nest's client cannot distinguish the end from a final null. `TrunklineClient` uses this header to do so.
+      if (!('response' in response)) headers.set(HEADER.frame, utf8('end'));
       const message = outgoing(channel, packet, headers);
-      // Several answers keep their order: in their partition, or by their key.
-      const place = partition === undefined ? { key: message.key ?? correlationId } : { partition };
-      await this.#outbox.send({ ...message, ...place });
+      // The responses to one request stay in order, because they share a partition or a key.
+      const routing = partition === undefined ? { key: message.key ?? correlationId } : { partition };
+      await this.#batcher.send({ ...message, ...routing });
     } catch (reason) {
-      this.logger.error(`an answer to ${channel} cannot be sent: ${asError(reason).message}`);
+      this.logger.error(`a response to ${channel} could not be sent: ${asError(reason).message}`);
     }
   }
 }
 
 type ParsedRecord = ReturnType<TrunklineContext['getMessage']>;
 
-/** As Nest writes it: objects as JSON. An `Error` has its text in it, which JSON alone leaves out. */
+/**
+ * Encodes an error as Nest does, with objects as JSON. An `Error` keeps its message, which `JSON.stringify` would omit.
+ */
 function errorText(error: unknown): string {
   if (typeof error === 'string') return error;
-  const said: unknown = error instanceof Error ? { status: 'error', message: error.message } : error;
-  return JSON.stringify(said) ?? 'error';
+  const body: unknown = error instanceof Error ? { status: 'error', message: error.message } : error;
+  return JSON.stringify(body) ?? 'error';
 }

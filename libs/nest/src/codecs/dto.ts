@@ -1,0 +1,53 @@
+import { createRequire } from 'node:module';
+import { type Codec, type PayloadIssue, invalidPayload, json } from '@trunkline/bus';
+import type { Type } from '@nestjs/common';
+import { plainToInstance } from 'class-transformer';
+import type { ValidationError } from 'class-validator';
+import { schemaOfClass } from '../async-api/class-schema.js';
+import { ExposedNames } from './exposed-names.js';
+
+/** Validation errors that are nested deeper than this are not listed. */
+const DEPTH_MAX = 16;
+
+/**
+ * A JSON codec that decodes to an instance of a class and validates it with its class-validator decorators. Properties
+ * without a decorator are removed (`whitelist`), and values are not converted (`"1"` is not a number). A property with
+ * `@Expose({ name })` is sent under that name.
+ *
+ * An invalid payload is a decoding error that names each field, and its message is never retried. With
+ * `validateOnSend`, the same check runs before a payload is sent, on plain objects as well as instances.
+ *
+ * @example
+ * const OrderPlaced = topic('orders.placed', dto(Order));
+ */
+export function dto<T extends object>(type: Type<T>): Codec<T> {
+  // class-validator has over 200 files, so it is loaded lazily. All of its copies share their metadata through a
+  // global.
+  const load = createRequire(import.meta.url);
+  const { validate } = load('class-validator') as typeof import('class-validator');
+  const plainJson = json<unknown>();
+  const names = new ExposedNames();
+  return {
+    contentType: plainJson.contentType,
+    encode: (value) => plainJson.encode(names.forEncoding(type, value)),
+    validates: true,
+    jsonSchema: () => schemaOfClass(type),
+    decode: async (bytes) => {
+      const plain = await plainJson.decode(bytes);
+      if (typeof plain !== 'object' || plain === null || Array.isArray(plain)) {
+        throw invalidPayload([{ path: '', message: `expected an object for ${type.name}` }]);
+      }
+      const value = plainToInstance(type, names.forDecoding(type, plain));
+      const errors = await validate(value, { whitelist: true, forbidUnknownValues: false });
+      if (errors.length > 0) throw invalidPayload(errors.flatMap((error) => issuesOf(error, '', 0)));
+      return value;
+    },
+  };
+}
+
+function issuesOf(error: ValidationError, parent: string, depth: number): PayloadIssue[] {
+  const path = parent === '' ? error.property : `${parent}.${error.property}`;
+  const own = Object.values(error.constraints ?? {}).map((message) => ({ path, message }));
+  if (depth === DEPTH_MAX) return own;
+  return [...own, ...(error.children ?? []).flatMap((child) => issuesOf(child, path, depth + 1))];
+}

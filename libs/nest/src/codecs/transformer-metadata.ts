@@ -1,0 +1,77 @@
+import { invariant } from '@trunkline/kernel';
+import { Exclude, type ExcludeMetadata, Expose, type ExposeMetadata, Type, type TypeMetadata } from 'class-transformer';
+import { whileOverridden } from '../pipeline/nest-internals.js';
+
+/** Metadata by class, then by property name. The metadata of the class itself has no property name. */
+type Table<Metadata> = ReadonlyMap<unknown, ReadonlyMap<string | undefined, Metadata>>;
+
+/**
+ * Reads what the application's class-transformer decorators have recorded. The methods are named as in class-transformer's
+ * own storage, because class-validator-jsonschema calls them too.
+ *
+ * class-transformer does not export that storage. Importing `class-transformer/cjs/storage.js` yields a second, empty copy
+ * in a bundled application, which contains the package's ES modules.
+ */
+export class TransformerMetadata {
+  readonly #exposed = tableOf<ExposeMetadata>(Expose());
+  readonly #excluded = tableOf<ExcludeMetadata>(Exclude());
+  readonly #types = tableOf<TypeMetadata>(Type(() => Object));
+
+  /** The exposed properties of a class, those of its base classes first. */
+  getExposedMetadatas(target: object): ExposeMetadata[] {
+    const [own, ...bases] = classChain(target);
+    return [...bases, own]
+      .flatMap((type) => [...(this.#exposed.get(type)?.values() ?? [])])
+      .filter(({ propertyName }) => propertyName !== undefined);
+  }
+
+  findExcludeMetadata(target: object, property: string): ExcludeMetadata | undefined {
+    return find(this.#excluded, target, property);
+  }
+
+  findTypeMetadata(target: object, property: string): TypeMetadata | undefined {
+    return find(this.#types, target, property);
+  }
+}
+
+let shared: TransformerMetadata | undefined;
+
+/** Returns the process's one instance. It also sees classes that are decorated later. */
+export function transformerMetadata(): TransformerMetadata {
+  return (shared ??= new TransformerMetadata());
+}
+
+/**
+ * Returns the map that a decorator writes to, by applying the decorator to a throwaway class and observing which map
+ * receives that class as a key. `Map.prototype.set` is replaced only for this synchronous call.
+ */
+function tableOf<Metadata>(decorator: PropertyDecorator): Table<Metadata> {
+  class Probe {
+    readonly property: unknown;
+  }
+  const tables: Map<unknown, Map<string | undefined, Metadata>>[] = [];
+  const set: unknown = Reflect.get(Map.prototype, 'set');
+  invariant(typeof set === 'function', 'Map.prototype.set is a function');
+  function observe(this: (typeof tables)[number], key: unknown, value: unknown): unknown {
+    if (key === Probe) tables.push(this);
+    return Reflect.apply(set as () => unknown, this, [key, value]);
+  }
+  whileOverridden(Map.prototype, { set: observe }, () => decorator(Probe.prototype, 'property'));
+  const [table] = tables;
+  invariant(table !== undefined, 'class-transformer keeps its metadata in maps by class');
+  table.delete(Probe);
+  return table;
+}
+
+function find<Metadata>(table: Table<Metadata>, target: object, property: string): Metadata | undefined {
+  for (let type: object | null = target; type !== null; type = Reflect.getPrototypeOf(type)) {
+    const found = table.get(type)?.get(property);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+function classChain(target: object): object[] {
+  const base = Reflect.getPrototypeOf(target);
+  return typeof base === 'function' ? [target, ...classChain(base)] : [target];
+}

@@ -1,0 +1,66 @@
+import { describe, expect, it } from '@jest/globals';
+import { cron } from './cron.js';
+
+/** The next occurrences as ISO strings. */
+function times(expression: string, timeZone: string | undefined, after: string, count: number): string[] {
+  const when = cron(expression, timeZone === undefined ? {} : { timeZone });
+  const found: string[] = [];
+  for (let atMs = Date.parse(after); found.length < count;) {
+    atMs = when.next(atMs)!;
+    found.push(new Date(atMs).toISOString());
+  }
+  return found;
+}
+
+describe('cron', () => {
+  it('uses UTC by default', () => {
+    expect(times('0 3 * * *', undefined, '2026-03-28T12:00:00Z', 2)).toEqual([
+      '2026-03-29T03:00:00.000Z',
+      '2026-03-30T03:00:00.000Z',
+    ]);
+    expect(times('*/20 * * * * *', undefined, '2026-01-01T00:00:00Z', 2)).toEqual([
+      '2026-01-01T00:00:20.000Z',
+      '2026-01-01T00:00:40.000Z',
+    ]);
+  });
+
+  it('runs once a day, also when daylight saving time starts or ends', () => {
+    expect(times('30 2 * * *', 'Europe/Berlin', '2026-03-28T12:00:00Z', 2)).toEqual([
+      '2026-03-29T01:00:00.000Z',
+      '2026-03-30T00:30:00.000Z',
+    ]);
+    expect(times('30 2 * * *', 'Europe/Berlin', '2026-10-24T12:00:00Z', 2)).toEqual([
+      '2026-10-25T00:30:00.000Z',
+      '2026-10-26T01:30:00.000Z',
+    ]);
+  });
+
+  it('runs each time of a list once when the clocks change', () => {
+    expect(times('30 2,14 * * *', 'Europe/Berlin', '2027-03-27T20:00:00Z', 2)).toEqual([
+      '2027-03-28T01:00:00.000Z',
+      '2027-03-28T12:30:00.000Z',
+    ]);
+    expect(times('30 2,14 * * *', 'Europe/Berlin', '2027-10-30T20:00:00Z', 2)).toEqual([
+      '2027-10-31T00:30:00.000Z',
+      '2027-10-31T13:30:00.000Z',
+    ]);
+    // A schedule accepts a tick only if the expression yields it again from one millisecond earlier.
+    const afterGapMs = Date.parse('2027-03-28T01:00:00Z');
+    expect(cron('30 2,14 * * *', { timeZone: 'Europe/Berlin' }).next(afterGapMs - 1)).toBe(afterGapMs);
+  });
+
+  it('returns the same occurrences from any starting point', () => {
+    const when = cron('0 */7 * * *', { timeZone: 'Asia/Kolkata' });
+    for (let atMs = when.next(0)!, count = 0; count < 200; count++) {
+      const next = when.next(atMs)!;
+      expect(when.next(next - 1)).toBe(next);
+      expect(when.next(atMs + Math.floor((next - atMs) / 2))).toBe(next);
+      atMs = next;
+    }
+  });
+
+  it('rejects an invalid expression or time zone', () => {
+    expect(() => cron('at noon')).toThrow('[MISUSE] cron("at noon", "UTC")');
+    expect(() => cron('0 3 * * *', { timeZone: 'Mars/Olympus' })).toThrow('Mars/Olympus');
+  });
+});

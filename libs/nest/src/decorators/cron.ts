@@ -1,0 +1,41 @@
+import type { Recurrence } from '@trunkline/bus';
+import { Cron } from 'croner';
+import { misuse } from '../errors.js';
+
+/** Options for {@link cron}. */
+export interface CronOptions {
+  /**
+   * An IANA name such as `Europe/Berlin`. Default: `UTC`, so that all processes agree regardless of their system time
+   * zone.
+   */
+  readonly timeZone?: string;
+}
+
+/**
+ * Creates a recurrence from a cron expression. An optional sixth field at the front is the seconds.
+ *
+ * When clocks go forward, a skipped time runs immediately after the gap. When they go back, a fixed time runs once.
+ * Lists and ranges (`30 2,14 * * *`) are fixed times too; wildcards and steps follow the elapsed time.
+ *
+ * @throws {TrunklineError} `MISUSE` for an invalid expression or time zone.
+ * @example
+ * cron('0 3 * * *', { timeZone: 'Europe/Berlin' }); // every day at 03:00
+ */
+export function cron(expression: string, { timeZone = 'UTC' }: CronOptions = {}): Recurrence {
+  const pattern = parseCron(expression, timeZone);
+  return {
+    text: timeZone === 'UTC' ? expression : `${expression} ${timeZone}`,
+    next: (afterMs) => pattern.nextRun(new Date(afterMs))?.getTime(),
+  };
+}
+
+function parseCron(expression: string, timeZone: string): Cron {
+  try {
+    const pattern = new Cron(expression, { timezone: timeZone, paused: true, fixedTimeRule: 'no-wildcard' });
+    pattern.nextRun(new Date(0)); // croner detects an invalid time zone only here.
+    return pattern;
+  } catch (reason) {
+    const detail = reason instanceof Error ? reason.message : String(reason);
+    throw misuse(`cron("${expression}", "${timeZone}"): ${detail}; use five or six fields and an IANA time zone`);
+  }
+}

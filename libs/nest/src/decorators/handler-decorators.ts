@@ -1,0 +1,176 @@
+import 'reflect-metadata';
+import type {
+  Batched,
+  Call,
+  Contract,
+  Message,
+  Queue,
+  Recurrence,
+  RespondOptions,
+  ScheduleOptions,
+  ScheduledRun,
+  StreamCall,
+  SubscribeOptions,
+  Topic,
+  UploadCall,
+  UploadMessage,
+  WorkOptions,
+} from '@trunkline/bus';
+import type { Observable } from 'rxjs';
+import type { HandlerMetadata, BusSelector } from './handler-metadata.js';
+import { declareHandler } from './declarations.js';
+import { defaultParameters } from './parameter-decorators.js';
+
+/** The return type of a handler: a value, a promise, or an Observable whose last value is used. */
+export type HandlerResult<T> = T | Promise<T> | Observable<T>;
+
+/**
+ * The signature that a contract requires: the payload comes first, then the message or decorated parameters.
+ *
+ * `never[]` lets every further parameter have any type. Only the first one is checked.
+ */
+type Handler<Payload, Result> = (payload: Payload, ...further: never[]) => Result;
+type Decorator<Payload, Result> = <Method extends Handler<Payload, Result>>(
+  target: object,
+  key: string | symbol,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => void;
+
+/**
+ * Handles the messages of a topic. The instances of a service form one group, so each message goes to one of them, at
+ * least once. With `broadcast: true`, it goes to every instance.
+ *
+ * If the topic is given by name, the payload's class is read from the parameter's type and validated as with `dto`. If
+ * it is given as a contract, a method of the wrong type does not compile.
+ *
+ * @example
+ * \@Subscribe(OrderPlaced)
+ * async onOrder(order: Order, message: Message) {}
+ */
+export function Subscribe<T, In>(
+  topic: Topic<T, In>,
+  options: SubscribeOptions & Batched & BusSelector,
+): Decorator<T[], HandlerResult<void>>;
+export function Subscribe<T, In>(
+  topic: Topic<T, In>,
+  options?: SubscribeOptions & BusSelector,
+): Decorator<T, HandlerResult<void>>;
+export function Subscribe(
+  name: string,
+  options?: SubscribeOptions & BusSelector,
+): Decorator<never, HandlerResult<void>>;
+export function Subscribe(contract: unknown, options: SubscribeOptions & BusSelector = {}): MethodDecorator {
+  const { bus, ...rest } = options;
+  return handlerDecorator({
+    kind: 'subscribe',
+    contract: contract as Contract | string,
+    options: rest,
+    ...(bus && { bus }),
+  });
+}
+
+/**
+ * Processes the jobs of a queue. Each job goes to one worker. Resolving acknowledges the job, throwing `Reject`
+ * dead-letters it, and any other error is retried according to the queue's retry policy.
+ *
+ * @example
+ * \@Work(SendEmail, { concurrency: 20 })
+ * async send(job: Email) {}
+ */
+export function Work<T, In>(
+  queue: Queue<T, In>,
+  options: WorkOptions & Batched & BusSelector,
+): Decorator<T[], HandlerResult<void>>;
+export function Work<T, In>(
+  queue: Queue<T, In>,
+  options?: WorkOptions & BusSelector,
+): Decorator<T, HandlerResult<void>>;
+export function Work(name: string, options?: WorkOptions & BusSelector): Decorator<never, HandlerResult<void>>;
+export function Work(contract: unknown, options: WorkOptions & BusSelector = {}): MethodDecorator {
+  const { bus, ...rest } = options;
+  return handlerDecorator({
+    kind: 'work',
+    contract: contract as Contract | string,
+    options: rest,
+    ...(bus && { bus }),
+  });
+}
+
+/**
+ * Runs a method on a schedule, in one process of the service. The schedule survives restarts: runs that were missed in
+ * the meantime are made up by one late run. A failed run is retried and dead-lettered like a job.
+ *
+ * @example
+ * \@Schedule('nightly', cron('0 3 * * *'))
+ * async clean() {}
+ */
+export function Schedule(
+  name: string,
+  when: Recurrence,
+  options: ScheduleOptions & BusSelector = {},
+): Decorator<ScheduledRun, HandlerResult<void>> {
+  const { bus, ...rest } = options;
+  return handlerDecorator({ kind: 'schedule', name, when, options: rest, ...(bus && { bus }) });
+}
+
+/** The items of a streamed response. */
+type Items<T> = AsyncIterable<T> | Iterable<T> | Promise<AsyncIterable<T>>;
+
+/** Decorates a method that receives an upload. The parts are in its second parameter, the message. */
+type UploadDecorator<Payload, Part, Result> = <
+  Method extends (payload: Payload, message: UploadMessage<Part>, ...further: never[]) => Result,
+>(
+  target: object,
+  key: string | symbol,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => void;
+
+/**
+ * Responds to a call. The method returns one value, or for `call.stream` a generator of items. For `call.upload` it
+ * reads `message.parts` and then returns one value.
+ *
+ * @example
+ * \@Respond(PriceOf)
+ * price(product: string): number {}
+ */
+export function Respond<Request, Reply, RequestIn, ReplyIn>(
+  call: Call<Request, Reply, RequestIn, ReplyIn>,
+  options?: RespondOptions & BusSelector,
+): Decorator<Request, HandlerResult<ReplyIn>>;
+export function Respond<Request, Item, RequestIn, ItemIn>(
+  call: StreamCall<Request, Item, RequestIn, ItemIn>,
+  options?: RespondOptions & BusSelector,
+): Decorator<Request, Items<ItemIn>>;
+export function Respond<Request, Part, Reply, RequestIn, PartIn, ReplyIn>(
+  call: UploadCall<Request, Part, Reply, RequestIn, PartIn, ReplyIn>,
+  options?: RespondOptions & BusSelector,
+): UploadDecorator<Request, Part, HandlerResult<ReplyIn>>;
+export function Respond(contract: unknown, options: RespondOptions & BusSelector = {}): MethodDecorator {
+  const { bus, ...rest } = options;
+  return handlerDecorator({ kind: 'respond', contract: contract as Contract, options: rest, ...(bus && { bus }) });
+}
+
+/** The second argument of a handler that has no parameter decorators. */
+export type { Message };
+
+function handlerDecorator(metadata: HandlerMetadata): MethodDecorator {
+  return (target, key, descriptor) => {
+    const method: unknown = descriptor.value;
+    if (typeof method !== 'function')
+      throw new TypeError(`${String(key)}: a handler decorator can only be applied to a method`);
+    declareHandler(target, key, method, metadata);
+    defaultParameters(target, key);
+    eraseTypeOnlyImports(target, key);
+  };
+}
+
+/**
+ * TypeScript emits `Function` as the type of a class that was imported with `import type`. A ValidationPipe treats that
+ * as a class with no allowed properties and rejects every message. `Object` makes it skip validation.
+ */
+function eraseTypeOnlyImports(target: object, key: string | symbol): void {
+  const types: unknown = Reflect.getMetadata('design:paramtypes', target, key);
+  if (!Array.isArray(types)) return;
+  const known = types.map((type: unknown) => (type === Function ? Object : type));
+  Reflect.defineMetadata('design:paramtypes', known, target, key);
+}

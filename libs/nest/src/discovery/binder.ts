@@ -1,0 +1,221 @@
+import type { Type } from '@nestjs/common';
+import {
+  type Bus,
+  type Call,
+  type Codec,
+  type Contract,
+  type HandlerLane,
+  type Queue,
+  type StreamCall,
+  type Topic,
+  type UploadCall,
+  queue,
+  topic,
+} from '@trunkline/bus';
+import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
+import { dto } from '../codecs/dto.js';
+import { misuse, toBusError } from '../errors.js';
+import type { DiscoveredHandler } from './explorer.js';
+import { logDisabled, logWhenBound } from './handler-log.js';
+import type { HandlerRunner } from '../pipeline/handler-runner.js';
+import { checkSettingNames, applySettings } from './handler-settings.js';
+import { payloadIndex } from '../decorators/parameter-decorators.js';
+import type { TrunklineModuleOptions } from '../module/module-options.js';
+import type { RunHandler, TestHooks } from '../module/test-hooks.js';
+
+/** The default of `drainMs`. */
+const DEFAULT_DRAIN_MS = 10_000;
+
+/** Registers decorated methods with one bus. `AppLifecycle` decides when. */
+export class HandlerBinder {
+  readonly #handlers: DiscoveredHandler[] = [];
+  readonly #registered: HandlerLane[] = [];
+  /** The steps that `finish` has yet to run. */
+  readonly #pending: (() => void)[] = [];
+
+  constructor(
+    readonly bus: Bus,
+    private readonly options: TrunklineModuleOptions,
+    readonly hooks: TestHooks,
+    private readonly runner: HandlerRunner,
+  ) {}
+
+  /** The name of the bus. */
+  get name(): string {
+    return this.options.name ?? DEFAULT_BUS;
+  }
+
+  get drainMs(): number {
+    return this.options.drainMs ?? DEFAULT_DRAIN_MS;
+  }
+
+  /** Registers the handlers that belong to this bus, and ignores the others. */
+  bind(handlers: readonly DiscoveredHandler[]): void {
+    const own = handlers.filter((handler) => busOf(handler) === this.name);
+    this.#handlers.push(...own);
+    for (const handler of applySettings(own, this.options.handlers)) {
+      if (handler.isEnabled) {
+        const registered = this.#bind(handler);
+        this.#registered.push(registered);
+        this.#pending.push(() => logWhenBound(this.bus.logger, handler, registered));
+      } else {
+        logDisabled(this.bus.logger, handler);
+      }
+    }
+  }
+
+  /**
+   * Builds the pipelines of the registered handlers and lets them consume. This is a separate step because start-up hooks
+   * may add global enhancers or wrap methods.
+   */
+  finish(): void {
+    checkSettingNames(this.#handlers, this.options.handlers);
+    for (const step of this.#pending.splice(0)) step();
+  }
+
+  /** Binds the handlers of a module that was loaded after start-up: all of them, or none if one is invalid. */
+  async bindLate(handlers: readonly DiscoveredHandler[]): Promise<void> {
+    const first = this.#registered.length;
+    try {
+      this.bind(handlers);
+      this.finish();
+    } catch (reason) {
+      this.#pending.length = 0;
+      await Promise.allSettled(this.#registered.splice(first).map((registered) => registered.close(0)));
+      throw reason;
+    }
+    if (this.options.connectInBackground !== true)
+      await Promise.all(this.#registered.slice(first).map((registered) => registered.ready()));
+  }
+
+  #bind(handler: DiscoveredHandler): HandlerLane {
+    const { metadata } = handler;
+    return withHandlerLabel(handler, () => {
+      switch (metadata.kind) {
+        case 'subscribe': {
+          const contract =
+            typeof metadata.contract === 'string'
+              ? contractByName(metadata.contract, handler, topic)
+              : metadata.contract;
+          if (contract.kind !== 'topic')
+            throw misuse(`@Subscribe takes a topic, but ${contract.name} is a ${contract.kind}`);
+          return this.bus.subscribe(contract as AnyTopic, this.#runIgnoringResult(handler), metadata.options);
+        }
+        case 'work': {
+          const contract =
+            typeof metadata.contract === 'string'
+              ? contractByName(metadata.contract, handler, queue)
+              : metadata.contract;
+          if (contract.kind !== 'queue')
+            throw misuse(`@Work takes a queue, but ${contract.name} is a ${contract.kind}`);
+          return this.bus.work(contract as AnyQueue, this.#runIgnoringResult(handler), metadata.options);
+        }
+        case 'respond':
+          return this.#respond(handler, metadata);
+        case 'schedule':
+          return this.bus.schedule(metadata.name, metadata.when, this.#runIgnoringResult(handler), metadata.options);
+      }
+    });
+  }
+
+  #respond(
+    handler: DiscoveredHandler,
+    { contract, options }: Extract<DiscoveredHandler['metadata'], { kind: 'respond' }>,
+  ): HandlerLane {
+    const given: Contract | string = contract; // Untyped code may pass a name.
+    if (typeof given === 'string')
+      throw misuse(
+        `@Respond("${String(given)}"): pass the call's contract, because a name does not describe the response`,
+      );
+    const run = this.#run(handler, true);
+    if (contract.kind === 'call') return this.bus.respond(contract as AnyCall, run, options);
+    if (contract.kind === 'upload') return this.bus.respondUpload(contract as AnyUpload, run, options);
+    if (contract.kind !== 'stream') throw misuse(`@Respond takes a call, but ${contract.name} is a ${contract.kind}`);
+    return this.bus.respondStream(
+      contract as AnyStream,
+      async (payload, message) => streamItems(await run(payload, message), handler),
+      options,
+    );
+  }
+
+  #run(handler: DiscoveredHandler, isCall: boolean): RunHandler {
+    let run: RunHandler | undefined;
+    const build = (): RunHandler => (run = withHandlerLabel(handler, () => this.runner.runner(handler, isCall)));
+    this.#pending.push(build);
+    // A responder that a start-up hook calls runs before `finish`.
+    return this.hooks.wrapHandler((payload, message) => (run ?? build())(payload, message), handler);
+  }
+
+  /** The bus ignores the result, and discarding it would cost one more promise per message. */
+  #runIgnoringResult(handler: DiscoveredHandler) {
+    return this.#run(handler, false) as (...args: Parameters<RunHandler>) => Promise<void>;
+  }
+}
+
+/** Adds the handler's name to the errors of `step`. */
+function withHandlerLabel<T>({ label: where }: DiscoveredHandler, step: () => T): T {
+  try {
+    return step();
+  } catch (reason) {
+    if (reason instanceof Error) reason.message += ` (at ${where})`;
+    throw reason;
+  }
+}
+
+/** Throws `MISUSE` for a handler whose bus does not exist, because it would never run. */
+export function checkBuses(handlers: readonly DiscoveredHandler[], binders: readonly HandlerBinder[]): void {
+  const orphan = handlers.find((handler) => !binders.some(({ name }) => name === busOf(handler)));
+  if (orphan === undefined) return;
+  const busName = busOf(orphan) === DEFAULT_BUS ? 'the default (unnamed) bus' : `the bus "${busOf(orphan)}"`;
+  throw misuse(`${orphan.label} uses ${busName}, which does not exist; import TrunklineModule.forRoot for that bus`);
+}
+
+function busOf({ metadata }: DiscoveredHandler): string {
+  return metadata.bus ?? DEFAULT_BUS;
+}
+
+type AnyTopic = Topic<unknown, unknown>;
+type AnyQueue = Queue<unknown, unknown>;
+type AnyCall = Call<unknown, unknown, unknown, unknown>;
+type AnyStream = StreamCall<unknown, unknown, unknown, unknown>;
+type AnyUpload = UploadCall<unknown, unknown, unknown, unknown, unknown, unknown>;
+
+/**
+ * Builds the contract of a handler that was declared by name. The type of the method's parameter is the payload's
+ * class.
+ */
+function contractByName<Made>(
+  name: string,
+  { prototype, methodName, label: where }: DiscoveredHandler,
+  createContract: (name: string, codec: Codec<object>) => Made,
+): Made {
+  const index = payloadIndex(prototype.constructor, methodName) ?? 0;
+  const types: unknown = Reflect.getMetadata('design:paramtypes', prototype, methodName);
+  const type: unknown = Array.isArray(types) ? types[index] : undefined;
+  if (typeof type !== 'function' || [Object, String, Number, Boolean, Array, Promise].some((plain) => plain === type)) {
+    throw misuse(
+      `"${name}" is given by name, so the payload of ${where} must have a class as its type (a value import, not "import type"); or pass a contract`,
+    );
+  }
+  return createContract(name, dto(type as Type<object>));
+}
+
+function streamItems(result: unknown, { label: where }: DiscoveredHandler): AsyncIterable<unknown> {
+  if (typeof result === 'object' && result !== null && (Symbol.asyncIterator in result || Symbol.iterator in result)) {
+    return withMappedErrors(result as AsyncIterable<unknown> | Iterable<unknown>);
+  }
+  throw misuse(
+    `${where} responds to a streaming call, so it must return an iterable or async iterable, such as an async generator`,
+  );
+}
+
+/**
+ * A generator runs after Nest's filters have returned, so its errors are mapped here like any other error of a handler.
+ */
+async function* withMappedErrors(source: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<unknown> {
+  try {
+    yield* source;
+  } catch (reason) {
+    throw toBusError(reason, true);
+  }
+}

@@ -1,0 +1,25 @@
+import type { HandlerLane } from '@trunkline/bus';
+import type { Logger } from '@trunkline/kernel';
+import type { DiscoveredHandler } from './explorer.js';
+
+/** Logs `Bound Billing.send: work email.send (group=email.send.workers)` once the handler is consuming. */
+export function logWhenBound(logger: Logger, handler: DiscoveredHandler, registered: HandlerLane): void {
+  const log = (): void => {
+    const { state, group } = registered.health();
+    if (state === 'closed') return;
+    if (group === undefined) logger.info(`Bound ${describe(handler)}`, { broadcast: true });
+    else logger.info(`Bound ${describe(handler)}`, { group });
+  };
+  registered.ready().then(log, () => {}); // The bus reports a failed start.
+}
+
+export function logDisabled(logger: Logger, handler: DiscoveredHandler): void {
+  logger.info(`Disabled ${describe(handler)}`);
+}
+
+function describe({ label: where, metadata }: DiscoveredHandler): string {
+  const bus = metadata.bus === undefined ? '' : ` on bus "${metadata.bus}"`;
+  if (metadata.kind === 'schedule') return `${where}: schedule ${metadata.name}, ${metadata.when.text}${bus}`;
+  const { kind: verb, contract } = metadata;
+  return `${where}: ${verb} ${typeof contract === 'string' ? contract : contract.name}${bus}`;
+}

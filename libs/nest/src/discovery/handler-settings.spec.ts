@@ -1,0 +1,138 @@
+import 'reflect-metadata';
+import { Injectable } from '@nestjs/common';
+import { Test, type TestingModule } from '@nestjs/testing';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { memory } from '@trunkline/engine-memory';
+import { until } from '@trunkline/testing';
+import {
+  Bus,
+  type HandlerSettings,
+  Respond,
+  Schedule,
+  Subscribe,
+  TrunklineModule,
+  Work,
+  call,
+  every,
+  fixed,
+  json,
+  queue,
+  topic,
+} from '../index.js';
+
+const OrderPlaced = topic('orders.placed', json<number>());
+const SendEmail = queue('email.send', json<number>());
+const PriceOf = call('price.of', { request: json<string>(), reply: json<number>() });
+
+@Injectable()
+class Handlers {
+  running = 0;
+  peak = 0;
+  readonly mailed: number[] = [];
+
+  @Work(SendEmail, { concurrency: 1, retry: { attempts: 2, backoff: fixed(1) } })
+  async send(job: number): Promise<void> {
+    this.peak = Math.max(this.peak, ++this.running);
+    if (job < 10) await until('another one runs concurrently', () => this.peak > 1, 500).catch(() => {});
+    this.running--;
+    if (job >= 10) throw new Error('never');
+  }
+
+  @Subscribe(OrderPlaced)
+  stock(): void {}
+
+  @Subscribe(OrderPlaced, { group: 'mail', batch: { size: 10, waitMs: 1 } })
+  mail(orders: number[]): void {
+    this.mailed.push(orders.length);
+  }
+
+  @Respond(PriceOf)
+  price(product: string): number {
+    return product.length;
+  }
+
+  @Schedule('nightly', every(86_400_000))
+  clean(): void {}
+}
+
+/**
+ * Behaves like a ConfigService: a missing setting is undefined, and a string is returned whatever type is requested.
+ */
+const configuration = (settings: Readonly<Record<string, unknown>>) => ({
+  get: <T>(name: string) => settings[name] as T | undefined,
+});
+
+let app: TestingModule | undefined;
+afterEach(() => app?.close());
+
+async function start(handlers: Readonly<Record<string, HandlerSettings>>): Promise<TestingModule> {
+  const useFactory = () => ({ service: 'shop', engine: memory(), handlers });
+  const imports = [TrunklineModule.forRootAsync({ useFactory })];
+  app = await Test.createTestingModule({ imports, providers: [Handlers] }).compile();
+  return await app.init();
+}
+
+describe('handler settings', () => {
+  it('override the decorators', async () => {
+    const config = configuration({ AT_ONCE: 2, ATTEMPTS: 1 });
+    const running = await start({
+      'email.send': { concurrency: config.get('AT_ONCE'), retry: { attempts: config.get('ATTEMPTS') } },
+      'orders.placed mail': { batch: { size: 1 } },
+      'price.of': { concurrency: 5 },
+      nightly: { retry: { attempts: 3 } },
+    });
+    const [bus, handlers] = [running.get(Bus), running.get(Handlers)];
+    await Promise.all([1, 2].map((job) => bus.enqueue(SendEmail, job, { key: `${job}` })));
+    await until('both ran', () => handlers.peak === 2);
+    await bus.enqueue(SendEmail, 10);
+    await Promise.all([1, 2].map((order) => bus.publish(OrderPlaced, order)));
+    await until(
+      'one is dead-lettered and two orders arrived',
+      () => handlerHealth('work email.send').deadLettered === 1 && handlers.mailed.length === 2,
+    );
+    expect(handlerHealth('work email.send').retried).toBe(0);
+    expect(handlers.mailed).toEqual([1, 1]);
+  });
+
+  it("that are undefined keep the decorators' values", async () => {
+    const config = configuration({});
+    const limits = { count: config.get<number>('A_SECOND'), perMs: 1_000 };
+    const running = await start({
+      'email.send': { concurrency: config.get('AT_ONCE'), retry: { attempts: config.get('ATTEMPTS') }, rate: limits },
+    });
+    await running.get(Bus).enqueue(SendEmail, 10);
+    await until('it is dead-lettered', () => handlerHealth('work email.send').deadLettered === 1);
+    expect(handlerHealth('work email.send').retried).toBe(1);
+  });
+
+  it.each<readonly [Readonly<Record<string, HandlerSettings>>, string]>([
+    [
+      { 'email.sent': { concurrency: 5 } },
+      'handlers["email.sent"]: no handler has that name; the handlers are email.send, nightly, orders.placed, orders.placed mail, price.of',
+    ],
+    [
+      { 'price.of': { retry: { attempts: 5 } } },
+      'handlers["price.of"].retry: a @Respond handler accepts only concurrency',
+    ],
+    [{ 'orders.placed': { batch: { size: 5 } } }, 'set batch in its decorator first'],
+    [
+      { 'email.send': { concurrency: configuration({ AT_ONCE: '50' }).get('AT_ONCE') } },
+      'handlers["email.send"].concurrency must be a number, got the string "50"',
+    ],
+    [
+      { 'email.send': { concurrency: Number('x') } },
+      'concurrency is NaN; give a whole number from 1 to 10000 (at Handlers.send)',
+    ],
+  ])('%j fail start-up: %s', async (handlers, message) => {
+    await expect(start(handlers)).rejects.toThrow(message);
+  });
+});
+
+function handlerHealth(name: string) {
+  const found = app
+    ?.get(Bus)
+    .health()
+    .lanes.find((each) => each.name === name);
+  if (found === undefined) throw new Error(`no handler ${name}`);
+  return found;
+}

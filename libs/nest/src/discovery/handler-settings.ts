@@ -1,0 +1,123 @@
+import type { BatchOptions, DeliveryOrder, RateLimit, RetryPolicy } from '@trunkline/bus';
+import type { HandlerMetadata } from '../decorators/handler-metadata.js';
+import { misuse } from '../errors.js';
+import type { DiscoveredHandler } from './explorer.js';
+
+/**
+ * Run-time settings that override a handler's decorator. An undefined value keeps the decorator's value. Responders
+ * accept `concurrency`, and schedules accept `retry`.
+ */
+export interface HandlerSettings {
+  /** `false`: the handler is not bound in this process and joins no group. Default: true. */
+  readonly enabled?: boolean | undefined;
+  readonly concurrency?: number | undefined;
+  readonly order?: DeliveryOrder | undefined;
+  readonly from?: 'earliest' | 'latest' | undefined;
+  readonly rate?: Optional<Pick<RateLimit, 'count' | 'perMs'>> | undefined;
+  readonly retry?: Optional<Pick<RetryPolicy, 'attempts' | 'backoff'>> | undefined;
+  /** Allowed only if the handler's decorator sets `batch`. */
+  readonly batch?: Optional<BatchOptions> | undefined;
+}
+type Optional<Options> = { readonly [Name in keyof Options]?: Options[Name] | undefined };
+
+const CONSUMER_SETTINGS = ['concurrency', 'order', 'rate', 'retry', 'from', 'batch'];
+const ALLOWED_SETTINGS: Readonly<Record<HandlerMetadata['kind'], readonly string[]>> = {
+  subscribe: CONSUMER_SETTINGS,
+  work: CONSUMER_SETTINGS,
+  respond: ['concurrency'],
+  schedule: ['retry'],
+};
+/** The settings whose values are strings. All others are numbers or objects of numbers. */
+const STRING_SETTINGS = ['order', 'from'];
+
+/** A handler with its settings applied. */
+export interface ConfiguredHandler extends DiscoveredHandler {
+  readonly isEnabled: boolean;
+}
+
+/**
+ * Applies the settings to the handlers of a bus. The keys are the names of topics, queues, calls and schedules. A
+ * subscriber with its own group is `orders.placed mail`, and a broadcast subscriber is `orders.placed broadcast`.
+ * Throws `MISUSE` for a setting that a handler does not accept.
+ */
+export function applySettings(
+  handlers: readonly DiscoveredHandler[],
+  settings: boolean | Readonly<Record<string, HandlerSettings>> = true,
+): readonly ConfiguredHandler[] {
+  if (typeof settings === 'boolean') return handlers.map((handler) => ({ ...handler, isEnabled: settings }));
+  if (typeof settings !== 'object') {
+    throw misuse(`handlers must be true, false or an object of settings by name, got ${JSON.stringify(settings)}`);
+  }
+  return handlers.map((handler) => {
+    const name = nameOf(handler.metadata);
+    const own = Object.hasOwn(settings, name) ? settings[name] : undefined;
+    if (own === undefined) return { ...handler, isEnabled: true };
+    if (typeof own !== 'object') {
+      throw misuse(`handlers["${name}"] must be an object such as { enabled: false }, got ${JSON.stringify(own)}`);
+    }
+    const { enabled = true, ...rest } = own;
+    if (typeof enabled !== 'boolean') {
+      throw misuse(`handlers["${name}"].enabled must be true or false, got ${JSON.stringify(enabled)}`);
+    }
+    return { ...handler, metadata: withSettings(handler.metadata, rest, name), isEnabled: enabled };
+  });
+}
+
+/** Throws `MISUSE` for a name in the settings that no handler has. */
+export function checkSettingNames(
+  handlers: readonly DiscoveredHandler[],
+  settings: boolean | Readonly<Record<string, HandlerSettings>> = true,
+): void {
+  const names = handlers.map(({ metadata }) => nameOf(metadata));
+  const unknown = Object.keys(settings).find((name) => !names.includes(name));
+  if (unknown === undefined) return;
+  const known = names.length === 0 ? 'the bus has no handlers' : `the handlers are ${names.toSorted().join(', ')}`;
+  throw misuse(`handlers["${unknown}"]: no handler has that name; ${known}`);
+}
+
+function nameOf(metadata: HandlerMetadata): string {
+  if (metadata.kind === 'schedule') return metadata.name;
+  const name = typeof metadata.contract === 'string' ? metadata.contract : metadata.contract.name;
+  if (metadata.kind !== 'subscribe') return name;
+  const { broadcast = false, group } = metadata.options;
+  return [name, broadcast ? 'broadcast' : (group ?? '')].join(' ').trimEnd();
+}
+
+function withSettings(metadata: HandlerMetadata, settings: HandlerSettings, name: string): HandlerMetadata {
+  const options: Record<string, unknown> = { ...metadata.options };
+  for (const [setting, value] of Object.entries(withoutUndefined(settings))) {
+    const path = `handlers["${name}"].${setting}`;
+    const known = ALLOWED_SETTINGS[metadata.kind];
+    if (!known.includes(setting))
+      throw misuse(`${path}: a @${capitalize(metadata.kind)} handler accepts only ${known.join(', ')}`);
+    if (setting === 'batch' && options['batch'] === undefined)
+      throw misuse(`${path}: the handler takes one message at a time; set batch in its decorator first`);
+    if (!STRING_SETTINGS.includes(setting)) checkNumbers(path, value);
+    const merged: unknown = typeof value === 'object' ? { ...Object(options[setting]), ...value } : value;
+    const isNoRate = setting === 'rate' && Reflect.get(Object(merged), 'count') === undefined;
+    if (!isNoRate) options[setting] = merged; // `perMs` is often a constant, while `count` may be missing from the configuration.
+  }
+  return { ...metadata, options } as HandlerMetadata;
+}
+
+/** Environment variables are strings, whatever type the configuration service claims. */
+function checkNumbers(path: string, value: unknown): void {
+  if (typeof value === 'string')
+    throw misuse(`${path} must be a number, got the string "${value}"; convert it where the configuration is read`);
+  if (typeof value === 'object' && value !== null)
+    for (const [name, part] of Object.entries(value)) checkNumbers(`${path}.${name}`, part);
+}
+
+/** Removes undefined values at every depth, and objects that become empty. */
+function withoutUndefined(settings: object): object {
+  const entries = Object.entries(settings).map(([name, value]: [string, unknown]) => {
+    return [name, typeof value === 'object' && value !== null ? withoutUndefined(value) : value] as const;
+  });
+  const isSet = (value: unknown): boolean =>
+    value !== undefined && (typeof value !== 'object' || value === null || Object.keys(value).length > 0);
+  return Object.fromEntries(entries.filter(([, value]) => isSet(value)));
+}
+
+function capitalize(word: string): string {
+  return word.charAt(0).toUpperCase() + word.slice(1);
+}

@@ -1,0 +1,122 @@
+import { Inject, Injectable, Logger } from '@nestjs/common';
+import { LazyModuleLoader, ModulesContainer } from '@nestjs/core';
+import { Bus } from '@trunkline/bus';
+import { HandlerBinder, checkBuses } from '../discovery/binder.js';
+import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
+import { LoadedModules } from './loaded-modules.js';
+
+/** The interval of a timer that only keeps the process alive. */
+const KEEP_ALIVE_MS = 60_000;
+
+/** A `TrunklineServer`. Importing the class would load `@nestjs/microservices`, which is optional. */
+interface TransportServer {
+  readonly bus: Bus;
+  readonly startupGate: { expectInit(): void; initStarted(): void; open(): Promise<void> };
+  stopConsuming(): Promise<void>;
+}
+
+/**
+ * Connects, starts, stops and closes all buses of an application. Each step may be repeated, because Nest calls the hooks
+ * of a microservice twice.
+ */
+@Injectable()
+export class AppLifecycle {
+  readonly #modules: LoadedModules;
+  readonly #explorer = new HandlerExplorer((text) => new Logger('Trunkline').warn(text));
+  readonly #servers = new Set<TransportServer>();
+  #binders: readonly HandlerBinder[] = [];
+  #connected: Promise<void> | undefined;
+  #consuming: Promise<void> | undefined;
+  #isStopping = false;
+
+  constructor(@Inject(LazyModuleLoader) loader: LazyModuleLoader, @Inject(ModulesContainer) modules: ModulesContainer) {
+    this.#modules = new LoadedModules(modules, loader, () => this.#bindLazyHandlers());
+    // Early Nest 11 has no such registry.
+    if (typeof modules.getRpcTargetRegistry !== 'function') return;
+    modules.getRpcTargetRegistry<Partial<TransportServer>>().subscribe((server) => {
+      if (server.bus instanceof Bus && server.startupGate !== undefined) this.#addServer(server as TransportServer);
+    });
+  }
+
+  /** Registers the handlers without letting them consume, and connects. */
+  connect(): Promise<void> {
+    this.#connected ??= this.#startUpStep(async () => {
+      this.#findBinders();
+      for (const { startupGate } of this.#servers) startupGate.initStarted();
+      for (const { bus } of this.#binders) bus.handlerControl.hold();
+      this.#bindNewHandlers();
+      for (const { bus } of this.#binders) await bus.start();
+    });
+    return this.#connected;
+  }
+
+  startConsuming(): Promise<void> {
+    this.#consuming ??= this.#startUpStep(async () => {
+      this.#bindNewHandlers(); // A hook may have loaded a module.
+      for (const binder of this.#binders) binder.finish();
+      await Promise.all([
+        ...this.#binders.map(({ bus }) => bus.handlerControl.release()),
+        ...[...this.#servers].map(({ startupGate }) => startupGate.open()),
+      ]);
+    });
+    return this.#consuming;
+  }
+
+  async stopConsuming(): Promise<void> {
+    this.#isStopping = true;
+    this.#findBinders(); // An application can be closed without having been initialized.
+    for (const { hooks } of this.#binders) hooks.onClosing();
+    await Promise.all([
+      ...this.#binders.map(({ bus, drainMs }) => bus.handlerControl.stop(drainMs)),
+      ...[...this.#servers].map((server) => server.stopConsuming()),
+    ]);
+  }
+
+  async close(): Promise<void> {
+    const results = await Promise.allSettled(this.#binders.map(({ bus, drainMs }) => bus.drain(drainMs)));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  #addServer(server: TransportServer): void {
+    this.#servers.add(server);
+    if (this.#connected === undefined) server.startupGate.expectInit();
+  }
+
+  #findBinders(): void {
+    const instances = this.#modules.all().map(({ providers }): unknown => providers.get(HandlerBinder)?.instance);
+    this.#binders = instances.filter((instance) => instance instanceof HandlerBinder);
+  }
+
+  #bindNewHandlers(): void {
+    const handlers = this.#newHandlers();
+    for (const binder of this.#binders) binder.bind(handlers);
+  }
+
+  /** Until start-up ends, `startConsuming` binds the handlers of lazy modules. */
+  async #bindLazyHandlers(): Promise<void> {
+    if (this.#consuming === undefined || this.#isStopping) return;
+    const handlers = this.#newHandlers();
+    if (handlers.length > 0) await Promise.all(this.#binders.map((binder) => binder.bindLate(handlers)));
+  }
+
+  #newHandlers(): DiscoveredHandler[] {
+    const handlers = this.#explorer.newHandlers(this.#modules.all());
+    checkBuses(handlers, this.#binders);
+    return handlers;
+  }
+
+  /** Closes the buses if the step fails: Nest runs no shutdown hook then, and a connection would keep the process alive. */
+  async #startUpStep(step: () => Promise<void>): Promise<void> {
+    // No timer of a bus keeps the process alive, so it could exit silently while it waits for a broker.
+    const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS);
+    try {
+      await step();
+    } catch (reason) {
+      for (const { hooks } of this.#binders) hooks.onClosing();
+      await this.close().catch(() => {});
+      throw reason;
+    } finally {
+      clearInterval(keepAlive);
+    }
+  }
+}

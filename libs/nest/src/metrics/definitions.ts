@@ -1,0 +1,164 @@
+import { type BusFigures, DURATION_BOUNDS_S, type HandlerFigures, type Outcomes } from '@trunkline/bus';
+import { OPERATIONS, systemOf } from '../traces/attributes.js';
+
+/** Label values are names of contracts, groups and errors, never the content of a message. */
+export type Labels = Readonly<Record<string, string>>;
+
+/** One line of a scrape. For a histogram, `suffix` is appended to the metric's name. */
+export interface Sample {
+  readonly labels: Labels;
+  readonly value: number;
+  readonly suffix?: '_bucket' | '_sum' | '_count';
+}
+
+/** The definition of a Prometheus metric. */
+export interface MetricDefinition {
+  readonly name: string;
+  readonly help: string;
+  readonly type: 'counter' | 'gauge' | 'histogram';
+  readonly read: (metrics: BusFigures) => readonly Sample[] | Promise<readonly Sample[]>;
+}
+
+type ReadTimings = (metrics: BusFigures) => readonly (readonly [labels: Labels, outcomes: Outcomes])[];
+
+const sending: ReadTimings = ({ sends }) =>
+  sends.map(({ kind, channel, outcomes }) => [labelsOf(OPERATIONS[kind], channel), outcomes]);
+const handling: ReadTimings = ({ handlers }) => handlers.map((handler) => [labelsOfHandler(handler), handler.outcomes]);
+
+/**
+ * The names follow OpenTelemetry's semantic conventions for messaging (1.45) in Prometheus spelling. Metrics that the
+ * conventions do not define start with `trunkline_`.
+ */
+export const METRICS: readonly MetricDefinition[] = [
+  counter('messaging_client_sent_messages_total', 'Messages sent, including failed sends', sending),
+  histogram(
+    'messaging_client_operation_duration_seconds',
+    'Duration of sends until the engine has stored them, and of requests until the response',
+    sending,
+  ),
+  counter('messaging_client_consumed_messages_total', 'Deliveries to handlers, counting each attempt', handling),
+  histogram('messaging_process_duration_seconds', 'Duration of handler runs, counting each attempt', handling),
+  handlerMetric(
+    'counter',
+    'trunkline_messages_handled_total',
+    'Messages handled successfully',
+    ({ handled }) => handled,
+  ),
+  handlerMetric(
+    'counter',
+    'trunkline_messages_retried_total',
+    'Failed attempts that will be retried',
+    ({ retried }) => retried,
+  ),
+  handlerMetric(
+    'counter',
+    'trunkline_messages_dead_lettered_total',
+    'Messages dead-lettered',
+    ({ deadLettered }) => deadLettered,
+  ),
+  handlerMetric(
+    'counter',
+    'trunkline_messages_expired_total',
+    'Messages dropped without running because they had expired',
+    ({ expired }) => expired,
+  ),
+  handlerMetric('gauge', 'trunkline_messages_in_flight', 'Messages being handled', ({ inFlight }) => inFlight),
+  {
+    name: 'trunkline_group_lag_messages',
+    help: 'Messages that a group has not acknowledged; every process of the group reports the same value',
+    type: 'gauge',
+    read: async ({ handlers }) => {
+      const lags = await Promise.all(handlers.map(async (handler) => [handler, await handler.lag()] as const));
+      return lags.flatMap(([of, value]) => (value === undefined ? [] : [{ labels: labelsOfHandler(of), value }]));
+    },
+  },
+  handlerMetric('gauge', 'trunkline_handler_up', '1 if the handler is consuming or paused, otherwise 0', ({ state }) =>
+    Number(state === 'running' || state === 'paused'),
+  ),
+  handlerMetric(
+    'gauge',
+    'trunkline_handler_stalled_seconds',
+    'How long a running handler has blocked other messages',
+    ({ stalledMs }) => stalledMs / 1_000,
+  ),
+  busMetric(
+    'gauge',
+    'trunkline_requests_pending',
+    'Requests waiting for a response',
+    (health) => health.pendingRequests,
+  ),
+  busMetric('gauge', 'trunkline_streams_open', 'Open streams, as caller or responder', (health) => health.openStreams),
+  busMetric(
+    'counter',
+    'trunkline_late_replies_total',
+    'Replies that arrived after their caller had stopped waiting',
+    (health) => health.lateReplies,
+  ),
+];
+
+/** The labels of every sample. */
+export function commonLabels({ service, engine }: BusFigures): Labels {
+  return { service_name: service, messaging_system_name: systemOf(engine) };
+}
+
+function labelsOf(operation: string, channel: string): Labels {
+  return { messaging_operation_name: operation, messaging_destination_name: channel };
+}
+
+function labelsOfHandler({ health: { name, channel, group } }: HandlerFigures): Labels {
+  const operation = name.startsWith('respond') ? 'respond' : 'process';
+  return { ...labelsOf(operation, channel), ...(group !== undefined && { messaging_consumer_group_name: group }) };
+}
+
+function handlerMetric(
+  type: MetricDefinition['type'],
+  name: string,
+  help: string,
+  value: (health: HandlerFigures['health']) => number,
+): MetricDefinition {
+  const read: MetricDefinition['read'] = ({ handlers }) =>
+    handlers.map((handler) => ({ labels: labelsOfHandler(handler), value: value(handler.health) }));
+  return { name, help, type, read };
+}
+
+function busMetric(
+  type: MetricDefinition['type'],
+  name: string,
+  help: string,
+  value: (health: BusFigures['health']) => number,
+): MetricDefinition {
+  return { name, help, type, read: ({ health }) => [{ labels: {}, value: value(health) }] };
+}
+
+/** Pairs each histogram with its labels. Failures get the additional label `error_type`. */
+function byOutcome(read: ReadTimings, metrics: BusFigures): readonly (readonly [Labels, Outcomes['well']])[] {
+  return read(metrics).flatMap(([labels, { well, failed }]) => [
+    [labels, well] as const,
+    ...[...failed].map(([type, durations]) => [{ ...labels, error_type: type }, durations] as const),
+  ]);
+}
+
+const countOf = ({ counts }: Outcomes['well']): number => counts.reduce((sum, part) => sum + part, 0);
+
+function counter(name: string, help: string, timings: ReadTimings): MetricDefinition {
+  const read: MetricDefinition['read'] = (metrics) =>
+    byOutcome(timings, metrics).map(([labels, durations]) => ({ labels, value: countOf(durations) }));
+  return { name, help, type: 'counter', read };
+}
+
+function histogram(name: string, help: string, timings: ReadTimings): MetricDefinition {
+  const samples = ([labels, durations]: readonly [Labels, Outcomes['well']]): Sample[] => {
+    let cumulative = 0;
+    const buckets = durations.counts.map((count, index): Sample => {
+      cumulative += count;
+      return {
+        labels: { ...labels, le: String(DURATION_BOUNDS_S[index] ?? '+Inf') },
+        value: cumulative,
+        suffix: '_bucket',
+      };
+    });
+    const sum: Sample = { labels, value: durations.sumMs / 1_000, suffix: '_sum' };
+    return [...buckets, sum, { labels, value: countOf(durations), suffix: '_count' }];
+  };
+  return { name, help, type: 'histogram', read: (metrics) => byOutcome(timings, metrics).flatMap(samples) };
+}

@@ -1,0 +1,36 @@
+import { Bus, type BusOptions, TrunklineError } from '@trunkline/bus';
+import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
+import { withIsolatedBatches } from './async-context.js';
+import { exposeMetrics, registryFor } from '../metrics/prometheus.js';
+import type { TrunklineModuleOptions } from './module-options.js';
+import { nestLogger } from './nest-logger.js';
+import { sharedEngine } from './shared-engine.js';
+import { openTelemetry } from '../traces/open-telemetry.js';
+import { BusTracer } from '../traces/bus-tracer.js';
+
+/**
+ * Creates a bus from module options, with Node's clock and random source as defaults and an engine that can be shared.
+ */
+export function createBus(options: TrunklineModuleOptions): Bus {
+  const versionError = nodeVersionFault(); // An old Node would otherwise fail later with an obscure error.
+  if (versionError !== undefined) throw new TrunklineError('MISUSE', versionError);
+  const { name: _name, drainMs: _drainMs, handlers: _handlers, asyncApi: _page, traces, metrics, ...given } = options;
+  const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
+  const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
+  const api = openTelemetry(traces);
+  const observed = api === undefined ? all : withTracing(all, new BusTracer(api, all.engine.name));
+  const bus = new Bus({ ...observed, observer: withIsolatedBatches(observed.observer) });
+  const registry = registryFor(metrics);
+  if (registry !== undefined) exposeMetrics(registry, bus);
+  return bus;
+}
+
+/** The tracing interceptors come first, so that a rejection by another interceptor is part of the trace. */
+function withTracing(options: BusOptions, traces: BusTracer): BusOptions {
+  return {
+    ...options,
+    interceptors: [traces.handling, ...(options.interceptors ?? [])],
+    sendInterceptors: [traces.sending, ...(options.sendInterceptors ?? [])],
+    observer: traces,
+  };
+}

@@ -1,0 +1,74 @@
+import { ConfigurableModuleBuilder } from '@nestjs/common';
+import type { BusOptions } from '@trunkline/bus';
+import type { Clock, Random } from '@trunkline/kernel';
+import type { GlobalEnhancers } from '../pipeline/global-enhancers.js';
+import type { HandlerSettings } from '../discovery/handler-settings.js';
+import type { MetricsRegistry } from '../metrics/prometheus.js';
+
+/** Options for `TrunklineModule.forRoot`: those of the bus, with defaults for the clock and the random source. */
+export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'random' | 'observer'> {
+  /** Default: the system clock. Tests can pass a virtual one. */
+  readonly clock?: Clock;
+  readonly random?: Random;
+  /** The name of this bus, if the application has several. Default: the unnamed bus, which is injected as `Bus`. */
+  readonly name?: string;
+  /** How long running handlers may take to finish when the application closes. Default: 10,000. */
+  readonly drainMs?: number;
+  /**
+   * Whether to create spans for sent and handled messages. Default: only if an OpenTelemetry SDK has been registered
+   * before the module is created. Set `true` for an SDK that starts later; that requires `@opentelemetry/api`.
+   */
+  readonly traces?: boolean;
+  /**
+   * The Prometheus registry for the bus's metrics. `true` selects prom-client's default registry, and `false` turns
+   * metrics off. Default: the default registry if prom-client is installed.
+   */
+  readonly metrics?: boolean | MetricsRegistry;
+  /**
+   * Settings that override the handlers' decorators, such as `{ 'email.send': { concurrency: 50 } }`. A name that
+   * matches no handler fails start-up.
+   *
+   * `{ 'email.send': { enabled: false } }` turns one handler off, and `false` turns all of them off, including
+   * schedules. The bus still sends. Default: `true`, which binds every handler as its decorator declares it.
+   */
+  readonly handlers?: boolean | Readonly<Record<string, HandlerSettings>>;
+  /**
+   * Whether the application's global guards, interceptors, pipes and filters run on this bus's handlers. `false` turns off all
+   * of them, `{ guards: false }` one kind. Enhancers on a handler's class or method always run. Default: true.
+   */
+  readonly globalEnhancers?: boolean | GlobalEnhancers;
+  /** Serves an AsyncAPI document of this bus on the application's HTTP server. Default: nothing is served. */
+  readonly asyncApi?: AsyncApiPage;
+}
+
+/** The path and title of the served AsyncAPI document. */
+export interface AsyncApiPage {
+  /**
+   * With `/asyncapi`, the HTML page is at `/asyncapi` and the JSON at `/asyncapi.json`. The global prefix is not
+   * applied.
+   */
+  readonly path: string;
+  /** Default: the service name. */
+  readonly title?: string;
+  /** The version shown in the document. Default: `1.0.0`. */
+  readonly version?: string;
+  readonly description?: string;
+}
+
+/** Options that `forRootAsync` takes next to its factory, because they are needed before the factory runs. */
+export interface ModuleExtras {
+  /** Whether every module can inject the bus without importing it. Default: true. */
+  isGlobal?: boolean;
+  /** The name of this bus, if the application has several. */
+  name?: string;
+}
+
+export const {
+  ConfigurableModuleClass,
+  MODULE_OPTIONS_TOKEN: MODULE_OPTIONS,
+  OPTIONS_TYPE,
+  ASYNC_OPTIONS_TYPE,
+} = new ConfigurableModuleBuilder<TrunklineModuleOptions>({ moduleName: 'Trunkline' })
+  .setClassMethodName('forRoot')
+  .setExtras<ModuleExtras>({ isGlobal: true }, (definition) => definition)
+  .build();

@@ -1,0 +1,63 @@
+import { type Engine, TrunklineError, engineLogger } from '@trunkline/bus';
+import { isolated } from './async-context.js';
+import { nestLogger } from './nest-logger.js';
+
+/** The number of users that have started each engine and not yet closed it. */
+const users = new WeakMap<Engine, number>();
+/** Engines that their last user has closed. */
+const closed = new WeakSet<Engine>();
+
+/**
+ * Returns a reference-counted view of an engine for one of its users in a process: a bus, a `TrunklineServer` or a
+ * client. The first `start` connects the engine and the last `close` closes it. Each user takes its own view, and
+ * closes its subscriptions before it closes the view.
+ *
+ * The engine logs through the logger of the user that starts it, or through Nest's if that user passes none. Each
+ * delivery gets a clean async context.
+ */
+export function sharedEngine(engine: Engine): Engine {
+  let isCounted = false;
+  const count = (delta: 1 | -1): number => {
+    isCounted = delta === 1;
+    const total = (users.get(engine) ?? 0) + delta;
+    users.set(engine, total);
+    return total;
+  };
+  const overrides: Pick<Engine, 'start' | 'close' | 'subscribe'> = {
+    start: async (options = { logger: engineLogger(nestLogger()) }) => {
+      const wasClosed = closed.has(engine);
+      if (!isCounted) count(1);
+      try {
+        await engine.start(options);
+      } catch (reason) {
+        // A user that retries still counts, or another one could close the engine between two attempts.
+        if (isCounted && options.willRetry !== true) count(-1);
+        throw reason instanceof TrunklineError && reason.code === 'CLOSED' && wasClosed
+          ? alreadyClosed(engine, reason)
+          : reason;
+      }
+    },
+    close: async () => {
+      const remaining = isCounted ? count(-1) : (users.get(engine) ?? 0);
+      if (remaining > 0) return;
+      closed.add(engine);
+      await engine.close();
+    },
+    subscribe: (options, deliver) => engine.subscribe(options, isolated(deliver)),
+  };
+  return new Proxy(engine, {
+    get(target, name) {
+      if (name === 'start' || name === 'close' || name === 'subscribe') return overrides[name];
+      const value: unknown = Reflect.get(target, name, target);
+      return typeof value === 'function' ? (value.bind(target) as unknown) : value;
+    },
+  });
+}
+
+function alreadyClosed({ name }: Engine, cause: Error): TrunklineError {
+  const remedy =
+    'create one for each application, in the factory of TrunklineModule.forRootAsync, or use createTestBus()';
+  return new TrunklineError('CLOSED', `the ${name} engine was closed with an earlier application; ${remedy}`, {
+    cause,
+  });
+}

@@ -1,0 +1,38 @@
+import type { Bus, Message } from '@trunkline/bus';
+import type { DiscoveredHandler } from '../discovery/explorer.js';
+import type { TrunklineModuleOptions } from './module-options.js';
+
+/**
+ * A handler as the bus calls it. A batch handler receives arrays. It may return or throw synchronously or through a
+ * promise.
+ */
+export type RunHandler = (payload: unknown, message: Message) => unknown;
+
+/** The points at which a test bus intercepts an application and its buses, without changing either. */
+export interface TestHooks {
+  /** Returns the options from which a bus is created. */
+  mapOptions(given: TrunklineModuleOptions): TrunklineModuleOptions;
+  /** Called for each bus that is created. */
+  onBusCreated(bus: Bus): void;
+  /**
+   * Wraps a handler inside the bus's interceptors, so that it does not see duplicates that `idempotent` has skipped.
+   */
+  wrapHandler(run: RunHandler, discovered: DiscoveredHandler): RunHandler;
+  /** Called when the application starts closing. */
+  onClosing(): void;
+  /** Called if the `asyncApi` option is set but the application has no HTTP server. */
+  onMissingHttpServer(error: Error): void;
+}
+
+export const TEST_HOOKS = Symbol('trunkline:wiring');
+
+/** The hooks of an application outside a test. */
+export const NO_HOOKS: TestHooks = {
+  mapOptions: (given) => given,
+  onBusCreated: () => {},
+  wrapHandler: (run) => run,
+  onClosing: () => {},
+  onMissingHttpServer: (error) => {
+    throw error;
+  },
+};

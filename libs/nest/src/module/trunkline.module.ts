@@ -1,0 +1,113 @@
+import { type DynamicModule, Module, type Provider } from '@nestjs/common';
+import { ApplicationConfig, DiscoveryModule, HttpAdapterHost, ModulesContainer } from '@nestjs/core';
+import { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
+import type { Bus, Contract } from '@trunkline/bus';
+import { AsyncApiEndpoint } from '../async-api/endpoint.js';
+import { HandlerBinder } from '../discovery/binder.js';
+import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
+import { createBus } from './create-bus.js';
+import { SelectedGlobals } from '../pipeline/global-enhancers.js';
+import { HandlerRunner } from '../pipeline/handler-runner.js';
+import { TrunklineHealthIndicator } from '../health.js';
+import { TrunklineConsumersModule } from '../lifecycle/lifecycle-modules.js';
+import {
+  type ASYNC_OPTIONS_TYPE,
+  ConfigurableModuleClass,
+  MODULE_OPTIONS,
+  type OPTIONS_TYPE,
+  type TrunklineModuleOptions,
+} from './module-options.js';
+import { busToken } from './tokens.js';
+import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
+
+/**
+ * Adds Trunkline to a Nest application. Import it once with `forRoot` or `forRootAsync`, or once per `name` for several
+ * buses. `Bus` can then be injected everywhere, and `@Subscribe`, `@Work` and `@Respond` work on providers and
+ * controllers.
+ *
+ * Every lifecycle hook can send. Handlers start after the last `onApplicationBootstrap`, before the application
+ * listens, and stop before the first `onModuleDestroy`. Start-up fails if a handler is invalid or, without
+ * `connectInBackground`, if the engine is unreachable. Call `app.enableShutdownHooks()`, or SIGTERM ends the process
+ * without waiting for handlers.
+ *
+ * @example
+ * TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers: ['localhost:9092'] }) });
+ */
+@Module({})
+export class TrunklineModule extends ConfigurableModuleClass {
+  static override forRoot(options: typeof OPTIONS_TYPE): DynamicModule {
+    return withBus(super.forRoot(options), options.name, options.isGlobal);
+  }
+
+  static override forRootAsync(options: typeof ASYNC_OPTIONS_TYPE): DynamicModule {
+    return withBus(super.forRootAsync(options), options.name, options.isGlobal);
+  }
+
+  /**
+   * Declares the contracts that a feature sends to. Their channels are then created, and conflicting uses of a name
+   * detected, at start-up rather than on the first send. Handlers declare their own contracts.
+   */
+  static forFeature(contracts: readonly Contract[], bus: string = DEFAULT_BUS): DynamicModule {
+    const declared: Provider = {
+      provide: Symbol('trunkline:feature'),
+      inject: [busToken(bus)],
+      useFactory: (instance: Bus) => {
+        instance.declare(contracts);
+        return contracts;
+      },
+    };
+    return { module: TrunklineFeatureModule, providers: [declared] };
+  }
+}
+
+/** The module that holds the contracts of `forFeature`. */
+@Module({})
+export class TrunklineFeatureModule {}
+
+function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal = true): DynamicModule {
+  const token = busToken(name);
+  const bus: Provider = {
+    provide: token,
+    inject: [MODULE_OPTIONS, TEST_HOOKS],
+    useFactory: (options: TrunklineModuleOptions, hooks: TestHooks) => {
+      const created = createBus(hooks.mapOptions(options));
+      hooks.onBusCreated(created);
+      return created;
+    },
+  };
+  const binder: Provider = {
+    provide: HandlerBinder,
+    inject: [token, MODULE_OPTIONS, TEST_HOOKS, ModulesContainer, ExternalContextCreator, ApplicationConfig],
+    useFactory: (
+      instance: Bus,
+      options: TrunklineModuleOptions,
+      hooks: TestHooks,
+      modules: ModulesContainer,
+      contexts: ExternalContextCreator,
+      config: ApplicationConfig,
+    ) => {
+      const runner = new HandlerRunner(contexts, modules, new SelectedGlobals(config, options.globalEnhancers));
+      return new HandlerBinder(instance, { ...options, name }, hooks, runner);
+    },
+  };
+  const page: Provider = {
+    provide: AsyncApiEndpoint,
+    inject: [token, MODULE_OPTIONS, TEST_HOOKS, HttpAdapterHost],
+    useFactory: (instance: Bus, options: TrunklineModuleOptions, hooks: TestHooks, host: HttpAdapterHost) =>
+      new AsyncApiEndpoint(instance, options, hooks, host),
+  };
+  return {
+    ...definition,
+    global: isGlobal,
+    imports: [...(definition.imports ?? []), DiscoveryModule, TrunklineConsumersModule],
+    providers: [
+      ...(definition.providers ?? []),
+      { provide: TEST_HOOKS, useValue: NO_HOOKS },
+      bus,
+      binder,
+      page,
+      TrunklineHealthIndicator,
+    ],
+    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator],
+  };
+}

@@ -1,0 +1,52 @@
+import type { ExternalContextCreator } from '@nestjs/core';
+import { isObservable, lastValueFrom } from 'rxjs';
+import type { NestInternals } from './nest-internals.js';
+import { preserveOutcome } from './outcome-interceptors.js';
+
+/** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
+export interface NestParameter {
+  readonly index: number;
+  readonly type: unknown;
+  readonly pipes: readonly unknown[];
+  extractValue(...args: unknown[]): unknown;
+}
+
+type Intercept = NestInternals['interceptorsConsumer']['intercept'];
+
+/**
+ * Overrides that skip Nest's pipe and interceptor stages for a handler that has none. The empty stages create eight promises
+ * per message, which costs more than the rest of the delivery. With pipes or interceptors, Nest's own code runs.
+ */
+export function fastPathOverrides(
+  contexts: ExternalContextCreator,
+  { interceptorsConsumer: consumer }: NestInternals,
+): object {
+  const intercept: Intercept = (interceptors, args, instance, callback, next, type) =>
+    interceptors.length === 0
+      ? next()
+      : preserveOutcome(
+          (recording) => consumer.intercept(interceptors, args, instance, callback, recording, type),
+          next,
+        );
+  return {
+    createPipesFn: (pipes: readonly unknown[], parameters: readonly NestParameter[]): unknown =>
+      needNoPipes(pipes, parameters)
+        ? (args: unknown[], ...given: unknown[]) => {
+            for (const parameter of parameters) args[parameter.index] = parameter.extractValue(...given);
+          }
+        : contexts.createPipesFn(pipes as never, parameters as never),
+    interceptorsConsumer: { intercept },
+    transformToResult: resultOf,
+  };
+}
+
+/** The result of a handler or filter. An observable resolves to its last value, or to undefined if it is empty. */
+export function resultOf(result: unknown): unknown {
+  return isObservable(result) ? lastValueFrom(result, { defaultValue: undefined }) : result;
+}
+
+/** Whether every parameter can be extracted synchronously, with no pipe. */
+export function needNoPipes(pipes: readonly unknown[], parameters: readonly NestParameter[]): boolean {
+  const isPlain = ({ type, pipes: own }: NestParameter) => typeof type === 'number' && own.length === 0;
+  return pipes.length === 0 && parameters.length > 0 && parameters.every(isPlain);
+}

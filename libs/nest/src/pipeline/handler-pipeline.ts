@@ -1,0 +1,148 @@
+import type { ContextId, ExternalContextCreator } from '@nestjs/core';
+import type { Message } from '@trunkline/bus';
+import { PARAMETERS_METADATA } from '../decorators/handler-metadata.js';
+import { EnhancerRecorder } from './enhancer-recorder.js';
+import type { DiscoveredHandler } from '../discovery/explorer.js';
+import { methodOf } from './handler-method.js';
+import { type NestInternals, internalsOf, whileOverridden, withOverrides } from './nest-internals.js';
+import { filterRunner, isOutcome, outcomeFilters } from './outcome-filters.js';
+import { parametersFactory } from '../decorators/parameter-decorators.js';
+import { fastPathOverrides } from './fast-path.js';
+import type { RunHandler } from '../module/test-hooks.js';
+
+/** The value of `ExecutionContext.getType()` for a handler. */
+export const CONTEXT_TYPE = 'trunkline';
+
+type Run = (payload: unknown, message: Message) => Promise<unknown>;
+type Stages = Parameters<ExternalContextCreator['create']>[7];
+type Failed = (reason: unknown) => never;
+
+/** Wraps one handler method in its guards, interceptors, pipes and filters. */
+export interface HandlerPipeline {
+  /** Builds the pipeline of a singleton. `failed` receives the errors that no filter handles. */
+  singleton(instance: object, failed: Failed): RunHandler;
+  /** Builds the pipeline for one message. */
+  scoped(instance: object, contextId: ContextId): Run;
+}
+
+/**
+ * `moduleKey` names the module that holds the handler's enhancers. Most versions of Nest find that module only for class
+ * providers, and silently skip the guard classes of a controller, so both pipelines supply the key themselves.
+ */
+export function handlerPipeline(
+  contexts: ExternalContextCreator,
+  handler: DiscoveredHandler,
+  moduleKey: string,
+): HandlerPipeline {
+  const internals = internalsOf(contexts);
+  return internals === undefined
+    ? publicPipeline(contexts, handler, moduleKey)
+    : optimizedPipeline(contexts, internals, handler, moduleKey);
+}
+
+/** Skips the stages that a handler does not use, and does not log expected outcomes. */
+function optimizedPipeline(
+  contexts: ExternalContextCreator,
+  internals: NestInternals,
+  handler: DiscoveredHandler,
+  moduleKey: string,
+): HandlerPipeline {
+  const optimized = withOverrides(contexts, {
+    getContextModuleKey: () => moduleKey,
+    handlerMetadataStorage: singleEntryCache(),
+    filtersContextCreator: outcomeFilters(internals.filtersContextCreator, filterRunner(handler.label)),
+    ...fastPathOverrides(contexts, internals),
+  });
+  return {
+    singleton: (instance, failed) => {
+      const enhancers = new EnhancerRecorder(optimized, internals);
+      const run = wrap(enhancers.contexts, handler, instance);
+      const direct = enhancers.directCall(methodOf(handler, instance).bind(instance), failed);
+      return direct ?? ((payload, message) => run(payload, message).catch(failed));
+    },
+    scoped: (instance, contextId) => wrap(optimized, handler, instance, contextId),
+  };
+}
+
+/** Uses only public methods, called on Nest's own object, so it also works if the fields become `#private`. */
+function publicPipeline(
+  contexts: ExternalContextCreator,
+  handler: DiscoveredHandler,
+  moduleKey: string,
+): HandlerPipeline {
+  const runFilters = filterRunner(handler.label);
+  const create = (instance: object, contextId?: ContextId): Run =>
+    whileOverridden(contexts, { getContextModuleKey: () => moduleKey }, () => {
+      const run = wrap(contexts, handler, instance, contextId, { guards: true, interceptors: true, filters: false });
+      const filters = filtersOnly(contexts, handler, instance, contextId);
+      return (payload, message) =>
+        run(payload, message).catch((reason: unknown) => {
+          if (isOutcome(reason)) throw reason;
+          return runFilters(reason, () => filters(payload, message, reason));
+        });
+    });
+  return {
+    singleton: (instance, failed) => {
+      const run = create(instance);
+      return (payload, message) => run(payload, message).catch(failed);
+    },
+    scoped: create,
+  };
+}
+
+function wrap(
+  contexts: ExternalContextCreator,
+  handler: DiscoveredHandler,
+  instance: object,
+  contextId?: ContextId,
+  stages?: Stages,
+): Run {
+  return contexts.create(
+    instance,
+    methodOf(handler, instance),
+    handler.methodName,
+    PARAMETERS_METADATA,
+    parametersFactory,
+    contextId,
+    handler.wrapper.id,
+    stages,
+    CONTEXT_TYPE,
+  );
+}
+
+/** A pipeline that only passes its third argument to the handler's filters. */
+function filtersOnly(
+  contexts: ExternalContextCreator,
+  handler: DiscoveredHandler,
+  instance: object,
+  contextId?: ContextId,
+): (payload: unknown, message: Message, reason: unknown) => Promise<unknown> {
+  const rethrow = (...args: unknown[]): never => {
+    throw args[2];
+  };
+  Object.setPrototypeOf(rethrow, methodOf(handler, instance)); // It inherits the method's `@UseFilters`.
+  const stages = { guards: false, interceptors: false, filters: true };
+  const name = `${handler.methodName}:filters`; // Nest caches parameter metadata by this name.
+  return contexts.create(
+    instance,
+    rethrow,
+    name,
+    undefined,
+    undefined,
+    contextId,
+    handler.wrapper.id,
+    stages,
+    CONTEXT_TYPE,
+  );
+}
+
+/** Nest 11 caches parameter metadata by class name, which mixes up classes that share a name. Each handler gets its own cache. */
+function singleEntryCache(): { get(): unknown; set(instance: object, key: string, metadata: unknown): void } {
+  let cached: unknown;
+  return {
+    get: () => cached,
+    set: (_instance, _key, metadata) => {
+      cached = metadata;
+    },
+  };
+}

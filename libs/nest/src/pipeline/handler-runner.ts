@@ -1,0 +1,91 @@
+import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
+import type { Message } from '@trunkline/bus';
+import { checkDeclaredEnhancers } from './declared-enhancers.js';
+import { toBusError } from '../errors.js';
+import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
+import type { ScopedGlobal, SelectedGlobals } from './global-enhancers.js';
+import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
+import type { RunHandler } from '../module/test-hooks.js';
+
+export { CONTEXT_TYPE } from './handler-pipeline.js';
+
+/** The value that a request-scoped provider receives when it injects Nest's `REQUEST`. */
+export interface TrunklineRequest {
+  readonly payload: unknown;
+  readonly message: Message;
+}
+
+/** Runs handler methods through Nest's guards, pipes, interceptors and filters, request scope included. */
+export class HandlerRunner {
+  readonly #contexts: ExternalContextCreator;
+  readonly #modules: ModulesContainer;
+  readonly #globals: SelectedGlobals;
+
+  constructor(contexts: ExternalContextCreator, modules: ModulesContainer, globals: SelectedGlobals) {
+    this.#globals = globals;
+    this.#contexts = contexts;
+    this.#modules = modules;
+  }
+
+  /** Returns the handler as a function of payload and message. `isCall` decides how Nest's HTTP errors are reported. */
+  runner(handler: DiscoveredHandler, isCall: boolean): RunHandler {
+    const failed = (reason: unknown): never => {
+      throw toBusError(reason, isCall);
+    };
+    const { wrapper } = handler;
+    const [moduleKey, host] = this.#hostOf(handler);
+    checkDeclaredEnhancers(handler, host);
+    const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
+    const scopedGlobals = unresolvedGlobals(handler, this.#globals);
+    if (isSingleton(wrapper) && scopedGlobals.length === 0)
+      return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed));
+    const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals);
+    return (payload, message) => run(payload, message).catch(failed);
+  }
+
+  #hostOf({ wrapper, label: where }: DiscoveredHandler): readonly [string, HostModule] {
+    for (const entry of this.#modules.entries()) if (entry[1] === wrapper.host) return entry;
+    throw new Error(`${where} does not belong to a module`);
+  }
+}
+
+/** Nest instantiates scoped global enhancers together with a controller, but not with a provider. */
+function unresolvedGlobals({ wrapper }: DiscoveredHandler, globals: SelectedGlobals): readonly ScopedGlobal[] {
+  const scoped = globals.scoped();
+  const resolvedByNest: readonly unknown[] = wrapper.getEnhancersMetadata() ?? [];
+  return scoped.every((enhancer) => resolvedByNest.includes(enhancer.wrapper)) ? [] : scoped;
+}
+
+/** Resolves the handler and `scopedGlobals`, with their dependencies, for each message. A singleton stays a singleton. */
+function requestScoped(
+  { wrapper }: DiscoveredHandler,
+  host: HostModule,
+  pipeline: HandlerPipeline,
+  globals: SelectedGlobals,
+  scopedGlobals: readonly ScopedGlobal[],
+): (payload: unknown, message: Message) => Promise<unknown> {
+  const moduleRef = moduleRefOf(host);
+  const wrappers = [wrapper, ...scopedGlobals.map((enhancer) => enhancer.wrapper)];
+  const perRequest = wrappers.filter((each) => !each.isDependencyTreeStatic());
+  const isDurable = perRequest.length > 0 && perRequest.every((each) => each.isDependencyTreeDurable());
+  return async (payload, message) => {
+    const request: TrunklineRequest = { payload, message };
+    const contextId = ContextIdFactory.getByRequest(request);
+    const parent: unknown = contextId.payload;
+    moduleRef.registerRequestByContextId(isDurable ? parent : Object.assign(request, parent), contextId);
+    const resolve = (provider: InstanceWrapper): Promise<object> =>
+      moduleRefOf(provider.host ?? host).resolve<object>(provider.token, contextId, { strict: true });
+    const instance: object = isSingleton(wrapper) ? wrapper.instance : await resolve(wrapper);
+    const create = () => pipeline.scoped(instance, contextId);
+    if (scopedGlobals.length === 0) return globals.apply(create)(payload, message);
+    const resolved = await Promise.all(
+      scopedGlobals.map(async (enhancer) => ({ kind: enhancer.kind, instance: await resolve(enhancer.wrapper) })),
+    );
+    return globals.apply(create, resolved)(payload, message);
+  };
+}
+
+/** A provider is resolved through its own module, because another module may provide the same token. */
+function moduleRefOf(host: HostModule): ModuleRef {
+  return host.getProviderByKey<ModuleRef>(ModuleRef).instance;
+}

@@ -1,0 +1,85 @@
+import { type ArgumentsHost, HttpException, HttpStatus, Logger } from '@nestjs/common';
+import { BatchFailed, CallFailed, Reject, RetryLater } from '@trunkline/bus';
+import type { FilterChain, NestInternals } from './nest-internals.js';
+import { resultOf } from './fast-path.js';
+
+type FiltersCreator = NestInternals['filtersContextCreator'];
+
+/** Resolves with a filter's result, or rejects with the error to report. `invoke` returns undefined if nothing handled it. */
+export type RunFilters = (reason: unknown, invoke: () => unknown) => Promise<unknown>;
+
+/** The errors that instruct the bus what to do with a message. */
+const OUTCOMES = [Reject, RetryLater, CallFailed, BatchFailed];
+const BUILT_IN_ERROR = /^(Aggregate|Eval|Range|Reference|Syntax|Type|URI)?Error$/;
+
+export function isOutcome(reason: unknown): boolean {
+  return OUTCOMES.some((type) => reason instanceof type);
+}
+
+/** Runs the filters of the handler named `label`, so that a filter's crash does not replace the handler's error. */
+export function filterRunner(label: string): RunFilters {
+  let hasWarned = false;
+  return async (reason, invoke) => {
+    try {
+      const result = await invoke();
+      // Microservice filters return observables, and rethrow through them.
+      if (result !== undefined) return await resultOf(result);
+    } catch (thrown) {
+      if (thrown === reason || isTranslation(thrown)) throw thrown;
+      if (!hasWarned) {
+        new Logger('Trunkline').warn(
+          `An exception filter of ${label} failed, so the handler's own error is used: ${String(thrown)}. ` +
+            `Check host.getType() in the filter, or set globalEnhancers: { filters: false }`,
+        );
+      }
+      hasWarned = true;
+    }
+    throw reason;
+  };
+}
+
+/** Whether a filter threw this on purpose, as a more specific description of the error. */
+export function isTranslation(thrown: unknown): boolean {
+  if (thrown instanceof HttpException) return thrown.getStatus() !== Number(HttpStatus.INTERNAL_SERVER_ERROR);
+  return thrown !== undefined && thrown !== null && !BUILT_IN_ERROR.test(thrown.constructor?.name);
+}
+
+/**
+ * Creates filter chains that pass an outcome only to filters that name its class. They rethrow unhandled errors without
+ * Nest's logging, because the bus logs them with the contract, message id and attempt.
+ */
+export function outcomeFilters(creator: FiltersCreator, runFilters: RunFilters): FiltersCreator {
+  return {
+    create: (...args) => {
+      const chain = creator.create(...args);
+      chain.next = (reason, host) =>
+        runFilters(reason, () => {
+          const applicable = isOutcome(reason) ? withFilters(chain, filtersOfOutcomes(chain)) : chain;
+          const result = applicable.invokeCustomFilters(reason, host);
+          return result === unhandledResult(chain, reason, host) ? undefined : result;
+        });
+      return chain;
+    },
+  };
+}
+
+/** Filters such as `@Catch(Reject)`. There are none if this version of Nest hides the list. */
+export function filtersOfOutcomes({ filters = [] }: FilterChain): unknown[] {
+  const isOutcomeClass = (type: { readonly prototype?: unknown }): boolean =>
+    OUTCOMES.some((outcome) => outcome === type) || isOutcome(type.prototype);
+  return filters.filter(({ exceptionMetatypes = [] }) => exceptionMetatypes.some(isOutcomeClass));
+}
+
+/**
+ * The value that means "no filter matched": null in Nest 11 and early Nest 12, undefined later. Mistaking it for a filter's
+ * result would acknowledge a message that the handler rejected.
+ */
+function unhandledResult(chain: FilterChain, reason: unknown, host: ArgumentsHost): unknown {
+  return withFilters(chain, []).invokeCustomFilters(reason, host);
+}
+
+export function withFilters(chain: FilterChain, filters: unknown[]): FilterChain {
+  const copy = Object.create(chain) as FilterChain;
+  copy.setCustomFilters(filters);
+  return copy;
+}

@@ -1,0 +1,16 @@
+// The names that this library adds to those of the bus. `index.ts` adds the bus and the deprecated aliases.
+export { type HealthOptions, type HealthResult, type HealthSource, TrunklineHealthIndicator } from './health.js';
+export { CONTEXT_TYPE, type TrunklineRequest } from './pipeline/handler-runner.js';
+export { type CronOptions, cron } from './decorators/cron.js';
+export { type HandlerResult, Respond, Schedule, Subscribe, Work } from './decorators/handler-decorators.js';
+export { Ctx, Headers, Key, Payload } from './decorators/parameter-decorators.js';
+export { dto } from './codecs/dto.js';
+export { proto } from './codecs/proto.js';
+export { nestLogger } from './module/nest-logger.js';
+export type { BusSelector } from './decorators/handler-metadata.js';
+export type { MetricsRegistry } from './metrics/prometheus.js';
+export type { GlobalEnhancers } from './pipeline/global-enhancers.js';
+export type { HandlerSettings } from './discovery/handler-settings.js';
+export type { AsyncApiPage, ModuleExtras, TrunklineModuleOptions } from './module/module-options.js';
+export { busToken, InjectBus } from './module/tokens.js';
+export { TrunklineModule } from './module/trunkline.module.js';

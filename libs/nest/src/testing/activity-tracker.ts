@@ -1,0 +1,120 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import type { Delivery, OutgoingMessage, SubscriptionOptions } from '@trunkline/bus';
+import type { Clock } from '@trunkline/kernel';
+import { ConsumerTracker } from './consumer-tracker.js';
+
+/** The number of event-loop ticks without activity after which no more is expected. */
+const IDLE_TICKS = 4;
+/** After this many ticks without activity, poll once per millisecond: the awaited work is outside this process. */
+const BUSY_TICKS = 50;
+
+/**
+ * Tracks the work that the buses of a test have caused and how much of it has finished. `TrackedEngine` reports to it.
+ */
+export class ActivityTracker {
+  /** Incremented on every activity. */
+  events = 0;
+  #sending = 0;
+  readonly #written = new Map<string, number>();
+  readonly #groups = new Map<string, ConsumerTracker>();
+  readonly #ungrouped = new Set<ConsumerTracker>();
+
+  /** With `isVirtualTime`, the test advances the clock, so work that waits for the clock does not count as pending. */
+  constructor(
+    readonly clock: Clock,
+    readonly isVirtualTime: boolean,
+  ) {}
+
+  /** Counts an engine operation as pending until it settles. */
+  async track<T>(operation: Promise<T>): Promise<T> {
+    this.#sending += 1;
+    try {
+      return await operation;
+    } finally {
+      this.#sending -= 1;
+      this.events += 1;
+    }
+  }
+
+  /** Records written messages. `delta` is -1 to undo that for messages that the engine rejected. */
+  recordWrites(messages: Iterable<OutgoingMessage>, delta: 1 | -1 = 1): void {
+    for (const { channel, partition } of messages) {
+      this.#written.set(channel, (this.#written.get(channel) ?? 0) + delta);
+      for (const consumer of this.consumers())
+        if (consumer.consumes(channel, partition)) consumer.unacknowledged += delta;
+    }
+    this.events += 1;
+  }
+
+  /** Records a new subscription and returns the tracker of its group. */
+  subscribed({ channels, mode, from }: SubscriptionOptions): ConsumerTracker {
+    if (mode.kind !== 'group') {
+      const subscriber = new ConsumerTracker(channels.join(', '), channels, mode.partition);
+      this.#ungrouped.add(subscriber);
+      return subscriber;
+    }
+    let group = this.#groups.get(mode.group);
+    if (group === undefined) {
+      group = new ConsumerTracker(mode.group, channels);
+      this.#groups.set(mode.group, group);
+      if (from === 'earliest')
+        group.unacknowledged = channels.reduce((sum, channel) => sum + (this.#written.get(channel) ?? 0), 0);
+    }
+    return group;
+  }
+
+  /** Records a closed subscription. A subscriber without a group is forgotten, while a group keeps its backlog. */
+  unsubscribed(consumer: ConsumerTracker): void {
+    this.#ungrouped.delete(consumer);
+    this.events += 1;
+  }
+
+  /** Records the start of a delivery. */
+  deliveryStarted(consumer: ConsumerTracker, delivery: Delivery): void {
+    consumer.deliveryStarted(delivery);
+    this.events += 1;
+  }
+
+  deliveryEnded(consumer: ConsumerTracker, delivery: Delivery, retryAtMs?: number): void {
+    consumer.deliveryEnded(delivery, retryAtMs);
+    this.events += 1;
+  }
+
+  /** The names of the groups that consume a channel. */
+  groupsOf(channel: string): readonly string[] {
+    return [...this.#groups.values()].filter((group) => group.consumes(channel)).map(({ name }) => name);
+  }
+
+  /** The deliveries that handlers are running now. */
+  running(): readonly Delivery[] {
+    return this.consumers().flatMap((consumer) => consumer.running());
+  }
+
+  /** Describes the unfinished work. */
+  describePending(): readonly string[] {
+    const sending = this.#sending === 0 ? [] : [`${this.#sending} sends are waiting for the engine`];
+    const nowMs = this.clock.monotonicMs();
+    return [...sending, ...this.consumers().flatMap((consumer) => consumer.describePending(nowMs, this.isVirtualTime))];
+  }
+
+  /**
+   * Resolves with true once `isDone` has held for several ticks without activity, or with false when `shouldGiveUp`
+   * returns true. `shouldGiveUp` receives the number of polls since the last activity.
+   */
+  async waitUntilIdle(isDone: () => boolean, shouldGiveUp: (polls: number) => boolean): Promise<boolean> {
+    let [idleTicks, polls, seen] = [0, 0, this.events];
+    while (idleTicks < IDLE_TICKS) {
+      await (polls < BUSY_TICKS ? nextTurn() : sleep(1));
+      const isUnchanged = this.events === seen;
+      seen = this.events;
+      polls = isUnchanged ? polls + 1 : 0;
+      idleTicks = isUnchanged && isDone() ? idleTicks + 1 : 0;
+      if (idleTicks === 0 && shouldGiveUp(polls)) return false;
+    }
+    return true;
+  }
+
+  private consumers(): readonly ConsumerTracker[] {
+    return [...this.#groups.values(), ...this.#ungrouped];
+  }
+}

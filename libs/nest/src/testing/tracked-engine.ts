@@ -1,0 +1,152 @@
+import {
+  type ChannelSpec,
+  type Deliver,
+  type Delivery,
+  type Engine,
+  type EngineStartOptions,
+  type GlobalRate,
+  type OutgoingMessage,
+  PublishFailed,
+  type RatePlace,
+  RedeliverAfter,
+  type Subscription,
+  type SubscriptionOptions,
+} from '@trunkline/bus';
+import type { ConsumerTracker } from './consumer-tracker.js';
+import type { Chaos } from './chaos.js';
+import type { ActivityTracker } from './activity-tracker.js';
+
+/** The assumed redelivery delay if a rejection specifies none. Any positive value works. */
+const DEFAULT_RETRY_DELAY_MS = 100;
+
+/**
+ * Wraps the engine for one bus of a test. It reports all traffic to the activity tracker and injects the faults of
+ * `Chaos`.
+ */
+export class TrackedEngine implements Engine {
+  readonly name: string;
+  readonly features: Engine['features'];
+  readonly messageBytesMax: number;
+  readonly emptyGroupMs?: number;
+  readonly native?: () => object;
+  readonly takePlace?: (rate: GlobalRate) => Promise<RatePlace>;
+
+  /** `onOpenChange` is called with 1 when the bus starts and with -1 when it closes. */
+  constructor(
+    readonly inner: Engine,
+    readonly activity: ActivityTracker,
+    readonly chaos: Chaos,
+    readonly onOpenChange: (delta: 1 | -1) => void,
+  ) {
+    this.name = inner.name;
+    this.features = inner.features;
+    this.messageBytesMax = inner.messageBytesMax;
+    if (inner.emptyGroupMs !== undefined) this.emptyGroupMs = inner.emptyGroupMs;
+    if (inner.native !== undefined) this.native = inner.native.bind(inner);
+    if (inner.takePlace !== undefined) this.takePlace = inner.takePlace.bind(inner);
+  }
+
+  async start(options: EngineStartOptions = {}): Promise<void> {
+    this.onOpenChange(1);
+    await this.inner.start(options);
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.inner.close();
+    } finally {
+      this.onOpenChange(-1);
+    }
+  }
+
+  async ensure(channels: readonly ChannelSpec[]): Promise<void> {
+    await this.activity.track(this.inner.ensure(channels));
+  }
+
+  async lag(channel: string, group: string): Promise<number> {
+    return await this.inner.lag(channel, group);
+  }
+
+  async members(channel: string, group: string): Promise<number> {
+    return await this.inner.members(channel, group);
+  }
+
+  async publish(messages: readonly OutgoingMessage[]): Promise<void> {
+    await this.activity.track(this.chaos.send(() => this.#publish(messages)));
+  }
+
+  async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
+    if (options.mode.kind === 'history') return await this.inner.subscribe(options, deliver);
+    const consumer = this.activity.subscribed(options);
+    const subscribing = this.inner.subscribe(options, (delivery) => this.#deliver(consumer, delivery, deliver));
+    return this.#tracked(await this.activity.track(subscribing), consumer);
+  }
+
+  /** Messages are counted before the write, because one may be handled before the engine responds. */
+  async #publish(messages: readonly OutgoingMessage[]): Promise<void> {
+    this.activity.recordWrites(messages);
+    try {
+      await this.inner.publish(messages);
+    } catch (reason) {
+      const isLost = (index: number): boolean => !(reason instanceof PublishFailed) || reason.failed.has(index);
+      this.activity.recordWrites(
+        messages.filter((_, index) => isLost(index)),
+        -1,
+      );
+      throw reason;
+    }
+  }
+
+  async #deliver(consumer: ConsumerTracker, delivery: Delivery, deliver: Deliver): Promise<void> {
+    const { activity, chaos } = this;
+    const { clock } = activity;
+    const delayMs = chaos.nextDelayMs();
+    if (delayMs > 0) {
+      activity.deliveryEnded(consumer, delivery, clock.monotonicMs() + delayMs);
+      await new Promise<void>((resolve) => clock.after(delayMs, resolve));
+    }
+    activity.deliveryStarted(consumer, delivery);
+    try {
+      await chaos.deliver(delivery, deliver);
+    } catch (reason) {
+      activity.deliveryEnded(consumer, delivery, clock.monotonicMs() + this.#retryDelayMs(reason));
+      throw reason;
+    }
+    activity.deliveryEnded(consumer, delivery);
+  }
+
+  /**
+   * A message that waits for a rate-limit permit has no due time. With virtual time, it is ignored until it is
+   * redelivered.
+   */
+  #retryDelayMs(reason: unknown): number {
+    if (!(reason instanceof RedeliverAfter)) return DEFAULT_RETRY_DELAY_MS;
+    return reason.until !== undefined && this.activity.isVirtualTime ? Infinity : reason.delayMs;
+  }
+
+  #tracked(subscription: Subscription, consumer: ConsumerTracker): Subscription {
+    let isConsuming = false;
+    const setConsuming = (value: boolean): void => {
+      if (value !== isConsuming) consumer.consumers += value ? 1 : -1;
+      isConsuming = value;
+    };
+    setConsuming(true);
+    return {
+      ended: subscription.ended,
+      status: () => subscription.status(),
+      pause: () => {
+        setConsuming(false);
+        subscription.pause();
+      },
+      resume: () => {
+        setConsuming(true);
+        subscription.resume();
+      },
+      close: async (deadlineMs) => {
+        setConsuming(false);
+        await subscription.close(deadlineMs);
+        this.activity.unsubscribed(consumer);
+      },
+    };
+  }
+}

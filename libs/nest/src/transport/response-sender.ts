@@ -1,0 +1,117 @@
+import { Observable, Subject } from 'rxjs';
+
+/** One response to a request, in the shape that Nest's transports pass to their serializers. */
+export interface RpcResponse {
+  readonly response?: unknown;
+  readonly err?: unknown;
+  /** True for the last response. */
+  isDisposed?: boolean;
+}
+
+/** The most responses that may wait for the engine. A source that emits more is stopped. */
+const MAX_QUEUED_RESPONSES = 10_000;
+
+/**
+ * Sends the values of a source in order. If the source completes together with its last value, as a promise does, that
+ * response is marked as the last. Otherwise a response without a value ends the sequence.
+ */
+export class ResponseSender {
+  readonly #queue: RpcResponse[] = [];
+  readonly #stopped = new Subject<void>();
+  #isSending = false;
+  #isLast = false;
+  #hasResponded = false;
+  #resolve: () => void = () => {};
+  #reject: (reason: Error) => void = () => {};
+  readonly #done = new Promise<void>((resolve, reject) => {
+    this.#resolve = resolve;
+    this.#reject = reject;
+  });
+
+  /**
+   * `send` must not reject. `isHandlerFailure` decides whether an error of the source fails the handler instead of
+   * being sent to the caller. It applies only until the first response.
+   */
+  constructor(
+    readonly send: (packet: RpcResponse) => Promise<void>,
+    readonly isHandlerFailure: (error: unknown) => boolean,
+  ) {}
+
+  /** Resolves when every response has been sent. Rejects with a handler failure, or when `signal` is aborted. */
+  async sendAll(values: Observable<unknown>, signal: AbortSignal): Promise<void> {
+    const abort = (): void => this.#fail(signal.reason);
+    signal.addEventListener('abort', abort, { once: true });
+    if (signal.aborted) abort();
+    else {
+      takeUntil(values, this.#stopped).subscribe({
+        next: (response) => this.#next(response),
+        error: (err: unknown) => {
+          if (!this.#hasResponded && this.isHandlerFailure(err)) this.#fail(err);
+          else this.#add({ err, isDisposed: true });
+        },
+        complete: () => this.#complete(),
+      });
+    }
+    try {
+      await this.#done;
+    } finally {
+      signal.removeEventListener('abort', abort);
+    }
+  }
+
+  #next(response: unknown): void {
+    if (this.#queue.length < MAX_QUEUED_RESPONSES) return this.#add({ response });
+    const message = `more than ${MAX_QUEUED_RESPONSES} responses are waiting to be sent; the handler emits them faster than the engine accepts them`;
+    this.#add({ err: { status: 'error', message }, isDisposed: true });
+    this.#stopped.next();
+  }
+
+  #complete(): void {
+    if (this.#isLast) return;
+    const last = this.#queue.at(-1);
+    if (last === undefined) this.#add({ isDisposed: true });
+    else last.isDisposed = true;
+    this.#isLast = true;
+  }
+
+  #fail(reason: unknown): void {
+    this.#isLast = true;
+    this.#reject(asError(reason));
+    this.#stopped.next();
+  }
+
+  #add(packet: RpcResponse): void {
+    this.#hasResponded = true;
+    this.#isLast = packet.isDisposed === true;
+    this.#queue.push(packet);
+    if (this.#isSending) return;
+    this.#isSending = true;
+    // A promise's value and its completion arrive in the same tick, and are sent as one response.
+    process.nextTick(() => void this.#flush());
+  }
+
+  async #flush(): Promise<void> {
+    while (this.#queue.length > 0) {
+      const batch = this.#queue.splice(0);
+      await Promise.all(batch.map(this.send));
+      if (batch.at(-1)?.isDisposed === true) this.#resolve();
+    }
+    this.#isSending = false;
+  }
+}
+
+/** rxjs 7.1, which Nest accepts, does not export its operators from the package root. */
+function takeUntil(values: Observable<unknown>, stopped: Observable<void>): Observable<unknown> {
+  return new Observable((subscriber) => {
+    subscriber.add(stopped.subscribe(() => subscriber.complete()));
+    return values.subscribe(subscriber);
+  });
+}
+
+/** Converts whatever a source emits as an error to an `Error`. Nest's filters turn exceptions into plain objects. */
+export function asError(reason: unknown): Error {
+  if (reason instanceof Error) return reason;
+  const message: unknown = typeof reason === 'object' && reason !== null ? Reflect.get(reason, 'message') : reason;
+  const text = typeof message === 'string' ? message : JSON.stringify(reason);
+  return new Error(text, { cause: reason });
+}
