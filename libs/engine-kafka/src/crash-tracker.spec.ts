@@ -169,7 +169,7 @@ it('clears the record of a finished exclusive message before the next one starts
   expect(await process.settle()).toEqual(['mail 0']);
   await process.finish('mail 0');
   expect(await process.settle()).toEqual(['bills 0']);
-  expect([...committed.values()]).toEqual(['trunkline holder=j', 'trunkline holder=j begun=0 deaths=0:2']);
+  expect([...committed.values()]).toEqual(['trunkline holder=j deaths=0:2', 'trunkline holder=j begun=0 deaths=0:2']);
 });
 
 it('waits a limited time for running messages before an exclusive run', async () => {
@@ -273,4 +273,16 @@ it('with transactions, records only the first message, and only until it has run
   expect(await process.settle()).toEqual(['mail 1']);
   expect(committed.get('mail/0')).toBe('');
   expect(process.tracker(MAIL).remove(MAIL)).toBeUndefined();
+});
+
+it('keeps counting for a job whose session expired just as its exclusive run ended', async () => {
+  committed.set('mail/0', 'trunkline deaths=0:3');
+  const process = new Process('p', committed);
+  process.start(MAIL, 0);
+  await process.settle();
+  await process.finish('mail 0'); // The position after the job is never committed.
+  const tracker = process.tracker(MAIL);
+  tracker.stalled(MAIL, { durationMs: 20_000, hadWork: true });
+  tracker.remove(MAIL);
+  expect(tracker.assign(MAIL, 0, committed.get('mail/0')!)).toBe('trunkline holder=p deaths=0:4');
 });

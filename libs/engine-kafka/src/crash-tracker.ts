@@ -80,8 +80,8 @@ export class CrashTracker {
     const stall = record.holder === processId ? this.#stalls.get(name) : undefined;
     this.#stalls.delete(name);
     const { wasGraceful, deaths } = countCrashes(record, processId, stall !== undefined);
-    // Nothing is recorded before the first stall, but the first uncommitted message is known to have started.
-    if (stall?.hadWork === true && record.begun.length === 0 && !deaths.has(offset)) deaths.set(offset, 1);
+    // Even if no started message is recorded, the first uncommitted message is known to have started.
+    if (stall?.hadWork === true && record.begun.length === 0) deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
     for (const known of deaths.keys()) if (known < offset) deaths.delete(known);
     if (!wasGraceful && stall?.hadWork !== false) this.#logRedelivery(name, offset, deaths, stall);
     const lastFinished = decodeProgress(offset, metadata).finished.at(-1)?.until ?? offset;
@@ -179,11 +179,10 @@ export class CrashTracker {
     }
     if (tracked.isRevoking) throw revokedError();
     tracked.running += 1;
+    let isFinished = false;
     try {
       await deliver(delivery);
-      // A dead-lettered message keeps its count: while an earlier one is unfinished, the next owner may receive it
-      // again.
-      if (deaths < DEAD_LETTER_FROM_CRASHES) tracked.crashes.delete(offset);
+      isFinished = true;
       if (isTransactional) this.#transactionCommitted(tracked);
     } finally {
       tracked.running -= 1;
@@ -191,6 +190,9 @@ export class CrashTracker {
         if (deaths >= EXCLUSIVE_FROM_CRASHES) await this.#commitCleared(tracked, delivery);
         else this.#clearStarted(tracked, offset); // The next commit records this.
       }
+      // The commit above does not show the message as finished yet, so it must still have the count. A dead-lettered
+      // message keeps it longer: while an earlier one is unfinished, the next owner may receive it again.
+      if (isFinished && deaths < DEAD_LETTER_FROM_CRASHES) tracked.crashes.delete(offset);
     }
   }
 
