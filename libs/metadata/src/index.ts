@@ -1,9 +1,15 @@
-export type { AlterPartitions, AlterPartitionsAnswer, IsrMember, IsrOutcome, IsrProposal } from './alter-partition.js';
-export type { BrokerHeartbeat, BrokerHeartbeatAnswer } from './broker-control.js';
-export { BrokerLiveness, type BrokerLivenessOptions } from './broker-liveness.js';
-export type { BrokerRegistration, Heard } from './broker-registration.js';
-export type { ConfigAlteration, ConfigChange, ConfigOperation } from './config-decisions.js';
-export { CONFIG_VALUE_BYTES_MAX, definitionsOf } from './config-decisions.js';
+export type {
+  AlterPartitions,
+  AlterPartitionsAnswer,
+  IsrMember,
+  IsrOutcome,
+  IsrProposal,
+} from './controller/partitions/alter-partition.js';
+export type { BrokerHeartbeat, BrokerHeartbeatAnswer } from './controller/nodes/broker-control.js';
+export { BrokerLiveness, type BrokerLivenessOptions } from './controller/nodes/broker-liveness.js';
+export type { BrokerRegistration, LivenessContext } from './controller/nodes/broker-registration.js';
+export type { ConfigAlteration, ConfigChange, ConfigOperation } from './controller/config-decisions.js';
+export { CONFIG_VALUE_BYTES_MAX, definitionsOf } from './controller/config-decisions.js';
 export { withBrokerFacts } from './config/broker-facts.js';
 export { BROKER_CONFIG_DEFINITIONS } from './config/broker-configs.js';
 export {
@@ -35,19 +41,24 @@ export {
   type StaticBrokerConfig,
 } from './config/effective.js';
 export { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from './config/other-configs.js';
-export { brokerFault, type ReadWhole } from './config/together.js';
+export { brokerFault, type ReadIntegerConfig } from './config/cross-checks.js';
 export { brokerNumber, logConfigOf, topicConfigOf, type TopicConfig } from './config/topic-config.js';
 export { TOPIC_CONFIG_DEFINITIONS } from './config/topic-configs.js';
 export { configFault, listOf, parseConfig, type Parsed } from './config/value.js';
-export { Controller, type ConfigOutcome, type ControllerOptions, type Rehearsal } from './controller.js';
-export type { ControllerRegistration } from './controllers.js';
-export type { MetadataDelta, TopicChange } from './delta.js';
-export { DiskMetadataLog, type DiskMetadataLogOptions } from './disk-metadata-log.js';
-export type { FeatureUpdate } from './feature-updates.js';
-export { INITIAL_FEATURES, SUPPORTED_FEATURES } from './features.js';
-export { RESERVED_DIRECTORIES, directoryIn, hasDirectory } from './directories.js';
-export type { ElectLeaders, ElectionOutcome, TopicPartitions } from './elections.js';
-export { emptyImage, stepImage, wholeDelta, type ImageStep, type LoadedImage } from './image-loader.js';
+export {
+  Controller,
+  type ConfigOutcome,
+  type ControllerOptions,
+  type ValidateOnlyOptions,
+} from './controller/controller.js';
+export type { ControllerRegistration } from './controller/nodes/controllers.js';
+export type { MetadataDelta, TopicChange } from './image/delta.js';
+export { DiskMetadataLog, type DiskMetadataLogOptions } from './storage/disk-metadata-log.js';
+export type { FeatureUpdate } from './controller/feature-updates.js';
+export { INITIAL_FEATURES, SUPPORTED_FEATURES } from './controller/features.js';
+export { RESERVED_DIRECTORIES, directoryIn, hasDirectory } from './controller/nodes/directories.js';
+export type { ElectLeaders, ElectionOutcome, TopicPartitions } from './controller/partitions/elections.js';
+export { emptyImage, stepImage, fullDelta, type ImageStep, type LoadedImage } from './image/image-loader.js';
 export type {
   BrokerImage,
   ConfigMap,
@@ -58,8 +69,8 @@ export type {
   PartitionImage,
   TopicImage,
   TopicsImage,
-} from './image.js';
-export { endPointOf } from './image.js';
+} from './image/image.js';
+export { endPointOf } from './image/image.js';
 export {
   firstDirectoryId,
   formatDirectory,
@@ -67,8 +78,8 @@ export {
   readMetaProperties,
   renameDirectory,
   type MetaProperties,
-} from './meta-properties.js';
-export type { ControllerRole, MetadataLog, MetadataSink } from './metadata-log.js';
+} from './storage/meta-properties.js';
+export type { ControllerRole, MetadataLog, MetadataSink } from './storage/metadata-log.js';
 export {
   MetadataManager,
   type Decide,
@@ -77,19 +88,24 @@ export {
   type MetadataManagerOptions,
   type RoleListener,
 } from './metadata-manager.js';
-export { changePartition, type Election, type PartitionRules, type PartitionWish } from './partition-changes.js';
-export { PRODUCER_ID_BLOCK_SIZE, type ProducerIdBlock } from './producer-ids.js';
-export { isReassigning } from './reassignment.js';
+export {
+  changePartition,
+  type Election,
+  type PartitionRules,
+  type PartitionUpdate,
+} from './controller/partitions/partition-changes.js';
+export { PRODUCER_ID_BLOCK_SIZE, type ProducerIdBlock } from './controller/producer-ids.js';
+export { isReassigning } from './controller/partitions/reassignment-completion.js';
 export {
   listReassignments,
   type AlterReassignments,
   type OngoingReassignment,
   type ReassignPartition,
   type ReassignmentOutcome,
-} from './reassignments.js';
+} from './controller/partitions/reassignments.js';
 export * from './records.js';
-export type { AssignReplicasToDirs, AssignedReplica } from './replica-directories.js';
-export { recordsOf } from './snapshot.js';
+export type { AssignReplicasToDirs, AssignedReplica } from './controller/partitions/replica-directories.js';
+export { recordsOf } from './storage/snapshot.js';
 export type {
   CreateTopicOutcome,
   DeleteTopicOutcome,
@@ -97,14 +113,21 @@ export type {
   MorePartitionsOutcome,
   Outcome,
   TopicTarget,
-} from './topic-control.js';
+} from './controller/topics/topic-control.js';
 export {
   OFFSETS_TOPIC,
   TopicAutoCreation,
   type CreateTopics,
   type TopicAutoCreationOptions,
 } from './topic-auto-creation.js';
-export type { NewTopic } from './topic-decisions.js';
-export { INTERNAL_TOPICS, METADATA_TOPIC, TOPIC_NAME_LENGTH_MAX, collisionKey, topicNameFault } from './topic-name.js';
+export type { NewTopic } from './controller/topics/topic-decisions.js';
+export {
+  INTERNAL_TOPICS,
+  METADATA_TOPIC,
+  TOPIC_NAME_LENGTH_MAX,
+  collisionKey,
+  topicNameFault,
+} from './controller/topics/topic-name.js';
 export { DiskRaftStorage, logBatchOf, type DiskRaftStorageOptions, type FoundLog } from './quorum/disk-raft-storage.js';
 export { QuorumMetadataLog, type QuorumMetadataLogOptions } from './quorum/quorum-metadata-log.js';
+export * from './deprecated.js';

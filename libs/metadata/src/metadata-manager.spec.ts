@@ -2,17 +2,17 @@ import { describe, expect, it } from '@jest/globals';
 import { ApiError, offset, type Offset } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/testing';
 import { newTopic, registration, staticConfig } from '../test/fixture.js';
-import { LogWorld, create, register, topicNames } from '../test/log-world.js';
-import type { MetadataLog, MetadataSink } from './metadata-log.js';
+import { LogFixture, create, register, topicNames } from '../test/log-fixture.js';
+import type { MetadataLog, MetadataSink } from './storage/metadata-log.js';
 import { MetadataManager } from './metadata-manager.js';
 import type { MetadataRecord } from './records.js';
 
-/** A log in memory that can lose its leadership, and be held up. */
+/** An in-memory log that can lose leadership and be stalled. */
 class MemoryLog implements MetadataLog {
   readonly isReplicated = false;
   readonly bytesSinceSnapshot = 0;
   readonly batches: (readonly MetadataRecord[])[] = [];
-  refuseNext: ApiError | undefined;
+  rejectNext: ApiError | undefined;
   hold: Promise<void> = Promise.resolve();
   #sink: MetadataSink | undefined;
   #end = 0;
@@ -23,13 +23,13 @@ class MemoryLog implements MetadataLog {
 
   async append(records: readonly MetadataRecord[]): Promise<void> {
     await this.hold;
-    const refused = this.refuseNext;
-    this.refuseNext = undefined;
-    if (refused !== undefined) throw refused;
+    const error = this.rejectNext;
+    this.rejectNext = undefined;
+    if (error !== undefined) throw error;
     await this.commit(records);
   }
 
-  /** As if another node had written it. */
+  /** Commits records as if another node had appended them. */
   async commit(records: readonly MetadataRecord[]): Promise<void> {
     this.batches.push(records);
     this.#end += records.length;
@@ -50,7 +50,7 @@ async function opened(waitingMax?: number): Promise<{ readonly log: MemoryLog; r
   return { log, manager };
 }
 
-/** A promise and the way to settle it. */
+/** A promise and the function that resolves it. */
 function gate(): { readonly passed: Promise<void>; readonly open: () => void } {
   let open = (): void => {};
   const passed = new Promise<void>((resolve) => {
@@ -60,34 +60,34 @@ function gate(): { readonly passed: Promise<void>; readonly open: () => void } {
 }
 
 describe('MetadataManager', () => {
-  it('answers a change when every listener has taken it in, one after the other', async () => {
+  it('resolves a change after every listener has applied it, in subscription order', async () => {
     const { manager } = await opened();
-    const heard: string[] = [];
+    const events: string[] = [];
     const { passed, open } = gate();
     await manager.subscribe(async ({ createdTopics }, image) => {
       if (createdTopics.length > 0) await passed;
-      heard.push(`first ${topicNames({ image }).join()}`);
+      events.push(`first ${topicNames({ image }).join()}`);
     });
-    await manager.subscribe((_delta, image) => void heard.push(`second ${topicNames({ image }).join()}`));
-    const created = create(manager, 't').then(() => heard.push('answered'));
+    await manager.subscribe((_delta, image) => void events.push(`second ${topicNames({ image }).join()}`));
+    const created = create(manager, 't').then(() => events.push('resolved'));
     expect(topicNames(manager)).toEqual([]);
     open();
     await created;
-    expect(heard).toEqual(['first ', 'second ', 'first t', 'second t', 'answered']);
+    expect(events).toEqual(['first ', 'second ', 'first t', 'second t', 'resolved']);
     expect(topicNames(manager)).toEqual(['t']);
   });
 
-  it('tells a listener that comes late everything that is there', async () => {
+  it('gives a late listener the entire image', async () => {
     const { manager } = await opened();
     await create(manager, 't');
-    const heard: string[] = [];
+    const events: string[] = [];
     await manager.subscribe(({ createdTopics, changedBrokers, changedFeatures }) => {
-      heard.push(...createdTopics.map(({ name }) => name), ...changedBrokers.map(String), ...changedFeatures);
+      events.push(...createdTopics.map(({ name }) => name), ...changedBrokers.map(String), ...changedFeatures);
     });
-    expect(heard).toEqual(['t', '1', 'metadata.version', 'eligible.leader.replicas.version']);
+    expect(events).toEqual(['t', '1', 'metadata.version', 'eligible.leader.replicas.version']);
   });
 
-  it('writes what waits in one batch, and each decision knows those before it', async () => {
+  it('writes queued decisions in one batch, each based on the earlier ones', async () => {
     const { manager, log } = await opened();
     const before = log.batches.length;
     const { passed, open } = gate();
@@ -102,7 +102,7 @@ describe('MetadataManager', () => {
     expect(topicNames(manager)).toEqual(['a', 'b', 'c']);
   });
 
-  it('refuses a decision that throws, and only that', async () => {
+  it('rejects only the decision that throws', async () => {
     const { manager } = await opened();
     const bad = manager.submit(() => {
       throw new ApiError('INVALID_REQUEST', 'no');
@@ -112,17 +112,19 @@ describe('MetadataManager', () => {
     await good;
   });
 
-  it('refuses a change when too many wait', async () => {
+  it('rejects a change when too many are pending', async () => {
     const { manager } = await opened(2);
     const taken = [create(manager, 'a'), create(manager, 'b')];
-    await expect(create(manager, 'c')).rejects.toThrow('THROTTLING_QUOTA_EXCEEDED: 2 metadata changes wait already');
+    await expect(create(manager, 'c')).rejects.toThrow(
+      'THROTTLING_QUOTA_EXCEEDED: 2 metadata changes are already pending',
+    );
     await Promise.all(taken);
     await create(manager, 'c');
   });
 
-  it('goes back to what is committed when another node leads, and follows that node', async () => {
+  it('rolls back to the committed state when another node leads, and follows that node', async () => {
     const { manager, log } = await opened();
-    log.refuseNext = new ApiError('NOT_CONTROLLER', 'node 2 leads');
+    log.rejectNext = new ApiError('NOT_CONTROLLER', 'node 2 leads');
     await expect(create(manager, 'a')).rejects.toThrow('NOT_CONTROLLER');
     expect(topicNames(manager)).toEqual([]);
     await log.commit([
@@ -139,7 +141,7 @@ describe('MetadataManager', () => {
     expect(placed.toSorted((left, right) => left - right)).toEqual([1, 2]);
   });
 
-  it('takes no more when a listener fails, and says so once', async () => {
+  it('rejects all changes after a listener fails, and reports the failure once', async () => {
     const { manager } = await opened();
     const failed: string[] = [];
     manager.onFailed = ({ message }) => void failed.push(message);
@@ -151,7 +153,7 @@ describe('MetadataManager', () => {
     expect(failed).toEqual(['a listener broke']);
   });
 
-  it('lets what waits finish before it closes, and takes no more then', async () => {
+  it('completes pending changes when it closes, and rejects new ones', async () => {
     const { manager, log } = await opened();
     const { passed, open } = gate();
     log.hold = passed;
@@ -163,16 +165,16 @@ describe('MetadataManager', () => {
     expect(topicNames(manager)).toEqual(['a', 'b']);
   });
 
-  it('closes behind a snapshot that is being written', async () => {
-    const world = new LogWorld({ seed: 1, jitter: 4 }, 100);
-    const manager = await world.open();
-    await register(manager, world.random);
+  it('waits for a snapshot in progress when it closes', async () => {
+    const fixture = new LogFixture({ seed: 1, jitter: 4 }, 100);
+    const manager = await fixture.open();
+    await register(manager, fixture.random);
     await create(manager, 'a');
     await manager.close();
-    expect(topicNames(await world.open())).toEqual(['a']);
+    expect(topicNames(await fixture.open())).toEqual(['a']);
   });
 
-  it('makes a thousand topics of ten partitions, and one of a thousand, in order', async () => {
+  it('creates a thousand topics of ten partitions, and one of a thousand', async () => {
     const { manager } = await opened();
     const names = Array.from({ length: 1000 }, (_, index) => `topic-${index}`);
     await Promise.all(names.map((name) => create(manager, name, 10)));

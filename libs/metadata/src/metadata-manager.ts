@@ -1,44 +1,46 @@
 import {
   ApiError,
   InvariantViolated,
-  Lane,
+  SerialQueue,
   asError,
   invariant,
   type Decision,
   type Offset,
   type Uuid,
 } from '@trunkline/kernel';
-import { Controller, type ControllerOptions } from './controller.js';
-import type { MetadataDelta } from './delta.js';
-import { imageDifference } from './image-difference.js';
-import { emptyImage, stepImage, wholeDelta, type LoadedImage } from './image-loader.js';
-import type { MetadataImage } from './image.js';
-import type { ControllerRole, MetadataLog } from './metadata-log.js';
+import { Controller, type ControllerOptions } from './controller/controller.js';
+import type { MetadataDelta } from './image/delta.js';
+import { imageDifference } from './image/image-difference.js';
+import { emptyImage, stepImage, fullDelta, type LoadedImage } from './image/image-loader.js';
+import type { MetadataImage } from './image/image.js';
+import type { ControllerRole, MetadataLog } from './storage/metadata-log.js';
 import type { MetadataRecord } from './records.js';
-import { recordsOf } from './snapshot.js';
+import { recordsOf } from './storage/snapshot.js';
 import { TopicHistory } from './topic-history.js';
 
-/** Hears of each new image before anybody is answered for what is in it. Must not reject: see {@link MetadataManager}. */
+/** Applies each new image before any change in it is acknowledged. It must not reject: see {@link MetadataManager}. */
 export type MetadataListener = (delta: MetadataDelta, image: MetadataImage) => Promise<void> | void;
 
-/** Hears of each new image once it is {@link MetadataManager.image}. Must not throw, and must not take long. */
+/** Observes each image once it has become {@link MetadataManager.image}. It must be quick and must not throw. */
 export type ImageWatcher = (image: MetadataImage) => void;
 
-/** Hears who leads the metadata log, and whether this node decides. Must not throw. */
+/** Observes the leadership of the metadata log. It must not throw. */
 export type RoleListener = (role: ControllerRole) => void;
 
-/** Looks at the controller's state and says what to write and what to answer. Synchronous; may throw ApiErrors. */
+/**
+ * Reads the controller's state and returns the records and the response. It is synchronous, and may throw an ApiError.
+ */
 export type Decide<Response> = (controller: Controller) => Decision<MetadataRecord, Response>;
 
 export interface MetadataManagerOptions extends ControllerOptions {
   readonly log: MetadataLog;
   /** In Kafka's text form; see `metaProperties`. */
   readonly clusterId: string;
-  /** Submits that may wait; one more is refused with THROTTLING_QUOTA_EXCEEDED. Default 1000. */
+  /** The maximum number of pending submits. Further ones are rejected with THROTTLING_QUOTA_EXCEEDED. Default: 1000. */
   readonly waitingMax?: number;
   /** Bytes of records after which a snapshot is written: metadata.log.max.record.bytes.between.snapshots. */
   readonly bytesBetweenSnapshots?: number;
-  /** Listeners hear nothing until {@link MetadataManager.release}: what a node reads of its past must not be done again. */
+  /** Delays all listener calls until {@link MetadataManager.release}, so that a node does not act on old records. */
   readonly isHeld?: boolean;
 }
 
@@ -54,29 +56,29 @@ interface Waiting {
 }
 
 const WAITING_MAX = 1000;
-/** Rounds that wait; images and listeners that come. */
-const LANE_MAX = 100;
+/** The capacity of the two serial queues. */
+const QUEUE_CAPACITY = 100;
 const BYTES_BETWEEN_SNAPSHOTS = 20 * 1024 * 1024;
-/** Records that one batch of several decisions may have; a single decision may be larger. */
+/** Decisions are added to a batch until it has this many records. A single decision may be larger. */
 const BATCH_RECORDS_MAX = 10_000;
 
 /**
- * The cluster's metadata: takes decisions one after the other, writes their records, replays them once they are
- * committed, and publishes the image that comes of them.
+ * Owns the cluster's metadata. It makes decisions one at a time, appends their records, applies them once they are
+ * committed, and publishes the resulting image.
  *
- * A submit resolves when its records are on disk **and** every listener has taken the new image in: a topic is usable
- * when its creation is answered. Submits that wait share one sync.
+ * A submit resolves when its records are on disk **and** every listener has applied the new image, so a topic is usable
+ * as soon as its creation is acknowledged. Queued submits share one sync.
  *
- * Not promised: to survive a listener that rejects. What fails for one partition is that partition's state; a listener
- * that rejects all the same leaves image and parts at odds, so the manager takes no more (`onFailed` hears it once).
+ * A listener must handle the failure of a single partition itself. If it rejects, the image no longer matches the
+ * broker's state, so the manager rejects all further changes and calls `onFailed` once.
  */
 export class MetadataManager {
   readonly #options: MetadataManagerOptions;
   readonly #listeners: MetadataListener[] = [];
-  /** Rounds of submits: one after the other. */
-  readonly #lane = new Lane('metadata', LANE_MAX);
-  /** New images, and listeners that come. A round waits for its own image here, so this is a lane of its own. */
-  readonly #imageLane = new Lane('metadata image', LANE_MAX);
+  /** Runs the batches of submits, one at a time. */
+  readonly #submitQueue = new SerialQueue('metadata', QUEUE_CAPACITY);
+  /** Runs image updates and subscriptions. It is separate because a batch of submits waits for its own image. */
+  readonly #imageQueue = new SerialQueue('metadata image', QUEUE_CAPACITY);
   readonly #topicHistory = new TopicHistory();
   #controller: Controller;
   #image: LoadedImage;
@@ -84,13 +86,13 @@ export class MetadataManager {
   #scheduled = false;
   #failed: Error | undefined;
   #closed = false;
-  /** A batch of our own is on its way: the controller has taken it in already. */
+  /** One of this node's batches is in flight. The controller has already replayed its records. */
   #inFlight = false;
   #isHeld: boolean;
   #role: ControllerRole;
   readonly #roleListeners: RoleListener[] = [];
   readonly #imageWatchers: ImageWatcher[] = [];
-  /** Called once, when the metadata can change no more. */
+  /** Called once, when the metadata can no longer be changed. */
   onFailed: ((reason: Error) => void) | undefined;
 
   private constructor(options: MetadataManagerOptions) {
@@ -101,7 +103,7 @@ export class MetadataManager {
     this.#role = { leaderId: options.statics.nodeId, epoch: 0, isActive: true };
   }
 
-  /** Opens the log and replays it. Rejects with KAFKA_STORAGE_ERROR, in a sentence, when it cannot be read. */
+  /** Opens and replays the log. Rejects with KAFKA_STORAGE_ERROR if it cannot be read. */
   static async open(options: MetadataManagerOptions): Promise<MetadataManager> {
     const manager = new MetadataManager(options);
     await options.log.open({
@@ -112,7 +114,7 @@ export class MetadataManager {
     return manager;
   }
 
-  /** The newest image that every listener has taken in. */
+  /** The latest image that every listener has applied. */
   get image(): MetadataImage {
     return this.#image;
   }
@@ -127,57 +129,60 @@ export class MetadataManager {
     return this.#topicHistory.wasNeverCreated(topicId);
   }
 
-  /** Who leads the metadata log. With one voter that is this node, always. */
+  /** The leadership of the metadata log. A single node always leads. */
   get role(): ControllerRole {
     return this.#role;
   }
 
-  /** Tells `listener` every later role, in order. */
+  /** Calls `listener` with every later role, in order. */
   watchRole(listener: RoleListener): void {
     this.#roleListeners.push(listener);
   }
 
-  /** Tells `watcher` every later image, when all listeners have taken it in. */
+  /** Calls `watcher` with every later image, after all listeners have applied it. */
   watchImage(watcher: ImageWatcher): void {
     this.#imageWatchers.push(watcher);
   }
 
   /**
-   * Adds a listener and tells it everything that is there, before this resolves. Listeners are told one after the
-   * other, in the order in which they came. Not from inside a listener: it would wait for itself. While listeners are
-   * held, they are told later.
+   * Adds a listener and calls it with the entire image before resolving, unless listeners are held. Listeners are
+   * called one at a time, in subscription order. Calling this from a listener deadlocks.
    */
   subscribe(listener: MetadataListener): Promise<void> {
-    return this.#imageLane.run(async () => {
-      if (!this.#isHeld) await listener(wholeDelta(this.#image), this.#image);
+    return this.#imageQueue.run(async () => {
+      if (!this.#isHeld) await listener(fullDelta(this.#image), this.#image);
       this.#listeners.push(listener);
     });
   }
 
   /**
-   * From now on listeners hear of images, of the newest one first and before this resolves. A node that reads what was
-   * committed while it was away must not act on it: a replica that was moved away and back would be deleted in between.
+   * Stops holding the listeners, and calls each with the entire current image before resolving. A node that catches up
+   * must not act on intermediate states: it would delete a replica that was moved away and back while it was down.
    */
   release(): Promise<void> {
-    return this.#imageLane.run(async () => {
+    return this.#imageQueue.run(async () => {
       if (!this.#isHeld) return;
       this.#isHeld = false;
-      for (const listener of this.#listeners) await listener(wholeDelta(this.#image), this.#image);
+      for (const listener of this.#listeners) await listener(fullDelta(this.#image), this.#image);
     });
   }
 
   /**
-   * Takes a decision. Resolves with its response once its records are on disk and applied. Rejects with the ApiError
-   * that `decide` threw, NOT_CONTROLLER when another node decides, THROTTLING_QUOTA_EXCEEDED when too many wait,
-   * KAFKA_STORAGE_ERROR when the log takes no more. Not from inside a listener: it would wait for itself.
+   * Runs a decision, and resolves with its response once its records are on disk and applied. Calling this from a
+   * listener deadlocks.
+   *
+   * @throws {ApiError} The error that `decide` threw; NOT_CONTROLLER if this node is not the active controller;
+   * THROTTLING_QUOTA_EXCEEDED if too many submits are pending; KAFKA_STORAGE_ERROR if the log has failed.
+   * @example
+   * const [outcome] = await manager.submit((controller) => controller.createTopics([topic]));
    */
   submit<Response>(decide: Decide<Response>): Promise<Response> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
     if (this.#closed) return Promise.reject(new ApiError('NOT_CONTROLLER', 'The broker is shutting down'));
-    if (!this.#role.isActive) return Promise.reject(new ApiError('NOT_CONTROLLER', this.#leads()));
+    if (!this.#role.isActive) return Promise.reject(new ApiError('NOT_CONTROLLER', this.#describeLeader()));
     if (this.#waiting.length >= (this.#options.waitingMax ?? WAITING_MAX)) {
-      const why = `${this.#waiting.length} metadata changes wait already; ask again later`;
-      return Promise.reject(new ApiError('THROTTLING_QUOTA_EXCEEDED', why));
+      const message = `${this.#waiting.length} metadata changes are already pending; retry later`;
+      return Promise.reject(new ApiError('THROTTLING_QUOTA_EXCEEDED', message));
     }
     return new Promise<Response>((resolve, reject) => {
       this.#waiting.push({ decide, resolve: (response) => resolve(response as Response), reject });
@@ -185,7 +190,7 @@ export class MetadataManager {
     });
   }
 
-  #leads(): string {
+  #describeLeader(): string {
     const { leaderId } = this.#role;
     return leaderId === -1 ? 'no active controller is known' : `node ${leaderId} is the active controller`;
   }
@@ -193,33 +198,33 @@ export class MetadataManager {
   #roleChanged(role: ControllerRole): void {
     const wasActive = this.#role.isActive;
     this.#role = role;
-    if (wasActive && !role.isActive) this.#goBack(); // What is on its way may never be committed.
+    if (wasActive && !role.isActive) this.#rollBack(); // The records in flight may never be committed.
     for (const listener of this.#roleListeners) listener(role);
   }
 
-  /** Lets what waits finish, then closes the log. */
+  /** Completes the pending submits, then closes the log. */
   async close(): Promise<void> {
     this.#closed = true;
-    do await this.#lane.idle();
-    while (this.#lane.waiting > 0);
+    do await this.#submitQueue.idle();
+    while (this.#submitQueue.waiting > 0);
     await this.#options.log.close();
-    await this.#imageLane.idle();
+    await this.#imageQueue.idle();
   }
 
   #schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    this.#lane.run(() => this.#round()).catch((reason: unknown) => this.#fail(asError(reason)));
+    this.#submitQueue.run(() => this.#runBatch()).catch((reason: unknown) => this.#fail(asError(reason)));
   }
 
-  /** Decides what waits, as far as it fits into one batch, and commits it together. */
-  async #round(): Promise<void> {
+  /** Decides as many pending submits as fit into one batch, and commits them together. */
+  async #runBatch(): Promise<void> {
     this.#scheduled = false;
     const records: MetadataRecord[] = [];
     const decided: Decided[] = [];
     while (this.#waiting.length > 0 && records.length < BATCH_RECORDS_MAX) {
       const next = this.#waiting.shift();
-      invariant(next !== undefined, 'a submit waits');
+      invariant(next !== undefined, 'a submit is pending');
       const response = this.#decide(next, records);
       if (response !== undefined) decided.push(response);
     }
@@ -227,7 +232,7 @@ export class MetadataManager {
     try {
       if (records.length > 0) await this.#append(records);
     } catch (reason) {
-      await this.#notCommitted(asError(reason), decided);
+      await this.#onAppendFailed(asError(reason), decided);
       return;
     }
     for (const { waiting, response } of decided) waiting.resolve(response);
@@ -256,19 +261,19 @@ export class MetadataManager {
     }
   }
 
-  /** The controller was ahead of the log: it goes back to what is committed, or nothing may change any more. */
-  async #notCommitted(reason: Error, decided: readonly Decided[]): Promise<void> {
+  /** Handles a failed append. The controller is ahead of the log, so it is rolled back, or else the manager fails. */
+  async #onAppendFailed(reason: Error, decided: readonly Decided[]): Promise<void> {
     for (const { waiting } of decided) waiting.reject(reason);
     if (reason instanceof ApiError && reason.code === 'NOT_CONTROLLER') {
-      // In the lane of images: what is being taken in now must not be missing afterwards.
-      await this.#imageLane.run(() => Promise.resolve(this.#goBack()));
+      // The rollback runs in the image queue, so that it includes an image that is being applied right now.
+      await this.#imageQueue.run(() => Promise.resolve(this.#rollBack()));
       return;
     }
-    if (reason instanceof ApiError && reason.code === 'THROTTLING_QUOTA_EXCEEDED') this.#goBack();
+    if (reason instanceof ApiError && reason.code === 'THROTTLING_QUOTA_EXCEEDED') this.#rollBack();
     else this.#fail(reason);
   }
 
-  #goBack(): void {
+  #rollBack(): void {
     this.#controller = this.#controllerOf(this.#image);
   }
 
@@ -280,7 +285,7 @@ export class MetadataManager {
   }
 
   #restored(records: readonly MetadataRecord[], endOffset: Offset): Promise<void> {
-    return this.#imageLane.run(async () => {
+    return this.#imageQueue.run(async () => {
       if (endOffset > 0) this.#topicHistory.markIncomplete();
       const { image } = stepImage(emptyImage(this.#options.clusterId), records, endOffset);
       this.#controller = this.#controllerOf(image);
@@ -289,11 +294,11 @@ export class MetadataManager {
   }
 
   #committed(records: readonly MetadataRecord[], endOffset: Offset): Promise<void> {
-    return this.#imageLane.run(async () => {
+    return this.#imageQueue.run(async () => {
       this.#topicHistory.replay(records);
       const isOurs = this.#inFlight && this.#role.isActive;
       if (!isOurs) for (const record of records) this.#controller.replay(record);
-      this.#controller.continueAt(endOffset); // The log has records of its own, too.
+      this.#controller.continueAt(endOffset); // Control records of the log take up offsets too.
       const { image, delta } = stepImage(this.#image, records, endOffset);
       await this.#publish(delta, image);
       if (this.#options.log.isReplicated) await this.#snapshotIfDue();

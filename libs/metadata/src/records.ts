@@ -1,17 +1,17 @@
 import type { NodeId, Uuid } from '@trunkline/kernel';
 
-/** A topic begins to exist. Its partitions follow. */
+/** Creates a topic. Its partition records follow. */
 export interface TopicRecord {
   readonly kind: 'topic';
   readonly name: string;
   readonly topicId: Uuid;
 }
 
-/** Kafka's numbers of whether a leader still repairs what an unclean election may have left (KIP-704). */
+/** Whether a leader is still recovering from an unclean election, as Kafka's numeric codes (KIP-704). */
 export const LEADER_RECOVERY_STATES = { recovered: 0, recovering: 1 } as const;
 export type LeaderRecoveryState = (typeof LEADER_RECOVERY_STATES)[keyof typeof LEADER_RECOVERY_STATES];
 
-/** A partition begins to exist, or is told whole (in snapshots). */
+/** Creates a partition. In a snapshot it holds the partition's complete state. */
 export interface PartitionRecord {
   readonly kind: 'partition';
   readonly topicId: Uuid;
@@ -28,19 +28,19 @@ export interface PartitionRecord {
   readonly partitionEpoch: number;
   /** The log directory of each replica, in their order. */
   readonly directories: readonly Uuid[];
-  /** Not in sync, but known to have everything that was committed: the next to lead (KIP-966). */
+  /** Replicas outside the ISR that have every committed record. They lead when the ISR is empty (KIP-966). */
   readonly eligibleLeaderReplicas: readonly NodeId[];
-  /** Of a partition without leader: who led it last. */
+  /** The last leader of a partition that currently has none. */
   readonly lastKnownElr: readonly NodeId[];
 }
 
-/** A partition changes; what is missing stays as it is. Each raises the partition epoch, a new leader its own too. */
+/** Changes a partition; omitted fields stay. It increments the partition epoch, and with `leader` the leader epoch. */
 export interface PartitionChangeRecord {
   readonly kind: 'partition-change';
   readonly topicId: Uuid;
   readonly partitionId: number;
   readonly isr?: readonly NodeId[];
-  /** -1: none, as in Kafka; missing: the same as before, without a new epoch. */
+  /** -1 means no leader, as in Kafka. If it is omitted, the leader and its epoch stay. */
   readonly leader?: NodeId;
   readonly leaderRecoveryState?: LeaderRecoveryState;
   readonly replicas?: readonly NodeId[];
@@ -52,22 +52,22 @@ export interface PartitionChangeRecord {
 }
 
 /**
- * Replicas that were eligible to lead by an older min.insync.replicas are so no more, where a partition has replicas in
- * sync (KIP-966). Where it has none, nothing can be committed behind their back, and they stay.
+ * Clears the ELRs after a change of min.insync.replicas (KIP-966). A partition with an empty ISR keeps its ELR, because
+ * nothing can be committed without those replicas.
  */
 export interface ClearElrRecord {
   readonly kind: 'clear-elr';
-  /** Empty: of all topics. */
+  /** Empty for all topics. */
   readonly topicName: string;
 }
 
-/** A topic, its partitions and its configs end. */
+/** Deletes a topic with its partitions and configs. */
 export interface RemoveTopicRecord {
   readonly kind: 'remove-topic';
   readonly topicId: Uuid;
 }
 
-/** One config of one resource; null takes it away. */
+/** Sets one config of one resource. A null value deletes it. */
 export interface ConfigRecord {
   readonly kind: 'config';
   readonly resourceType: ConfigResourceType;
@@ -76,7 +76,7 @@ export interface ConfigRecord {
   readonly value: string | null;
 }
 
-/** Kafka's numbers of what can carry configs. */
+/** Kafka's numeric codes of the config resource types. */
 export const CONFIG_RESOURCE_TYPES = { topic: 2, broker: 4, brokerLogger: 8, clientMetrics: 16, group: 32 } as const;
 export type ConfigResourceType = (typeof CONFIG_RESOURCE_TYPES)[keyof typeof CONFIG_RESOURCE_TYPES];
 
@@ -90,14 +90,14 @@ export interface Endpoint {
   readonly securityProtocol: number;
 }
 
-/** Versions of a feature that a node can work with. */
+/** The levels of a feature that a node supports. */
 export interface FeatureRange {
   readonly name: string;
   readonly minSupportedVersion: number;
   readonly maxSupportedVersion: number;
 }
 
-/** A broker came up. The newest registration of an id holds. */
+/** Registers a broker, replacing any earlier registration of its id. */
 export interface RegisterBrokerRecord {
   readonly kind: 'register-broker';
   readonly brokerId: NodeId;
@@ -107,13 +107,13 @@ export interface RegisterBrokerRecord {
   readonly endPoints: readonly Endpoint[];
   readonly features: readonly FeatureRange[];
   readonly rack: string | null;
-  /** Not to be told to clients, nor given partitions. */
+  /** A fenced broker is hidden from clients and cannot lead partitions. */
   readonly fenced: boolean;
   readonly inControlledShutdown: boolean;
   readonly logDirs: readonly Uuid[];
 }
 
-/** A controller came up (KIP-919). The newest registration of an id holds; nothing ends one. */
+/** Registers a controller (KIP-919), replacing any earlier registration of its id. It is never unregistered. */
 export interface RegisterControllerRecord {
   readonly kind: 'register-controller';
   readonly controllerId: NodeId;
@@ -123,32 +123,32 @@ export interface RegisterControllerRecord {
   readonly features: readonly FeatureRange[];
 }
 
-/** A broker's state changes; what is missing stays. */
+/** Changes a broker's state; omitted fields stay. */
 export interface BrokerRegistrationChangeRecord {
   readonly kind: 'broker-registration-change';
   readonly brokerId: NodeId;
   readonly brokerEpoch: bigint;
   readonly fenced?: boolean;
   readonly inControlledShutdown?: boolean;
-  /** The directories that are left; never empty. */
+  /** The remaining online directories; never empty. */
   readonly logDirs?: readonly Uuid[];
 }
 
-/** A broker is gone for good. */
+/** Removes a broker permanently. */
 export interface UnregisterBrokerRecord {
   readonly kind: 'unregister-broker';
   readonly brokerId: NodeId;
   readonly brokerEpoch: bigint;
 }
 
-/** The level of a feature that the whole cluster works with; 0 ends it. */
+/** Sets the cluster-wide level of a feature. 0 disables it. */
 export interface FeatureLevelRecord {
   readonly kind: 'feature-level';
   readonly name: string;
   readonly featureLevel: number;
 }
 
-/** The first producer id that nobody has been given. */
+/** Records the first producer id that has not been allocated. */
 export interface ProducerIdsRecord {
   readonly kind: 'producer-ids';
   readonly brokerId: NodeId;
@@ -161,7 +161,10 @@ export interface NoOpRecord {
   readonly kind: 'no-op';
 }
 
-/** Everything the metadata log holds. A new feature is a new kind here, a decision that writes it, a replay that reads it. */
+/**
+ * Every record of the metadata log. A new feature adds a kind here, a decision that writes it and a replay that reads
+ * it.
+ */
 export type MetadataRecord =
   | TopicRecord
   | PartitionRecord

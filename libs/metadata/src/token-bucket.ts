@@ -1,7 +1,7 @@
-/** Seconds of saved-up rate that a burst may spend at once (KIP-599: eleven windows of a second). */
+/** The burst size, in seconds of the rate (KIP-599: eleven windows of one second). */
 const BURST_SECONDS = 11;
 
-/** Lets so many through a second, and bursts of up to eleven seconds' worth. Time comes with each call. */
+/** A rate limiter that allows bursts of up to eleven seconds' worth of tokens. The caller supplies the time. */
 export class TokenBucket {
   #tokens: number;
   #filledAtMs: number | undefined;
@@ -10,7 +10,7 @@ export class TokenBucket {
     this.#tokens = perSecond * BURST_SECONDS;
   }
 
-  /** Takes a token, or says that none is there. `nowMs` must not go back. */
+  /** Takes a token and returns whether one was available. `nowMs` must be monotonic. */
   take(nowMs: number): boolean {
     const passedMs = nowMs - (this.#filledAtMs ?? nowMs);
     this.#filledAtMs = nowMs;

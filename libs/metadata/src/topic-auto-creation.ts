@@ -3,28 +3,28 @@ import { brokerNumber } from './config/topic-config.js';
 import type { StaticBrokerConfig } from './config/effective.js';
 import type { MetadataManager } from './metadata-manager.js';
 import { TokenBucket } from './token-bucket.js';
-import { refusal, type CreateTopicOutcome } from './topic-control.js';
-import type { NewTopic } from './topic-decisions.js';
+import { asRejection, type CreateTopicOutcome } from './controller/topics/topic-control.js';
+import type { NewTopic } from './controller/topics/topic-decisions.js';
 
 export interface TopicAutoCreationOptions {
   readonly manager: MetadataManager;
   readonly statics: StaticBrokerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Has topics made, by whoever decides. Default: `manager` does. */
+  /** Creates topics through the active controller. Default: through `manager`. */
   readonly createTopics?: CreateTopics;
 }
 
-/** Makes topics, each for itself; rejects when that is not possible now. */
+/** Creates topics independently of each other. Rejects if the request as a whole fails. */
 export type CreateTopics = (
-  wanted: readonly NewTopic[],
+  requested: readonly NewTopic[],
 ) => Promise<readonly Pick<CreateTopicOutcome, 'name' | 'error'>[]>;
 
 /**
- * Makes topics that somebody asked for by using them, and the broker's own.
+ * Creates topics on first use, and the broker's internal topics.
  *
- * Bounded: so many a second (`auto.create.topics.per.second`), so many partitions in all (`max.partitions`). Whether a
- * client's topics make themselves at all (`auto.create.topics.enable`) is asked by the caller.
+ * Creation is limited by `auto.create.topics.per.second` and `max.partitions`. The caller checks
+ * `auto.create.topics.enable`.
  */
 export class TopicAutoCreation {
   readonly #bucket: TokenBucket;
@@ -36,38 +36,39 @@ export class TopicAutoCreation {
     const perSecond = brokerNumber(manager.image.configs, statics, 'auto.create.topics.per.second');
     this.#bucket = new TokenBucket(perSecond);
     this.#createTopics =
-      this.options.createTopics ?? ((wanted) => manager.submit((controller) => controller.createTopics(wanted)));
+      this.options.createTopics ?? ((requested) => manager.submit((controller) => controller.createTopics(requested)));
   }
 
   /**
-   * Makes topics with the broker's defaults; resolves when all that could be made are usable. The map says why the
-   * others could not; a topic that somebody else made meanwhile is not in it. Never rejects for a single topic.
+   * Creates topics with the broker's defaults, and resolves when the created ones are usable. The map has an error for
+   * each topic that could not be created; one that already exists is not an error. A single topic never causes a
+   * rejection.
    */
   async create(names: readonly string[]): Promise<ReadonlyMap<string, ApiError>> {
     const { clock } = this.options;
-    const refused = new Map<string, ApiError>();
-    const tooMany = new ApiError('UNKNOWN_TOPIC_OR_PARTITION', 'Too many topics are being made; ask again later');
-    const wanted = names.filter((name) => {
+    const errors = new Map<string, ApiError>();
+    const tooMany = new ApiError('UNKNOWN_TOPIC_OR_PARTITION', 'Too many topics are being auto-created; retry later');
+    const requested = names.filter((name) => {
       if (this.#bucket.take(clock.monotonicMs())) return true;
-      refused.set(name, tooMany);
+      errors.set(name, tooMany);
       return false;
     });
-    for (const { name, error } of await this.#made(wanted)) {
+    for (const { name, error } of await this.#createWithDefaults(requested)) {
       if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') continue;
-      refused.set(name, error);
+      errors.set(name, error);
       this.#warn(name, error);
     }
-    return refused;
+    return errors;
   }
 
   /**
-   * Makes `__consumer_offsets` when it is missing, compacted, with `offsets.topic.num.partitions`; resolves when it is
-   * usable. Throws the ApiError that hindered it. No client can hinder it by making topics quickly.
+   * Creates `__consumer_offsets` if it is missing, and resolves when it is usable. Throws the ApiError of a failed
+   * creation. It bypasses the rate limit, so clients cannot block it by creating topics.
    */
   async createOffsetsTopic(): Promise<void> {
     const { manager } = this.options;
     if (manager.image.topics.byName(OFFSETS_TOPIC) !== undefined) return;
-    const wanted: NewTopic = {
+    const requested: NewTopic = {
       name: OFFSETS_TOPIC,
       partitionCount: this.#number('offsets.topic.num.partitions'),
       replicationFactor: this.#number('offsets.topic.replication.factor'),
@@ -81,30 +82,30 @@ export class TopicAutoCreation {
         },
       ],
     };
-    const [outcome] = await this.#createTopics([wanted]);
+    const [outcome] = await this.#createTopics([requested]);
     if (outcome?.error !== undefined && outcome.error.code !== 'TOPIC_ALREADY_EXISTS') throw outcome.error;
   }
 
-  async #made(names: readonly string[]): Promise<readonly Pick<CreateTopicOutcome, 'name' | 'error'>[]> {
+  async #createWithDefaults(names: readonly string[]): Promise<readonly Pick<CreateTopicOutcome, 'name' | 'error'>[]> {
     if (names.length === 0) return [];
-    const wanted = names.map((name) => this.#plain(name));
+    const requested = names.map((name) => this.#defaultTopic(name));
     try {
-      return await this.#createTopics(wanted);
+      return await this.#createTopics(requested);
     } catch (reason) {
-      const error = refusal(reason);
+      const error = asRejection(reason);
       return names.map((name) => ({ name, error }));
     }
   }
 
-  /** Clients ask again and again: one line in a while is enough. */
+  /** Logs at most one warning per interval, because clients retry constantly. */
   #warn(name: string, error: ApiError): void {
     const nowMs = this.options.clock.monotonicMs();
     if (nowMs < this.#quietUntilMs) return;
     this.#quietUntilMs = nowMs + WARN_EVERY_MS;
-    this.options.logger.warn('a topic could not make itself', { topic: printable(name), reason: error.message });
+    this.options.logger.warn('a topic could not be auto-created', { topic: printable(name), reason: error.message });
   }
 
-  #plain(name: string): NewTopic {
+  #defaultTopic(name: string): NewTopic {
     return { name, partitionCount: -1, replicationFactor: -1, assignments: [], configs: [] };
   }
 
@@ -115,7 +116,7 @@ export class TopicAutoCreation {
 }
 
 const WARN_EVERY_MS = 10_000;
-/** Where groups keep their state. */
+/** The topic in which groups store their state. */
 export const OFFSETS_TOPIC = '__consumer_offsets';
-/** The least that segment.bytes allows. */
+/** The minimum of segment.bytes. */
 const SEGMENT_BYTES_MIN = 1024 * 1024;

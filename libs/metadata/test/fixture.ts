@@ -1,14 +1,14 @@
 import { nodeId, offset, type Decision, type NodeId, type Random, type Uuid } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/testing';
-import { Controller } from '../src/controller.js';
-import type { BrokerRegistration } from '../src/broker-registration.js';
-import { SUPPORTED_FEATURES } from '../src/features.js';
+import { Controller } from '../src/controller/controller.js';
+import type { BrokerRegistration } from '../src/controller/nodes/broker-registration.js';
+import { SUPPORTED_FEATURES } from '../src/controller/features.js';
 import type { StaticBrokerConfig } from '../src/config/effective.js';
-import { emptyImage, stepImage, type LoadedImage } from '../src/image-loader.js';
+import { emptyImage, stepImage, type LoadedImage } from '../src/image/image-loader.js';
 import type { MetadataRecord } from '../src/records.js';
-import type { NewTopic } from '../src/topic-decisions.js';
+import type { NewTopic } from '../src/controller/topics/topic-decisions.js';
 
-/** A node that was started with these settings. */
+/** Builds the static config of a node. */
 export function staticConfig(settings: Readonly<Record<string, string>> = {}, id = 1): StaticBrokerConfig {
   return { nodeId: nodeId(id), values: new Map(Object.entries(settings)) };
 }
@@ -18,7 +18,7 @@ export function newTopic(name: string, over: Partial<NewTopic> = {}): NewTopic {
   return { name, partitionCount: -1, replicationFactor: -1, assignments: [], configs: [], ...over };
 }
 
-/** What a broker says of itself. */
+/** Builds a broker registration. */
 export function registration(id: number, random: Random, rack: string | null = null): BrokerRegistration {
   return {
     brokerId: id as NodeId,
@@ -30,8 +30,8 @@ export function registration(id: number, random: Random, rack: string | null = n
   };
 }
 
-/** Dice that can be exchanged while somebody holds them. */
-export class Dice implements Random {
+/** A random source whose generator can be replaced after it was injected. */
+export class SwappableRandom implements Random {
   constructor(public inner: SimRandom) {}
 
   below(limit: number): number {
@@ -43,19 +43,19 @@ export class Dice implements Random {
   }
 }
 
-/** A controller and the image of its records, side by side, without a log. */
-export class ControllerWorld {
-  readonly random: Dice;
+/** A controller and the image of its records, without a log. */
+export class ControllerFixture {
+  readonly random: SwappableRandom;
   readonly controller: Controller;
   readonly records: MetadataRecord[] = [];
   image: LoadedImage = emptyImage('cluster');
 
   constructor(seed = 1, statics: StaticBrokerConfig = staticConfig()) {
-    this.random = new Dice(new SimRandom(seed));
+    this.random = new SwappableRandom(new SimRandom(seed));
     this.controller = new Controller({ random: this.random, statics });
   }
 
-  /** Replays a decision's records into both, and gives its response. */
+  /** Replays a decision's records into both, and returns its response. */
   commit<Response>({ records, response }: Decision<MetadataRecord, Response>): Response {
     for (const record of records) this.controller.replay(record);
     this.records.push(...records);
@@ -63,7 +63,7 @@ export class ControllerWorld {
     return response;
   }
 
-  /** Takes brokers in. */
+  /** Registers brokers. */
   withBrokers(...ids: readonly number[]): this {
     for (const id of ids) this.commit(this.controller.registerBroker(registration(id, this.random)));
     return this;

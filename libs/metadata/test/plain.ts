@@ -1,6 +1,6 @@
-import type { LoadedImage } from '../src/image-loader.js';
+import type { LoadedImage } from '../src/image/image-loader.js';
 
-/** What an image says, in an order that does not depend on how it came to be. */
+/** Returns an image's contents in a canonical order, for comparisons. */
 export function plain(image: LoadedImage): unknown {
   const byFirst = <T>(pairs: Iterable<readonly [string, T]>): readonly (readonly [string, T])[] =>
     [...pairs].toSorted(([left], [right]) => (left < right ? -1 : 1));

@@ -1,32 +1,31 @@
 import { ApiError, ZERO_UUID, type Decision, type NodeId, type Uuid } from '@trunkline/kernel';
-import { BrokerLiveness } from '../src/broker-liveness.js';
-import { RESERVED_DIRECTORIES } from '../src/directories.js';
-import type { BrokerImage, PartitionImage, TopicImage } from '../src/image.js';
+import { BrokerLiveness } from '../src/controller/nodes/broker-liveness.js';
+import { RESERVED_DIRECTORIES } from '../src/controller/nodes/directories.js';
+import type { BrokerImage, PartitionImage, TopicImage } from '../src/image/image.js';
 import type { MetadataRecord } from '../src/records.js';
-import { listReassignments } from '../src/reassignments.js';
-import { ControllerWorld, newTopic, registration, staticConfig } from './fixture.js';
-import { told } from './play.js';
+import { listReassignments } from '../src/controller/partitions/reassignments.js';
+import { ControllerFixture, newTopic, registration, staticConfig } from './fixture.js';
+import { formatRecord } from './play.js';
 
-/** Of a session timeout of three seconds, with a grace of 300 ms. */
+/** A session timeout of three seconds, with a grace period of 300 ms. */
 export const LIVENESS = { sessionTimeoutMs: 3000, lostGraceMs: 300, takeoverMs: 1500 };
 
 /**
- * Plays the life of a cluster to a controller, and writes down what it decided. Brokers send heartbeats; `at` sets the
- * clock. Topics are told by name, and a partition's state in a line.
+ * Runs a script of cluster events against a controller, and returns a transcript of its decisions. `at` sets the clock.
  */
 export function playCluster(script: string, settings: Readonly<Record<string, string>> = {}): string {
   return new ClusterPlay(settings).play(script);
 }
 
 class ClusterPlay {
-  readonly #world: ControllerWorld;
+  readonly #world: ControllerFixture;
   readonly #lines: string[] = [];
   readonly #names = new Map<Uuid, string>();
   #liveness = new BrokerLiveness(LIVENESS);
   #nowMs = 0;
 
   constructor(settings: Readonly<Record<string, string>>) {
-    this.#world = new ControllerWorld(1, staticConfig(settings));
+    this.#world = new ControllerFixture(1, staticConfig(settings));
   }
 
   play(script: string): string {
@@ -37,26 +36,26 @@ class ClusterPlay {
         this.#run(command.split(/\s+/));
       } catch (reason) {
         if (!(reason instanceof ApiError)) throw reason;
-        this.#lines.push(`  refused ${reason.message}`);
+        this.#lines.push(`  rejected ${reason.message}`);
       }
     }
     return this.#lines.join('\n');
   }
 
-  #run([verb = '', ...words]: readonly string[]): void {
+  #run([verb = '', ...args]: readonly string[]): void {
     const { controller, image } = this.#world;
-    const [first = '', ...rest] = words;
+    const [first = '', ...rest] = args;
     switch (verb) {
       case 'cluster':
-        for (const id of words.map(Number)) {
+        for (const id of args.map(Number)) {
           this.#quietly(() => this.#register(id));
-          this.#quietly(() => this.#beat(id));
+          this.#quietly(() => this.#heartbeat(id));
         }
         return;
       case 'register':
         return this.#register(Number(first), rest[0]);
-      case 'beat':
-        return this.#beat(Number(first), ...rest);
+      case 'heartbeat':
+        return this.#heartbeat(Number(first), ...rest);
       case 'at':
         this.#nowMs = Number(first);
         return;
@@ -64,10 +63,10 @@ class ClusterPlay {
         return this.#liveness.lost(Number(first) as NodeId, this.#nowMs);
       case 'refused':
         return this.#liveness.refused(Number(first) as NodeId, this.#nowMs);
-      case 'look':
+      case 'expire':
         return this.#commit(controller.fenceExpiredBrokers(this.#liveness, this.#nowMs));
-      case 'dies': {
-        const ids = words.map((id) => Number(id) as NodeId);
+      case 'fence': {
+        const ids = args.map((id) => Number(id) as NodeId);
         for (const id of ids) this.#liveness.forget(id);
         return this.#commit(controller.fenceBrokers(ids));
       }
@@ -79,7 +78,7 @@ class ClusterPlay {
       case 'unregister':
         return this.#commit(controller.unregisterBroker(Number(first) as NodeId));
       default:
-        return this.#partitions(verb, words);
+        return this.#partitions(verb, args);
     }
   }
 
@@ -91,7 +90,7 @@ class ClusterPlay {
       case 'isr':
         return this.#isr(first, rest);
       case 'elect': {
-        const partitions = rest[0] === 'all' ? undefined : rest.map((name) => asked(name));
+        const partitions = rest[0] === 'all' ? undefined : rest.map((name) => topicPartitions(name));
         return this.#commit(
           controller.electLeaders({ type: first === 'unclean' ? 'unclean' : 'preferred', partitions }),
         );
@@ -126,8 +125,8 @@ class ClusterPlay {
   }
 
   /**
-   * `register 2`, with a proof of its clean shutdown (`clean`), or of one before its last start (`old-copy`); as the
-   * process that is there already (`again`); with another disk (`blank`), or others that it may not have.
+   * `register 2`. Options: `clean` proves a clean shutdown, `old-copy` presents an older proof, `again` reuses the
+   * incarnation, and `blank` has a new disk. The other options make the registration invalid.
    */
   #register(id: number, how = ''): void {
     const { controller, random, image } = this.#world;
@@ -147,12 +146,12 @@ class ClusterPlay {
     };
     const other = { ...(disks[how] && { logDirs: disks[how] }), ...(how === 'old-build' && { features: [] }) };
     const heard = { liveness: this.#liveness, nowMs: this.#nowMs };
-    const told = { ...fresh, ...known, ...proof, ...same, ...other, heartbeats: true };
-    this.#commit(controller.registerBroker(told, heard));
+    const request = { ...fresh, ...known, ...proof, ...same, ...other, heartbeats: true };
+    this.#commit(controller.registerBroker(request, heard));
   }
 
-  /** `beat 2`, and what it wants: `stop`, `fence`, `failed` directory; `behind` when it has not applied everything. */
-  #beat(id: number, ...wants: readonly string[]): void {
+  /** `heartbeat 2`. Options: `stop`, `fence`, `failed` (a directory), and `behind` (its metadata offset lags). */
+  #heartbeat(id: number, ...wants: readonly string[]): void {
     const broker = this.#broker(id);
     const beat = {
       brokerId: broker.id,
@@ -166,19 +165,19 @@ class ClusterPlay {
   }
 
   /** `create orders 1,2,3 2,3,1`: the replicas of each partition. */
-  #create(name: string, places: readonly string[]): void {
-    const assignments = places.map((place, partitionIndex) => ({ partitionIndex, brokerIds: numbers(place) }));
+  #create(name: string, replicaLists: readonly string[]): void {
+    const assignments = replicaLists.map((entry, partitionIndex) => ({ partitionIndex, brokerIds: numbers(entry) }));
     this.#commit(this.#world.controller.createTopics([newTopic(name, { assignments })]));
   }
 
-  /** `isr orders-0 1,2`: its leader asks, by what is known now; `as 2`: another does; `late`: by an older epoch. */
-  #isr(name: string, [members = '', ...words]: readonly string[]): void {
+  /** `isr orders-0 1,2`: the leader proposes an ISR. With `as 2` another broker does; `late` uses an older epoch. */
+  #isr(name: string, [members = '', ...args]: readonly string[]): void {
     const [topic, partition] = this.#find(name);
-    const asker = words[0] === 'as' ? (Number(words[1]) as NodeId) : partition.leader;
-    const by = (word: string, amount: number): number => (words.includes(word) ? amount : 0);
+    const sender = args[0] === 'as' ? (Number(args[1]) as NodeId) : partition.leader;
+    const by = (word: string, amount: number): number => (args.includes(word) ? amount : 0);
     const newIsr = numbers(members).map((id) => ({
       brokerId: id as NodeId,
-      brokerEpoch: words.includes('unknown-epochs') ? -1n : this.#broker(id).epoch - BigInt(by('old-uptime', 1)),
+      brokerEpoch: args.includes('unknown-epochs') ? -1n : this.#broker(id).epoch - BigInt(by('old-epoch', 1)),
     }));
     const proposal = {
       partitionIndex: partition.index,
@@ -188,24 +187,26 @@ class ClusterPlay {
       leaderRecoveryState: by('recovering', 1) + by('nonsense', 7),
     };
     const topics = [{ topicId: topic.id, partitions: [proposal] }];
-    const { epoch: brokerEpoch } = this.#broker(asker);
-    const decision = this.#world.controller.alterPartitions({ brokerId: asker, brokerEpoch, topics });
+    const { epoch: brokerEpoch } = this.#broker(sender);
+    const decision = this.#world.controller.alterPartitions({ brokerId: sender, brokerEpoch, topics });
     this.#commit({
       records: decision.records,
       response: decision.response.topics.flatMap(({ partitions }) => partitions),
     });
   }
 
-  /** `reassign orders-0 4,5,6`, `reassign orders-0 back`; `any-factor` lets the number of replicas change. */
-  #reassign(name: string, [target = '', ...words]: readonly string[]): void {
+  /** `reassign orders-0 4,5,6` or `reassign orders-0 cancel`. `any-factor` allows the replication factor to change. */
+  #reassign(name: string, [target = '', ...args]: readonly string[]): void {
     const [topic, index] = split(name);
-    const replicas = target === 'back' ? null : numbers(target);
+    const replicas = target === 'cancel' ? null : numbers(target);
     const topics = [{ topic, partitions: [{ partitionIndex: index, replicas }] }];
-    const allowReplicationFactorChange = words.includes('any-factor');
+    const allowReplicationFactorChange = args.includes('any-factor');
     this.#commit(this.#world.controller.alterReassignments({ allowReplicationFactorChange, topics }));
   }
 
-  /** `assign 1 first orders-0 orders-1`: where a broker's replicas are; `failed`: in a directory that it has not. */
+  /**
+   * `assign 1 first orders-0 orders-1` reports the directory of replicas. `failed` reports the reserved lost directory.
+   */
   #assign(id: number, [which = '', ...names]: readonly string[]): void {
     const { epoch: brokerEpoch, id: brokerId, logDirs } = this.#broker(id);
     const directory = which === 'failed' ? RESERVED_DIRECTORIES.lost : logDirs[which === 'first' ? 0 : 1];
@@ -220,10 +221,10 @@ class ClusterPlay {
   #commit(decision: Decision<MetadataRecord, unknown>): void {
     for (const record of decision.records) {
       if (record.kind === 'topic') this.#names.set(record.topicId, record.name);
-      this.#lines.push(`  ${told(record, this.#names)}`);
+      this.#lines.push(`  ${formatRecord(record, this.#names)}`);
     }
     this.#world.commit(decision);
-    this.#lines.push(...answers(decision.response).map((answer) => `  answer ${answer}`));
+    this.#lines.push(...formatResponse(decision.response).map((response) => `  response ${response}`));
   }
 
   #quietly(run: () => void): void {
@@ -264,12 +265,12 @@ function stateOf({ replicas, isr, elr, lastKnownElr, leader, ...rest }: Partitio
   ].join(' ');
 }
 
-function answers(response: unknown): readonly string[] {
+function formatResponse(response: unknown): readonly string[] {
   if (!Array.isArray(response)) {
     if (response === undefined || typeof response === 'boolean') return [];
-    const told = Object.entries(response as Record<string, unknown>).filter(([, value]) => value !== false);
+    const fields = Object.entries(response as Record<string, unknown>).filter(([, value]) => value !== false);
     return [
-      told.map(([name, value]) => (value === true ? name : `${name} ${String(value)}`)).join(' ') || 'all is well',
+      fields.map(([name, value]) => (value === true ? name : `${name} ${String(value)}`)).join(' ') || 'no flags',
     ];
   }
   return response.flatMap((one: { readonly error?: ApiError; readonly partition?: PartitionImage } | number) => {
@@ -279,7 +280,7 @@ function answers(response: unknown): readonly string[] {
   });
 }
 
-function asked(name: string): { readonly topic: string; readonly partitions: readonly number[] } {
+function topicPartitions(name: string): { readonly topic: string; readonly partitions: readonly number[] } {
   const [topic, index] = split(name);
   return { topic, partitions: [index] };
 }

@@ -1,9 +1,9 @@
 import { type NodeId, type Uuid } from '@trunkline/kernel';
 import type { Decision } from '@trunkline/kernel';
 import { CONFIG_RESOURCE_TYPES, type MetadataRecord, type PartitionChangeRecord } from '../src/records.js';
-import type { Outcome } from '../src/topic-control.js';
-import type { ConfigOperation } from '../src/config-decisions.js';
-import { ControllerWorld, newTopic, registration, staticConfig } from './fixture.js';
+import type { Outcome } from '../src/controller/topics/topic-control.js';
+import type { ConfigOperation } from '../src/controller/config-decisions.js';
+import { ControllerFixture, newTopic, registration, staticConfig } from './fixture.js';
 
 const OPERATIONS: readonly (readonly [string, ConfigOperation])[] = [
   ['+=', 'append'],
@@ -12,42 +12,42 @@ const OPERATIONS: readonly (readonly [string, ConfigOperation])[] = [
 ];
 
 /**
- * Plays commands to a controller and writes down what it decided: a line a record, then the answer. Ids are told by the
- * order in which they came.
+ * Runs commands against a controller and returns a transcript: one line per record, then the response. Topic ids are
+ * numbered in order of appearance.
  */
 export function play(script: string, settings: Readonly<Record<string, string>> = {}): string {
-  const world = new ControllerWorld(1, staticConfig(settings));
+  const fixture = new ControllerFixture(1, staticConfig(settings));
   const ids = new Map<Uuid, string>();
   const lines: string[] = [];
   for (const command of script.split('\n').map((line) => line.trim())) {
     if (command === '') continue;
     lines.push(`> ${command}`);
     try {
-      const decision = decide(world, command.split(/\s+/));
-      lines.push(...decision.records.map((record) => `  ${told(record, ids)}`));
-      lines.push(...answers(decision.response).map((answer) => `  answer ${answer}`));
-      world.commit(decision);
+      const decision = decide(fixture, command.split(/\s+/));
+      lines.push(...decision.records.map((record) => `  ${formatRecord(record, ids)}`));
+      lines.push(...formatResponse(decision.response).map((response) => `  response ${response}`));
+      fixture.commit(decision);
     } catch (reason) {
-      lines.push(`  refused ${String(reason)}`);
+      lines.push(`  rejected ${String(reason)}`);
     }
   }
   return lines.join('\n');
 }
 
-function decide(world: ControllerWorld, words: readonly string[]): Decision<MetadataRecord, unknown> {
-  const { controller } = world;
-  const [verb, ...rest] = words;
+function decide(fixture: ControllerFixture, args: readonly string[]): Decision<MetadataRecord, unknown> {
+  const { controller } = fixture;
+  const [verb, ...rest] = args;
   switch (verb) {
     case 'broker':
-      return controller.registerBroker(registration(Number(rest[0]), world.random, rest[1] ?? null));
+      return controller.registerBroker(registration(Number(rest[0]), fixture.random, rest[1] ?? null));
     case 'shutdown':
       return controller.beginBrokerShutdown(Number(rest[0]) as NodeId, BigInt(rest[1] ?? 0));
     case 'create':
-      return controller.createTopics(rest.map(wantedTopic));
-    case 'rehearse':
-      return controller.createTopics(rest.map(wantedTopic), { validateOnly: true });
+      return controller.createTopics(rest.map(parseTopic));
+    case 'validate':
+      return controller.createTopics(rest.map(parseTopic), { validateOnly: true });
     case 'grow':
-      return controller.createPartitions(rest.map(wantedPartitions));
+      return controller.createPartitions(rest.map(parsePartitions));
     case 'delete':
       return controller.deleteTopics(rest.map((name) => ({ name })));
     case 'producer-ids':
@@ -65,7 +65,7 @@ function decide(world: ControllerWorld, words: readonly string[]): Decision<Meta
 }
 
 /** `name:partitions:replicas:config=value`, all but the name optional. */
-function wantedTopic(text: string): ReturnType<typeof newTopic> {
+function parseTopic(text: string): ReturnType<typeof newTopic> {
   const [name = '', partitions = '-1', replicas = '-1', ...configs] = text.split(':');
   const pairs = configs.map((config) => config.split('='));
   return newTopic(name, {
@@ -75,15 +75,15 @@ function wantedTopic(text: string): ReturnType<typeof newTopic> {
   });
 }
 
-/** `name:count`, or with places: `name:count:1,2:2,3`. */
-function wantedPartitions(text: string): {
+/** `name:count`, or with assignments: `name:count:1,2:2,3`. */
+function parsePartitions(text: string): {
   readonly name: string;
   readonly partitionCount: number;
   readonly assignments: readonly (readonly number[])[] | undefined;
 } {
-  const [name = '', count = '0', ...places] = text.split(':');
-  const assignments = places.map((place) => place.split(',').map(Number));
-  return { name, partitionCount: Number(count), assignments: places.length === 0 ? undefined : assignments };
+  const [name = '', count = '0', ...replicaLists] = text.split(':');
+  const assignments = replicaLists.map((entry) => entry.split(',').map(Number));
+  return { name, partitionCount: Number(count), assignments: replicaLists.length === 0 ? undefined : assignments };
 }
 
 function typeOf(word: string): (typeof CONFIG_RESOURCE_TYPES)[keyof typeof CONFIG_RESOURCE_TYPES] {
@@ -104,8 +104,8 @@ function change(text: string): {
   return { name: text, operation: 'delete', value: null };
 }
 
-/** A record in a line. */
-export function told(record: MetadataRecord, ids: Map<Uuid, string>): string {
+/** Formats a record as one line. */
+export function formatRecord(record: MetadataRecord, ids: Map<Uuid, string>): string {
   const short = (id: Uuid): string => {
     const known = ids.get(id) ?? `T${ids.size + 1}`;
     ids.set(id, known);
@@ -134,7 +134,7 @@ export function told(record: MetadataRecord, ids: Map<Uuid, string>): string {
       const { brokerId, fenced, inControlledShutdown, logDirs } = record;
       const changes = [
         ...(fenced === undefined ? [] : [fenced ? 'fenced' : 'unfenced']),
-        ...(inControlledShutdown === undefined ? [] : ['shuts down']),
+        ...(inControlledShutdown === undefined ? [] : ['is shutting down']),
         ...(logDirs === undefined ? [] : [`has ${logDirs.length} directories`]),
       ];
       return `broker-registration-change ${brokerId} ${changes.join(', ')}`;
@@ -166,7 +166,7 @@ function partitionChange(record: PartitionChangeRecord, short: (id: Uuid) => str
   return `partition-change ${short(record.topicId)}-${record.partitionId} ${changes.filter(Boolean).join(' ')}`;
 }
 
-function answers(response: unknown): readonly string[] {
+function formatResponse(response: unknown): readonly string[] {
   if (Array.isArray(response)) return response.map((one: Outcome & { readonly name?: string }) => outcome(one));
   if (response === undefined) return [];
   return [JSON.stringify(response, (_key, value: unknown) => (typeof value === 'bigint' ? Number(value) : value))];

@@ -1,7 +1,7 @@
-import { atLeast, plainList } from './checks.js';
+import { atLeast, distinctList } from './checks.js';
 import { define, type ConfigDefinition } from './definition.js';
 
-/** How nodes find each other. */
+/** The metadata quorum. */
 const QUORUM: readonly ConfigDefinition[] = [
   define(
     'controller.quorum.voters',
@@ -9,11 +9,11 @@ const QUORUM: readonly ConfigDefinition[] = [
     '',
     'Voters of the metadata quorum, as id@host:port. Empty: a cluster of one.',
     {
-      check: plainList,
+      check: distinctList,
     },
   ),
-  define('controller.quorum.bootstrap.servers', 'LIST', '', 'Where a node without a vote asks for the quorum.', {
-    check: plainList,
+  define('controller.quorum.bootstrap.servers', 'LIST', '', 'Addresses at which a non-voter discovers the quorum.', {
+    check: distinctList,
   }),
   define('controller.listener.names', 'LIST', null, 'Listeners that controllers use. Default: the first listener.'),
   define('controller.quorum.election.timeout.ms', 'INT', '300', 'Milliseconds without a leader before an election.', {
@@ -45,14 +45,20 @@ const QUORUM: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** How a broker comes, stays and goes. */
-const LIFE: readonly ConfigDefinition[] = [
+/** Broker registration, heartbeats and shutdown. */
+const LIFECYCLE: readonly ConfigDefinition[] = [
   define('broker.heartbeat.interval.ms', 'INT', '500', 'Milliseconds between two heartbeats to the controller.', {
     check: atLeast(1),
   }),
-  define('broker.session.timeout.ms', 'INT', '3000', 'Milliseconds of silence after which a broker is fenced.', {
-    check: atLeast(1),
-  }),
+  define(
+    'broker.session.timeout.ms',
+    'INT',
+    '3000',
+    'Milliseconds without a heartbeat after which a broker is fenced.',
+    {
+      check: atLeast(1),
+    },
+  ),
   define(
     'initial.broker.registration.timeout.ms',
     'INT',
@@ -96,4 +102,4 @@ const LIFE: readonly ConfigDefinition[] = [
   ),
 ];
 
-export const BROKER_CLUSTER_CONFIGS: readonly ConfigDefinition[] = [...QUORUM, ...LIFE];
+export const BROKER_CLUSTER_CONFIGS: readonly ConfigDefinition[] = [...QUORUM, ...LIFECYCLE];

@@ -6,10 +6,10 @@ import { BROKER_REPLICATION_CONFIGS } from './broker-replication-configs.js';
 import { definitions } from './definition.js';
 
 /**
- * Every config a broker may carry, by Kafka's name; `flush`, `flush.interval.ms`, `max.partitions` and
- * `auto.create.topics.per.second` are ours.
+ * Every supported broker config, by its Kafka name. `flush`, `flush.interval.ms`, `max.partitions`,
+ * `auto.create.topics.per.second` and the `trunkline.*` configs exist only in Trunkline.
  *
- * Not promised: all 340 of Apache Kafka's; those that tools read and those this broker acts upon are here.
+ * This is a subset of Apache Kafka's configs: those that tools read and those that this broker uses.
  */
 export const BROKER_CONFIG_DEFINITIONS = definitions(
   BROKER_NETWORK_CONFIGS,

@@ -1,10 +1,9 @@
-import type { BrokerImage } from '../image.js';
+import type { BrokerImage } from '../image/image.js';
 import type { StaticBrokerConfig } from './effective.js';
 
 /**
- * A broker's settings as it tells them: with its id and the addresses it gives its clients, also where nobody set them
- * and they came of other settings or of the ports that were free. Tools read them (10-seen, item 5), and may write them
- * back.
+ * Adds a broker's id and advertised listeners to its static config, even if they were derived from other settings or
+ * from free ports. Tools read these configs and may write them back.
  */
 export function withBrokerFacts(statics: StaticBrokerConfig, broker: BrokerImage | undefined): StaticBrokerConfig {
   if (broker === undefined) return statics;

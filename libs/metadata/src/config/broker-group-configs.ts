@@ -1,4 +1,4 @@
-import { atLeast, between, listFrom, oneOfAnyCase, plainList } from './checks.js';
+import { atLeast, between, listFrom, oneOfAnyCase, distinctList } from './checks.js';
 import { define, type ConfigDefinition } from './definition.js';
 
 const INT_MAX = '2147483647';
@@ -10,9 +10,9 @@ const GROUPS: readonly ConfigDefinition[] = [
   define('group.initial.rebalance.delay.ms', 'INT', '0', 'Milliseconds an empty group waits for more members.', {
     check: atLeast(0),
   }),
-  // Kafka's own is no limit; 200 is what it gives share groups. Whoever may join could fill the memory else.
+  // Kafka has no default limit, which lets clients exhaust memory by joining. 200 is its default for share groups.
   define('group.max.size', 'INT', '200', 'Maximum number of members in a group.', { check: atLeast(1) }),
-  define('group.coordinator.rebalance.protocols', 'LIST', 'classic', 'The group protocols this broker speaks.', {
+  define('group.coordinator.rebalance.protocols', 'LIST', 'classic', 'The group protocols that this broker supports.', {
     check: listFrom(['classic', 'consumer', 'streams', 'share'], 'not empty'),
   }),
   define('offset.metadata.max.bytes', 'INT', '4096', 'Maximum size of the metadata of a committed offset.', {
@@ -37,15 +37,15 @@ const GROUPS: readonly ConfigDefinition[] = [
     },
   ),
   define('offsets.topic.replication.factor', 'SHORT', '1', 'Replicas of __consumer_offsets.', { check: atLeast(1) }),
-  define('offsets.topic.segment.bytes', 'INT', '104857600', 'Bytes of a segment of __consumer_offsets.', {
+  define('offsets.topic.segment.bytes', 'INT', '104857600', 'Segment size of __consumer_offsets.', {
     check: atLeast(1),
   }),
   define('offsets.topic.compression.codec', 'INT', '0', 'The codec of __consumer_offsets: 0, none.'),
 ];
 
-/** Transactions: read by the parts that come with them. */
+/** Transaction configs. They are accepted and reported; the broker has no transaction coordinator. */
 const TRANSACTIONS: readonly ConfigDefinition[] = [
-  define('transaction.max.timeout.ms', 'INT', '900000', 'Milliseconds of the longest transaction.', {
+  define('transaction.max.timeout.ms', 'INT', '900000', 'Maximum transaction timeout.', {
     check: atLeast(1),
   }),
   define('transactional.id.expiration.ms', 'INT', '604800000', 'Milliseconds an unused transactional id is kept.', {
@@ -60,14 +60,14 @@ const TRANSACTIONS: readonly ConfigDefinition[] = [
   define('transaction.state.log.min.isr', 'INT', '1', 'min.insync.replicas of __transaction_state.', {
     check: atLeast(1),
   }),
-  define('transaction.state.log.segment.bytes', 'INT', '104857600', 'Bytes of a segment of __transaction_state.', {
+  define('transaction.state.log.segment.bytes', 'INT', '104857600', 'Segment size of __transaction_state.', {
     check: atLeast(1),
   }),
   define(
     'transaction.abort.timed.out.transaction.cleanup.interval.ms',
     'INT',
     '10000',
-    'Milliseconds between two searches for transactions that ran out of time.',
+    'Interval between checks for timed-out transactions.',
     {
       check: atLeast(1),
     },
@@ -83,19 +83,29 @@ const TRANSACTIONS: readonly ConfigDefinition[] = [
   ),
 ];
 
-/** The other kinds of groups: defaults of what the resource GROUP may set. */
+/** Consumer, share and streams groups: the defaults of the GROUP resource's configs. */
 const NEW_GROUPS: readonly ConfigDefinition[] = [
   ...timeouts('consumer'),
-  define('group.consumer.max.size', 'INT', INT_MAX, 'Members of one consumer group.', { check: atLeast(1) }),
+  define('group.consumer.max.size', 'INT', INT_MAX, 'Maximum number of members in a consumer group.', {
+    check: atLeast(1),
+  }),
   define('group.consumer.assignors', 'LIST', 'uniform,range', 'The assignors of consumer groups.', {
-    check: plainList,
+    check: distinctList,
   }),
-  define('group.consumer.migration.policy', 'STRING', 'bidirectional', 'Which kind of group may become the other.', {
-    check: oneOfAnyCase('disabled', 'downgrade', 'upgrade', 'bidirectional'),
-  }),
+  define(
+    'group.consumer.migration.policy',
+    'STRING',
+    'bidirectional',
+    'The directions in which a group may change between the classic and consumer protocols.',
+    {
+      check: oneOfAnyCase('disabled', 'downgrade', 'upgrade', 'bidirectional'),
+    },
+  ),
   ...timeouts('share'),
-  define('group.share.max.size', 'INT', '200', 'Members of one share group.', { check: between(1, 1000) }),
-  define('group.share.delivery.count.limit', 'INT', '5', 'Deliveries of a record to a share group.', {
+  define('group.share.max.size', 'INT', '200', 'Maximum number of members in a share group.', {
+    check: between(1, 1000),
+  }),
+  define('group.share.delivery.count.limit', 'INT', '5', 'Maximum number of deliveries of a record to a share group.', {
     check: between(2, 10),
   }),
   define('group.share.record.lock.duration.ms', 'INT', '30000', 'Milliseconds a share group’s member holds a record.', {
@@ -105,20 +115,22 @@ const NEW_GROUPS: readonly ConfigDefinition[] = [
     'group.share.partition.max.record.locks',
     'INT',
     '2000',
-    'Records of a partition that a share group may hold.',
+    'Maximum number of locked records per partition in a share group.',
     {
       check: between(100, 10_000),
     },
   ),
   ...timeouts('streams'),
-  define('group.streams.max.size', 'INT', INT_MAX, 'Members of one streams group.', { check: atLeast(1) }),
+  define('group.streams.max.size', 'INT', INT_MAX, 'Maximum number of members in a streams group.', {
+    check: atLeast(1),
+  }),
   define('group.streams.num.standby.replicas', 'INT', '0', 'Standby tasks of a streams group.', { check: atLeast(0) }),
   define('group.streams.initial.rebalance.delay.ms', 'INT', '3000', 'Milliseconds an empty streams group waits.', {
     check: atLeast(0),
   }),
 ];
 
-/** Work that other brokers give to threads. Told to tools that read them; here nothing depends on them. */
+/** Kafka's thread pool sizes, reported for tools that read them. */
 const THREADS: readonly ConfigDefinition[] = [
   define('num.io.threads', 'INT', '8', 'No effect: requests share one event loop.', {
     check: atLeast(1),
@@ -149,7 +161,7 @@ function timeouts(kind: 'consumer' | 'share' | 'streams'): readonly ConfigDefini
   const about = `of ${kind} groups`;
   const check = atLeast(1);
   return [
-    define(`group.${kind}.session.timeout.ms`, 'INT', '45000', `Milliseconds of the session timeout ${about}.`, {
+    define(`group.${kind}.session.timeout.ms`, 'INT', '45000', `Session timeout ${about}.`, {
       check,
     }),
     define(`group.${kind}.min.session.timeout.ms`, 'INT', '45000', `Shortest session timeout ${about}.`, { check }),
@@ -163,7 +175,7 @@ function timeouts(kind: 'consumer' | 'share' | 'streams'): readonly ConfigDefini
     define(`group.${kind}.max.heartbeat.interval.ms`, 'INT', '15000', `Longest heartbeat interval ${about}.`, {
       check,
     }),
-    define(`group.${kind}.assignment.interval.ms`, 'INT', '1000', `Least time between two assignments ${about}.`, {
+    define(`group.${kind}.assignment.interval.ms`, 'INT', '1000', `Minimum time between two assignments ${about}.`, {
       check: atLeast(0),
       update: 'cluster-wide',
     }),

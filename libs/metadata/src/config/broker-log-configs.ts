@@ -1,10 +1,10 @@
-import { atLeast, between, either, exactly, filledList, listFrom, oneOf } from './checks.js';
+import { atLeast, between, either, exactly, nonEmptyList, listFrom, oneOf } from './checks.js';
 import { define, type ConfigDefinition } from './definition.js';
 
 const LONG_MAX = '9223372036854775807';
 const CLUSTER = 'cluster-wide';
 
-/** Defaults of topics: each may change at run time, and holds for topics that do not say otherwise. */
+/** Topic defaults. They apply to every topic that does not override them. */
 const TOPIC_DEFAULTS: readonly ConfigDefinition[] = [
   define(
     'log.cleanup.policy',
@@ -38,7 +38,9 @@ const TOPIC_DEFAULTS: readonly ConfigDefinition[] = [
   define('log.roll.jitter.ms', 'LONG', null, 'Default of segment.jitter.ms; unset: log.roll.jitter.hours.', {
     update: CLUSTER,
   }),
-  define('log.roll.jitter.hours', 'INT', '0', 'Hours, where log.roll.jitter.ms is unset.', { check: atLeast(0) }),
+  define('log.roll.jitter.hours', 'INT', '0', 'Maximum roll jitter if log.roll.jitter.ms is unset.', {
+    check: atLeast(0),
+  }),
   define('log.index.size.max.bytes', 'INT', '10485760', 'Default of segment.index.bytes.', {
     check: atLeast(4),
     update: CLUSTER,
@@ -112,7 +114,7 @@ const TOPIC_DEFAULTS: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** When an append counts as done: ours. */
+/** When an append is acknowledged. These configs exist only in Trunkline. */
 const FLUSH: readonly ConfigDefinition[] = [
   define(
     'flush',
@@ -128,21 +130,21 @@ const FLUSH: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** The cleaner, which is still to come: kept, and shown to tools that look for compaction. */
+/** The log cleaner's configs. They are stored and reported to tools, but the broker does not compact logs. */
 const CLEANER: readonly ConfigDefinition[] = [
-  define('log.cleaner.enable', 'BOOLEAN', 'true', 'Whether compacted topics are compacted, once the cleaner is there.'),
-  define('log.cleaner.threads', 'INT', '1', 'Compactions that may run side by side.', {
+  define('log.cleaner.enable', 'BOOLEAN', 'true', 'No effect: this broker does not compact logs.'),
+  define('log.cleaner.threads', 'INT', '1', 'Maximum number of concurrent compactions.', {
     check: atLeast(0),
     update: CLUSTER,
   }),
-  define('log.cleaner.backoff.ms', 'LONG', '15000', 'Milliseconds the cleaner rests when there is nothing to do.', {
+  define('log.cleaner.backoff.ms', 'LONG', '15000', 'Delay before an idle cleaner checks for work again.', {
     check: atLeast(0),
     update: CLUSTER,
   }),
-  define('log.cleaner.dedupe.buffer.size', 'LONG', '134217728', 'Bytes of the cleaner’s table of keys.', {
+  define('log.cleaner.dedupe.buffer.size', 'LONG', '134217728', 'Size of the cleaner’s key map.', {
     update: CLUSTER,
   }),
-  define('log.cleaner.io.buffer.size', 'INT', '524288', 'Bytes of the cleaner’s buffers.', {
+  define('log.cleaner.io.buffer.size', 'INT', '524288', 'Size of the cleaner’s I/O buffers.', {
     check: atLeast(0),
     update: CLUSTER,
   }),
@@ -150,7 +152,7 @@ const CLEANER: readonly ConfigDefinition[] = [
     'log.cleaner.io.max.bytes.per.second',
     'DOUBLE',
     '1.7976931348623157E308',
-    'Bytes a second the cleaner may move.',
+    'Maximum I/O rate of the cleaner, in bytes per second.',
     {
       update: CLUSTER,
     },
@@ -173,10 +175,10 @@ const CLEANER: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** Files, checkpoints, rounds. */
+/** Directories, checkpoints and periodic checks. */
 const FILES: readonly ConfigDefinition[] = [
   define('log.dirs', 'LIST', './.trunkline', 'Directories that hold the partitions of this broker, one per disk.', {
-    check: filledList,
+    check: nonEmptyList,
   }),
   define('metadata.log.dir', 'STRING', null, 'The directory of the metadata log; unset: the first of log.dirs.'),
   define(
@@ -200,9 +202,15 @@ const FILES: readonly ConfigDefinition[] = [
   define('log.flush.offset.checkpoint.interval.ms', 'INT', '60000', 'Milliseconds between two recovery checkpoints.', {
     check: atLeast(0),
   }),
-  define('log.flush.start.offset.checkpoint.interval.ms', 'INT', '60000', 'The same for the log start offsets.', {
-    check: atLeast(0),
-  }),
+  define(
+    'log.flush.start.offset.checkpoint.interval.ms',
+    'INT',
+    '60000',
+    'Milliseconds between two checkpoints of the log start offsets.',
+    {
+      check: atLeast(0),
+    },
+  ),
   define(
     'metadata.log.max.record.bytes.between.snapshots',
     'LONG',
@@ -212,10 +220,16 @@ const FILES: readonly ConfigDefinition[] = [
       check: atLeast(1),
     },
   ),
-  define('num.recovery.threads.per.data.dir', 'INT', '2', 'Logs that are recovered side by side at start-up.', {
-    check: atLeast(1),
-    update: CLUSTER,
-  }),
+  define(
+    'num.recovery.threads.per.data.dir',
+    'INT',
+    '2',
+    'Number of logs that are recovered concurrently at start-up.',
+    {
+      check: atLeast(1),
+      update: CLUSTER,
+    },
+  ),
   define('producer.id.expiration.ms', 'INT', '86400000', 'Time after which the state of an idle producer expires.', {
     check: atLeast(1),
     update: CLUSTER,

@@ -1,9 +1,9 @@
-import { atLeast, between, filledList, listFrom, oneOf } from './checks.js';
+import { atLeast, between, nonEmptyList, listFrom, oneOf } from './checks.js';
 import { define, type ConfigDefinition } from './definition.js';
 
 const INT_MAX = '2147483647';
 
-/** Who this broker is. */
+/** The identity of this broker. */
 const IDENTITY: readonly ConfigDefinition[] = [
   define('node.id', 'INT', '1', 'The id of this node; it stays the same for the life of its data.', {
     check: atLeast(0),
@@ -15,10 +15,10 @@ const IDENTITY: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** Where and how it listens. */
+/** Listeners. */
 const LISTENERS: readonly ConfigDefinition[] = [
   define('listeners', 'LIST', 'PLAINTEXT://127.0.0.1:9092', 'The addresses this broker listens on, NAME://host:port.', {
-    check: filledList,
+    check: nonEmptyList,
   }),
   define(
     'advertised.listeners',
@@ -26,7 +26,7 @@ const LISTENERS: readonly ConfigDefinition[] = [
     null,
     'Addresses advertised to clients, one per listener. Default: listeners.',
     {
-      check: filledList,
+      check: nonEmptyList,
     },
   ),
   define(
@@ -35,20 +35,26 @@ const LISTENERS: readonly ConfigDefinition[] = [
     'SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT',
     'The security protocol of each listener name.',
   ),
-  define('inter.broker.listener.name', 'STRING', null, 'The listener brokers use between each other.'),
-  define('security.inter.broker.protocol', 'STRING', 'PLAINTEXT', 'The protocol brokers use between each other.', {
-    check: oneOf('PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'),
-  }),
+  define('inter.broker.listener.name', 'STRING', null, 'The listener that brokers use to connect to each other.'),
+  define(
+    'security.inter.broker.protocol',
+    'STRING',
+    'PLAINTEXT',
+    'The security protocol that brokers use to connect to each other.',
+    {
+      check: oneOf('PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'),
+    },
+  ),
   define('socket.listen.backlog.size', 'INT', '50', 'Connections that may wait to be accepted.', { check: atLeast(1) }),
 ];
 
-/** What strangers may take. */
+/** Limits on what clients may consume. */
 const LIMITS: readonly ConfigDefinition[] = [
   define(
     'socket.request.max.bytes',
     'INT',
     '104857600',
-    'Bytes of the largest request; a larger one closes the connection.',
+    'Maximum size of a request; a larger one closes the connection.',
     {
       check: atLeast(1),
     },
@@ -92,7 +98,7 @@ const LIMITS: readonly ConfigDefinition[] = [
     'Estimated heap for committed offsets, and the same again for group members. -1: derived from the heap size.',
     { check: atLeast(-1) },
   ),
-  define('queued.max.requests', 'INT', '500', 'Requests in work before reading pauses.', { check: atLeast(1) }),
+  define('queued.max.requests', 'INT', '500', 'Requests in progress before reading pauses.', { check: atLeast(1) }),
   define(
     'max.connections',
     'INT',
@@ -105,23 +111,28 @@ const LIMITS: readonly ConfigDefinition[] = [
   define('max.connections.per.ip', 'INT', INT_MAX, 'Maximum number of open connections from one address.', {
     check: atLeast(0),
   }),
-  define('max.connections.per.ip.overrides', 'STRING', '', 'Other limits for single addresses: host:limit,host:limit.'),
+  define(
+    'max.connections.per.ip.overrides',
+    'STRING',
+    '',
+    'Per-address overrides of max.connections.per.ip: host:limit,host:limit.',
+  ),
   define('max.connection.creation.rate', 'INT', INT_MAX, 'Maximum number of connections accepted per second.', {
     check: atLeast(0),
   }),
-  define('connections.max.idle.ms', 'LONG', '600000', 'Milliseconds after which a silent connection is closed.'),
+  define('connections.max.idle.ms', 'LONG', '600000', 'Milliseconds after which an idle connection is closed.'),
   define(
     'connection.failed.authentication.delay.ms',
     'INT',
     '100',
-    'Milliseconds a failed login waits for its answer.',
+    'Delay before the response to a failed authentication.',
     {
       check: atLeast(0),
     },
   ),
-  define('request.timeout.ms', 'INT', '30000', 'Milliseconds an inner request may take.', { check: atLeast(1) }),
+  define('request.timeout.ms', 'INT', '30000', 'Timeout of the broker’s internal requests.', { check: atLeast(1) }),
   define('fetch.max.bytes', 'INT', '57671680', 'Maximum size of a fetch response.', { check: atLeast(1024) }),
-  define('max.incremental.fetch.session.cache.slots', 'INT', '1000', 'Fetch sessions that are kept.', {
+  define('max.incremental.fetch.session.cache.slots', 'INT', '1000', 'Maximum number of cached fetch sessions.', {
     check: atLeast(0),
   }),
   define(
@@ -135,7 +146,7 @@ const LIMITS: readonly ConfigDefinition[] = [
   ),
 ];
 
-/** Topics: what is made, and how many. */
+/** Topic creation and its limits. */
 const TOPICS: readonly ConfigDefinition[] = [
   define(
     'num.partitions',

@@ -10,7 +10,7 @@ const FOLLOWERS: readonly ConfigDefinition[] = [
     'replica.lag.time.max.ms',
     'LONG',
     '30000',
-    'Milliseconds a follower may be behind its leader’s end before it leaves the ISR.',
+    'Milliseconds a follower may lag behind its leader before it leaves the ISR.',
     { check: atLeast(1) },
   ),
   define(
@@ -25,16 +25,16 @@ const FOLLOWERS: readonly ConfigDefinition[] = [
   define('replica.fetch.response.max.bytes', 'INT', '10485760', 'Maximum size of a response to a follower fetch.', {
     check: atLeast(0),
   }),
-  define('replica.fetch.min.bytes', 'INT', '1', 'Bytes for which a follower’s fetch waits at its leader.', {
+  define('replica.fetch.min.bytes', 'INT', '1', 'Minimum bytes that a follower fetch waits for.', {
     check: atLeast(0),
   }),
-  define('replica.fetch.wait.max.ms', 'INT', '500', 'Milliseconds a follower’s fetch waits at its leader.', {
+  define('replica.fetch.wait.max.ms', 'INT', '500', 'Maximum time that a follower fetch waits at the leader.', {
     check: atLeast(0),
   }),
   define('replica.fetch.backoff.ms', 'INT', '1000', 'Maximum backoff of a follower after a failed fetch.', {
     check: atLeast(0),
   }),
-  define('replica.socket.timeout.ms', 'INT', '30000', 'Milliseconds a follower’s request may take.', {
+  define('replica.socket.timeout.ms', 'INT', '30000', 'Timeout of a follower’s requests.', {
     check: atLeast(1),
   }),
   define('num.replica.fetchers', 'INT', '1', 'Concurrent fetches that a follower keeps open to each leader.', {
@@ -45,18 +45,18 @@ const FOLLOWERS: readonly ConfigDefinition[] = [
     'replica.high.watermark.checkpoint.interval.ms',
     'LONG',
     '5000',
-    'Milliseconds between two writes of the high watermarks.',
+    'Milliseconds between two checkpoints of the high watermarks.',
     { check: atLeast(1) },
   ),
 ];
 
-/** What a reassignment may take of the network; which replicas it counts for, their topics say. */
+/** Bandwidth limits for reassignments. Topic configs select the replicas that they apply to. */
 const THROTTLES: readonly ConfigDefinition[] = [
-  define('leader.replication.throttled.rate', 'LONG', LONG_MAX, 'Bytes a second sent to throttled replicas.', {
+  define('leader.replication.throttled.rate', 'LONG', LONG_MAX, 'Bytes per second sent to throttled replicas.', {
     check: atLeast(0),
     update: CLUSTER,
   }),
-  define('follower.replication.throttled.rate', 'LONG', LONG_MAX, 'Bytes a second fetched by throttled replicas.', {
+  define('follower.replication.throttled.rate', 'LONG', LONG_MAX, 'Bytes per second fetched by throttled replicas.', {
     check: atLeast(0),
     update: CLUSTER,
   }),
@@ -64,7 +64,7 @@ const THROTTLES: readonly ConfigDefinition[] = [
     'replica.alter.log.dirs.io.max.bytes.per.second',
     'LONG',
     LONG_MAX,
-    'Bytes a second copied between the directories of one broker.',
+    'Bytes per second copied between the directories of one broker.',
     { check: atLeast(0), update: CLUSTER },
   ),
   define(
@@ -85,7 +85,7 @@ const THROTTLES: readonly ConfigDefinition[] = [
   ),
 ];
 
-/** When the controller elects leaders by itself. */
+/** Automatic leader elections. */
 const ELECTIONS: readonly ConfigDefinition[] = [
   define(
     'unclean.leader.election.interval.ms',

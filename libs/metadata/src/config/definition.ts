@@ -1,41 +1,41 @@
-/** Kafka's types of config values; on the wire every value is text. */
+/** Kafka's config value types. On the wire every value is a string. */
 export type ConfigType = 'BOOLEAN' | 'STRING' | 'SHORT' | 'INT' | 'LONG' | 'DOUBLE' | 'LIST' | 'CLASS' | 'PASSWORD';
 
 /** When a broker config may change (KIP-226): with a restart, or at run time for one broker and for all of them. */
 export type UpdateMode = 'read-only' | 'cluster-wide';
 
-/** Says in a sentence's second half what is wrong with a value (`must be at least 1`), or undefined when nothing is. */
+/** Returns why a value is invalid, as the end of a sentence (`must be at least 1`), or undefined if it is valid. */
 export type Check = (value: ConfigValue) => string | undefined;
 
-/** A parsed value: numbers of all types are bigint or number, lists are arrays of their trimmed elements. */
+/** A parsed value. Numeric types become a bigint or number, and lists an array of trimmed elements. */
 export type ConfigValue = boolean | bigint | number | string | readonly string[];
 
-/** One config, as Kafka names it. */
+/** The definition of one config, under its Kafka name. */
 export interface ConfigDefinition {
   readonly name: string;
   readonly type: ConfigType;
-  /** As text; null means unset. */
+  /** The default as a string, or null if there is none. */
   readonly defaultValue: string | null;
   readonly check: Check | undefined;
-  /** One or two sentences of our own. */
+  /** One or two sentences, which DescribeConfigs returns. */
   readonly documentation: string;
-  /** Never shown to anybody. */
+  /** The value of a sensitive config is never returned or logged. */
   readonly sensitive: boolean;
   readonly update: UpdateMode;
-  /** For a topic or group config: the broker configs that give its default, the strongest first. */
+  /** For a topic or group config: the broker configs that supply its default, in order of precedence. */
   readonly synonyms: readonly ConfigSynonym[];
 }
 
-/** A broker config that stands in for another config, in units that may be coarser. */
+/** A broker config that supplies the default of another config, possibly in a coarser unit. */
 export interface ConfigSynonym {
   readonly name: string;
-  /** Multiplies the broker's value (hours to milliseconds); 1 when it is taken as it is. */
+  /** The unit conversion for the broker's value, such as hours to milliseconds. 1 if the units are equal. */
   readonly factor: number;
 }
 
 export type ConfigDefinitions = ReadonlyMap<string, ConfigDefinition>;
 
-/** What a row says beside name, type, default and documentation. */
+/** The optional properties of a definition. */
 export interface DefinitionOptions {
   readonly check?: Check;
   readonly sensitive?: boolean;
@@ -44,7 +44,7 @@ export interface DefinitionOptions {
   readonly synonyms?: readonly string[];
 }
 
-/** One row of a table of configs. */
+/** Defines one config. */
 export function define(
   name: string,
   type: ConfigType,
@@ -55,7 +55,7 @@ export function define(
   return { name, type, defaultValue, check, documentation, sensitive, update, synonyms: synonyms.map(synonym) };
 }
 
-/** A table of configs out of its rows, in their order. */
+/** Builds a map of definitions by name, in the given order. */
 export function definitions(...rows: readonly (readonly ConfigDefinition[])[]): ConfigDefinitions {
   return new Map(rows.flat().map((row) => [row.name, row]));
 }

@@ -11,7 +11,9 @@ const TABLES = {
   'client metrics': CLIENT_METRICS_CONFIG_DEFINITIONS,
 };
 
-/** Topic configs of Apache Kafka 4.3.1 with type, default and broker synonym, as its DescribeConfigs tells them. */
+/**
+ * The topic configs of Apache Kafka 4.3.1 with type, default and broker synonym, as its DescribeConfigs returns them.
+ */
 const KAFKA_TOPIC_CONFIGS = `
 cleanup.policy LIST delete log.cleanup.policy
 compression.gzip.level INT -1 compression.gzip.level
@@ -47,7 +49,7 @@ segment.jitter.ms LONG 0 log.roll.jitter.ms
 segment.ms LONG 604800000 log.roll.ms
 unclean.leader.election.enable BOOLEAN false unclean.leader.election.enable`;
 
-/** What tools read of a broker (semantics, item 166, and 10-seen, item 5). */
+/** The broker configs that common tools read. */
 const READ_BY_TOOLS = [
   'num.partitions',
   'default.replication.factor',
@@ -71,8 +73,8 @@ const READ_BY_TOOLS = [
   'compression.type',
 ];
 
-describe('the tables of configs', () => {
-  it('hold every topic config that Apache Kafka shows, and our own', () => {
+describe('the config definitions', () => {
+  it('include every topic config of Apache Kafka, and trunkline.flush', () => {
     const rows = KAFKA_TOPIC_CONFIGS.trim().split('\n');
     const ours = [...TOPIC_CONFIG_DEFINITIONS.values()]
       .filter(({ name }) => name !== 'trunkline.flush')
@@ -84,34 +86,31 @@ describe('the tables of configs', () => {
     expect(TOPIC_CONFIG_DEFINITIONS.get('trunkline.flush')?.defaultValue).toBe('group-commit');
   });
 
-  it('hold what tools read of a broker', () => {
+  it('include the broker configs that tools read', () => {
     expect(READ_BY_TOOLS.filter((name) => !BROKER_CONFIG_DEFINITIONS.has(name))).toEqual([]);
   });
 
   it.each(Object.entries(TABLES))('have defaults that pass their own checks: %s', (_table, definitions) => {
     const faults = [...definitions.values()].map(
-      (one) => one.defaultValue !== null && configFault(one, one.defaultValue),
+      (item) => item.defaultValue !== null && configFault(item, item.defaultValue),
     );
-    expect(faults.filter((fault) => typeof fault === 'string')).toEqual([]);
+    expect(faults.filter((problem) => typeof problem === 'string')).toEqual([]);
   });
 
-  it.each(Object.entries(TABLES))(
-    'name broker configs that there are, with the same default: %s',
-    (_table, definitions) => {
-      for (const { name, synonyms, defaultValue } of definitions.values()) {
-        const defaults = synonyms.map((synonym) => {
-          const definition = BROKER_CONFIG_DEFINITIONS.get(synonym.name);
-          expect([name, synonym.name, definition !== undefined]).toEqual([name, synonym.name, true]);
-          const text = definition?.defaultValue ?? null;
-          return text === null || synonym.factor === 1 ? text : String(BigInt(text) * BigInt(synonym.factor));
-        });
-        const inherited = defaults.find((text) => text !== null);
-        if (inherited !== undefined) expect([name, inherited]).toEqual([name, defaultValue]);
-      }
-    },
-  );
+  it.each(Object.entries(TABLES))('have synonyms that exist and have the same default: %s', (_table, definitions) => {
+    for (const { name, synonyms, defaultValue } of definitions.values()) {
+      const defaults = synonyms.map((synonym) => {
+        const definition = BROKER_CONFIG_DEFINITIONS.get(synonym.name);
+        expect([name, synonym.name, definition !== undefined]).toEqual([name, synonym.name, true]);
+        const text = definition?.defaultValue ?? null;
+        return text === null || synonym.factor === 1 ? text : String(BigInt(text) * BigInt(synonym.factor));
+      });
+      const inherited = defaults.find((text) => text !== null);
+      if (inherited !== undefined) expect([name, inherited]).toEqual([name, defaultValue]);
+    }
+  });
 
-  it.each(Object.entries(TABLES))('say in words of their own what each config does: %s', (_table, definitions) => {
+  it.each(Object.entries(TABLES))('document every config: %s', (_table, definitions) => {
     for (const { name, documentation } of definitions.values()) {
       expect([name, documentation.length > 8, documentation.endsWith('.')]).toEqual([name, true, true]);
     }

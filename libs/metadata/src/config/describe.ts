@@ -1,5 +1,5 @@
 import { invariant } from '@trunkline/kernel';
-import type { ConfigMap, ConfigsImage } from '../image.js';
+import type { ConfigMap, ConfigsImage } from '../image/image.js';
 import { CONFIG_RESOURCE_TYPES } from '../records.js';
 import { BROKER_CONFIG_DEFINITIONS } from './broker-configs.js';
 import type { ConfigDefinition, ConfigDefinitions, ConfigType } from './definition.js';
@@ -14,7 +14,7 @@ import {
 import { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from './other-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from './topic-configs.js';
 
-/** One config as DescribeConfigs tells it. */
+/** One config in a DescribeConfigs response. */
 export interface ConfigEntry {
   readonly name: string;
   /** null when it is sensitive, or unset without a default. */
@@ -23,12 +23,12 @@ export interface ConfigEntry {
   readonly source: ConfigSource;
   readonly readOnly: boolean;
   readonly sensitive: boolean;
-  /** Every value it has, the strongest first; that of a sensitive config is left out. */
+  /** Every value that applies, in order of precedence. The values of a sensitive config are null. */
   readonly synonyms: readonly { readonly name: string; readonly value: string | null; readonly source: ConfigSource }[];
   readonly documentation: string;
 }
 
-/** Kafka's numbers of the types. */
+/** Kafka's numeric codes of the config types. */
 export const CONFIG_TYPE_CODES: Readonly<Record<ConfigType, number>> = {
   BOOLEAN: 1,
   STRING: 2,
@@ -42,8 +42,8 @@ export const CONFIG_TYPE_CODES: Readonly<Record<ConfigType, number>> = {
 };
 
 /**
- * Broker configs that stand in for each other, the strongest first: each of the later ones speaks where those before
- * it are unset. Made of the synonyms that topics name.
+ * Chains of broker configs in order of precedence: each applies if the ones before it are unset. They are derived from
+ * the synonyms of the topic configs.
  */
 const FALLBACKS: ReadonlyMap<string, readonly string[]> = new Map(
   [...TOPIC_CONFIG_DEFINITIONS.values()].flatMap(({ synonyms }): [string, readonly string[]][] => {
@@ -53,7 +53,7 @@ const FALLBACKS: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 );
 
-/** The configs of a topic; `own` is what was set on it, or would be. */
+/** Describes the configs of a topic. `own` holds its overrides, existing or proposed. */
 export function topicEntries(
   own: ConfigMap,
   configs: ConfigsImage,
@@ -81,18 +81,18 @@ export function clientMetricsEntries(
 
 /** The configs of this broker. */
 export function brokerEntries(configs: ConfigsImage, statics: StaticBrokerConfig): readonly ConfigEntry[] {
-  return remembered(configs, statics, BROKER_CONFIG_DEFINITIONS, (definition) => {
+  return cached(configs, statics, BROKER_CONFIG_DEFINITIONS, (definition) => {
     const synonyms = valuesOf(definition.name, configs, statics);
     return entry(definition, synonyms[0]?.value ?? null, synonyms, definition.update === 'read-only');
   });
 }
 
-/** What was set for all brokers, and nothing else. */
+/** Describes only the cluster-wide dynamic broker configs. */
 export function brokerDefaultEntries(configs: ConfigsImage): readonly ConfigEntry[] {
   const source = CONFIG_SOURCES.dynamicDefaultBroker;
   return [...configs.of(CONFIG_RESOURCE_TYPES.broker, '')].map(([name, value]) => {
     const definition = BROKER_CONFIG_DEFINITIONS.get(name);
-    invariant(definition !== undefined, 'a config that was set is in the table');
+    invariant(definition !== undefined, 'a config that is set has a definition');
     return entry(definition, value, [{ name, value, source }], false);
   });
 }
@@ -104,54 +104,54 @@ function inheritingEntries(
   configs: ConfigsImage,
   statics: StaticBrokerConfig,
 ): readonly ConfigEntry[] {
-  const inherited = remembered(configs, statics, definitions, (definition) => {
+  const inherited = cached(configs, statics, definitions, (definition) => {
     const [broker] = definition.synonyms;
     const synonyms = broker === undefined ? ownDefault(definition) : valuesOf(broker.name, configs, statics);
     return entry(definition, inheritedText(configs, statics, definition), synonyms, false);
   });
   if (own.size === 0) return inherited;
-  return inherited.map((one) => {
-    const value = own.get(one.name);
-    if (value === undefined) return one;
-    const synonyms = [{ name: one.name, value: one.sensitive ? null : value, source: ownSource }, ...one.synonyms];
-    return { ...one, value: one.sensitive ? null : value, source: ownSource, synonyms };
+  return inherited.map((item) => {
+    const value = own.get(item.name);
+    if (value === undefined) return item;
+    const synonyms = [{ name: item.name, value: item.sensitive ? null : value, source: ownSource }, ...item.synonyms];
+    return { ...item, value: item.sensitive ? null : value, source: ownSource, synonyms };
   });
 }
 
-/** As Kafka lists them: of the settings without a broker's, only a group's name their own default. */
+/** As in Kafka, a config without a broker synonym lists its own default only if it is a group config. */
 function ownDefault({ name, defaultValue }: ConfigDefinition): readonly SourcedValue[] {
   if (defaultValue === null || !GROUP_CONFIG_DEFINITIONS.has(name)) return [];
   return [{ name, value: defaultValue, source: CONFIG_SOURCES.default }];
 }
 
-/** What one table comes to under one set of configs. */
-interface Remembered {
+/** The cached entries of one set of definitions. */
+interface CachedEntries {
   readonly statics: StaticBrokerConfig;
   readonly entries: readonly ConfigEntry[];
 }
 
-const memory = new WeakMap<ConfigsImage, Map<ConfigDefinitions, Remembered>>();
+const cache = new WeakMap<ConfigsImage, Map<ConfigDefinitions, CachedEntries>>();
 
 /**
- * The entries of a table, made up once for an image of configs: an answer about a thousand topics costs what differs
- * between them. Configs that still change (the controller's) are no image; they must not come here.
+ * Computes the entries once per configs image, so that describing many topics costs only their overrides. `configs`
+ * must be immutable: never pass the controller's own state.
  */
-function remembered(
+function cached(
   configs: ConfigsImage,
   statics: StaticBrokerConfig,
   definitions: ConfigDefinitions,
-  make: (definition: ConfigDefinition) => ConfigEntry,
+  create: (definition: ConfigDefinition) => ConfigEntry,
 ): readonly ConfigEntry[] {
-  const tables = memory.get(configs) ?? new Map<ConfigDefinitions, Remembered>();
-  memory.set(configs, tables);
+  const tables = cache.get(configs) ?? new Map<ConfigDefinitions, CachedEntries>();
+  cache.set(configs, tables);
   const known = tables.get(definitions);
   if (known?.statics === statics) return known.entries;
-  const entries = [...definitions.values()].map(make);
+  const entries = [...definitions.values()].map(create);
   tables.set(definitions, { statics, entries });
   return entries;
 }
 
-/** As Kafka lists them: what stands before the first value under the config's own name is left out. */
+/** As in Kafka, synonyms that precede the first value under the config's own name are omitted. */
 function valuesOf(name: string, configs: ConfigsImage, statics: StaticBrokerConfig): readonly SourcedValue[] {
   const values = brokerValues(configs, statics, FALLBACKS.get(name) ?? [name]);
   const first = values.findIndex((value) => value.name === name);
@@ -171,7 +171,7 @@ function entry(
     source: synonyms[0]?.source ?? CONFIG_SOURCES.default,
     readOnly,
     sensitive,
-    synonyms: sensitive ? synonyms.map((one) => ({ ...one, value: null })) : synonyms,
+    synonyms: sensitive ? synonyms.map((item) => ({ ...item, value: null })) : synonyms,
     documentation,
   };
 }

@@ -1,18 +1,18 @@
 import { invariant, type NodeId } from '@trunkline/kernel';
-import type { ConfigsImage } from '../image.js';
+import type { ConfigsImage } from '../image/image.js';
 import { CONFIG_RESOURCE_TYPES } from '../records.js';
 import { BROKER_CONFIG_DEFINITIONS } from './broker-configs.js';
 import type { ConfigDefinition, ConfigSynonym } from './definition.js';
 import { TOPIC_CONFIG_DEFINITIONS } from './topic-configs.js';
-import { wholeOf } from './value.js';
+import { parseValidInteger } from './value.js';
 
-/** What this broker was started with: only what somebody set, as text, by Kafka's names. */
+/** The settings that this broker was explicitly started with, as strings under their Kafka names. */
 export interface StaticBrokerConfig {
   readonly nodeId: NodeId;
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** Kafka's numbers of where a value comes from, the strongest first. */
+/** Kafka's numeric codes of the config sources. */
 export const CONFIG_SOURCES = {
   dynamicTopic: 1,
   dynamicBroker: 2,
@@ -33,8 +33,8 @@ export interface SourcedValue {
 }
 
 /**
- * Every value that some broker configs have, those set on this broker first, then those set for all, then those it was
- * started with, then defaults; inside each source in the order of `names`.
+ * Returns every value of the given broker configs in order of precedence: dynamic for this broker, dynamic for the
+ * cluster, static, then default. Within a source they follow the order of `names`.
  */
 export function brokerValues(
   configs: ConfigsImage,
@@ -58,13 +58,13 @@ export function brokerValues(
   return values;
 }
 
-/** The value of a broker config that is in force; null when nobody set it and it has no default. */
+/** Returns the effective value of a broker config, or null if it is unset and has no default. */
 export function brokerConfigText(configs: ConfigsImage, statics: StaticBrokerConfig, name: string): string | null {
   invariant(BROKER_CONFIG_DEFINITIONS.has(name), `${name} is in the table of broker configs`);
   return brokerValues(configs, statics, [name])[0]?.value ?? null;
 }
 
-/** The value of a topic config that is in force: the topic's own, else what the broker's synonyms give. */
+/** Returns the effective value of a topic config: the topic's override, or else the value of its broker synonyms. */
 export function topicConfigText(
   configs: ConfigsImage,
   statics: StaticBrokerConfig,
@@ -78,7 +78,7 @@ export function topicConfigText(
   return inheritedText(configs, statics, definition);
 }
 
-/** What a topic or group that says nothing itself gets. */
+/** Returns the value that a topic or group inherits if it has no override. */
 export function inheritedText(
   configs: ConfigsImage,
   statics: StaticBrokerConfig,
@@ -93,6 +93,6 @@ export function inheritedText(
 
 function scaled(value: string, { factor }: ConfigSynonym): string {
   if (factor === 1) return value;
-  const whole = wholeOf(value);
-  return (whole < 0n ? whole : whole * BigInt(factor)).toString(); // -1 hours is -1, for ever, and not -3600000
+  const integer = parseValidInteger(value);
+  return (integer < 0n ? integer : integer * BigInt(factor)).toString(); // A negative value means unlimited, so it is not scaled.
 }

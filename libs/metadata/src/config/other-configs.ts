@@ -1,11 +1,11 @@
-import { atLeast, oneOf, plainList } from './checks.js';
+import { atLeast, oneOf, distinctList } from './checks.js';
 import { define, definitions, type ConfigDefinition } from './definition.js';
 
-/** What the resource GROUP may set (KIP-848, KIP-932, KIP-1071), before the group exists too. */
+/** The configs of the GROUP resource (KIP-848, KIP-932, KIP-1071). They can be set before the group exists. */
 export const GROUP_CONFIG_DEFINITIONS = definitions([
   ...timeouts('consumer'),
   ...timeouts('share'),
-  define('share.auto.offset.reset', 'STRING', 'latest', 'Where a new share group begins.', {
+  define('share.auto.offset.reset', 'STRING', 'latest', 'The offset at which a new share group starts.', {
     check: (value) =>
       /^(latest|earliest|by_duration:P(?=.).*)$/.test(String(value))
         ? undefined
@@ -14,7 +14,7 @@ export const GROUP_CONFIG_DEFINITIONS = definitions([
   define('share.isolation.level', 'STRING', 'read_uncommitted', 'Whether a share group waits for transactions.', {
     check: oneOf('read_committed', 'read_uncommitted'),
   }),
-  define('share.delivery.count.limit', 'INT', '5', 'Deliveries of a record.', {
+  define('share.delivery.count.limit', 'INT', '5', 'Maximum number of deliveries of a record.', {
     check: atLeast(2),
     synonyms: ['group.share.delivery.count.limit'],
   }),
@@ -22,11 +22,11 @@ export const GROUP_CONFIG_DEFINITIONS = definitions([
     check: atLeast(1000),
     synonyms: ['group.share.record.lock.duration.ms'],
   }),
-  define('share.partition.max.record.locks', 'INT', '2000', 'Records of a partition held at once.', {
+  define('share.partition.max.record.locks', 'INT', '2000', 'Maximum number of locked records per partition.', {
     check: atLeast(100),
     synonyms: ['group.share.partition.max.record.locks'],
   }),
-  define('share.renew.acknowledge.enable', 'BOOLEAN', 'true', 'Whether a member may renew its hold on a record.'),
+  define('share.renew.acknowledge.enable', 'BOOLEAN', 'true', 'Whether a member may renew its lock on a record.'),
   ...timeouts('streams'),
   define('streams.num.standby.replicas', 'INT', '0', 'Standby tasks.', {
     check: atLeast(0),
@@ -40,7 +40,9 @@ export const GROUP_CONFIG_DEFINITIONS = definitions([
 
 const MATCH = /^client_(instance_id|id|software_name|software_version|source_address|source_port)=.+$/;
 
-/** What the resource CLIENT_METRICS may set (KIP-714). Stored and told; this broker has no receiver of metrics yet. */
+/**
+ * The configs of the CLIENT_METRICS resource (KIP-714). They are stored and reported; the broker collects no metrics.
+ */
 export const CLIENT_METRICS_CONFIG_DEFINITIONS = definitions([
   define('interval.ms', 'INT', '300000', 'Milliseconds between two pushes of a client.', {
     check: (value) =>
@@ -48,24 +50,24 @@ export const CLIENT_METRICS_CONFIG_DEFINITIONS = definitions([
         ? undefined
         : 'must be 0, or between 100 and 3600000',
   }),
-  define('match', 'LIST', '', 'Which clients: label=pattern pairs.', {
+  define('match', 'LIST', '', 'The clients to match, as label=pattern pairs.', {
     check: (value) =>
       Array.isArray(value) && value.every((pair) => MATCH.test(pair))
         ? undefined
-        : 'must hold pairs like client_id=a.*',
+        : 'must contain pairs like client_id=a.*',
   }),
-  define('metrics', 'LIST', '', 'Prefixes of the metrics that are wanted; * is all.', { check: plainList }),
+  define('metrics', 'LIST', '', 'Prefixes of the metrics to collect; * selects all.', { check: distinctList }),
 ]);
 
 function timeouts(kind: 'consumer' | 'share' | 'streams'): readonly ConfigDefinition[] {
-  const row = (name: string, defaultValue: string, least: number, documentation: string) =>
+  const row = (name: string, defaultValue: string, min: number, documentation: string) =>
     define(`${kind}.${name}`, 'INT', defaultValue, documentation, {
-      check: atLeast(least),
+      check: atLeast(min),
       synonyms: [`group.${kind}.${name}`],
     });
   return [
-    row('session.timeout.ms', '45000', 1, 'Milliseconds of silence after which a member is out.'),
+    row('session.timeout.ms', '45000', 1, 'Milliseconds without a heartbeat after which a member is removed.'),
     row('heartbeat.interval.ms', '5000', 1, 'Milliseconds between two heartbeats of a member.'),
-    row('assignment.interval.ms', '1000', 0, 'Least time in milliseconds between two assignments.'),
+    row('assignment.interval.ms', '1000', 0, 'Minimum time in milliseconds between two assignments.'),
   ];
 }

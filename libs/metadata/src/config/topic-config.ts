@@ -1,13 +1,13 @@
 import { invariant } from '@trunkline/kernel';
 import type { FlushMode, LogConfig } from '@trunkline/log';
-import type { ConfigsImage } from '../image.js';
+import type { ConfigsImage } from '../image/image.js';
 import type { ConfigValue } from './definition.js';
 import { brokerConfigText, topicConfigText, type StaticBrokerConfig } from './effective.js';
 import { BROKER_CONFIG_DEFINITIONS } from './broker-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from './topic-configs.js';
 import { parseConfig } from './value.js';
 
-/** A topic's settings, parsed: those its logs care for, and those its leader checks. */
+/** A topic's parsed settings: those that its logs use, and those that its leader enforces. */
 export interface TopicConfig extends LogConfig {
   /** message.timestamp.before.max.ms */
   readonly timestampBeforeMaxMs: number;
@@ -15,15 +15,15 @@ export interface TopicConfig extends LogConfig {
   readonly timestampAfterMaxMs: number;
   /** compression.type */
   readonly compressionType: 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
-  /** min.insync.replicas; at most as many as there are replicas count */
+  /** min.insync.replicas. The effective value is capped at the number of replicas. */
   readonly minInSyncReplicas: number;
 }
 
 /**
- * What is in force for a topic: its own configs over the broker's over the defaults.
+ * Returns a topic's effective configs: its overrides, then the broker's configs, then the defaults.
  *
- * Values beyond 2^53 - 1 (Kafka's "never": 2^63 - 1) come as that number. Costs a parse of every config: call it when
- * configs changed, not for a request.
+ * Values beyond 2^53 - 1, such as Kafka's 2^63 - 1 for "never", are clamped to it. Every call parses every config, so
+ * call it when configs change, not per request.
  */
 export function topicConfigOf(
   { configs }: { readonly configs: ConfigsImage },
@@ -31,31 +31,31 @@ export function topicConfigOf(
   topic: string,
 ): TopicConfig {
   const value = (name: string): ConfigValue => parsedTopicConfig(configs, statics, topic, name);
-  const whole = (name: string): number => numberOf(value(name));
+  const integer = (name: string): number => numberOf(value(name));
   const policy = value('cleanup.policy');
-  const flushMs = whole('flush.ms');
+  const flushMs = integer('flush.ms');
   return {
-    segmentBytesMax: whole('segment.bytes'),
-    segmentMs: whole('segment.ms'),
-    indexBytesMax: whole('segment.index.bytes'),
-    indexIntervalBytes: whole('index.interval.bytes'),
-    retentionMs: whole('retention.ms'),
-    retentionBytes: whole('retention.bytes'),
+    segmentBytesMax: integer('segment.bytes'),
+    segmentMs: integer('segment.ms'),
+    indexBytesMax: integer('segment.index.bytes'),
+    indexIntervalBytes: integer('index.interval.bytes'),
+    retentionMs: integer('retention.ms'),
+    retentionBytes: integer('retention.bytes'),
     deletes: Array.isArray(policy) && policy.includes('delete'),
     compacts: Array.isArray(policy) && policy.includes('compact'),
     timestampType: value('message.timestamp.type') === 'LogAppendTime' ? 'LogAppendTime' : 'CreateTime',
-    messageBytesMax: whole('max.message.bytes'),
+    messageBytesMax: integer('max.message.bytes'),
     flush: flushModeOf(value('trunkline.flush')),
     flushIntervalMs: flushMs < Number.MAX_SAFE_INTEGER ? flushMs : brokerNumber(configs, statics, 'flush.interval.ms'),
     producerIdExpirationMs: brokerNumber(configs, statics, 'producer.id.expiration.ms'),
-    timestampBeforeMaxMs: whole('message.timestamp.before.max.ms'),
-    timestampAfterMaxMs: whole('message.timestamp.after.max.ms'),
+    timestampBeforeMaxMs: integer('message.timestamp.before.max.ms'),
+    timestampAfterMaxMs: integer('message.timestamp.after.max.ms'),
     compressionType: compressionTypeOf(value('compression.type')),
-    minInSyncReplicas: whole('min.insync.replicas'),
+    minInSyncReplicas: integer('min.insync.replicas'),
   };
 }
 
-/** The part of {@link topicConfigOf} that a log is given. */
+/** Returns the part of {@link topicConfigOf} that a log needs. */
 export function logConfigOf(
   image: { readonly configs: ConfigsImage },
   statics: StaticBrokerConfig,
@@ -64,13 +64,13 @@ export function logConfigOf(
   return topicConfigOf(image, statics, topic);
 }
 
-/** A broker config that holds a number, as it is in force now. */
+/** Returns the effective value of a numeric broker config. */
 export function brokerNumber(configs: ConfigsImage, statics: StaticBrokerConfig, name: string): number {
   const definition = BROKER_CONFIG_DEFINITIONS.get(name);
   const text = brokerConfigText(configs, statics, name);
   invariant(definition !== undefined && text !== null, `${name} has a value`);
   const parsed = parseConfig(definition, text);
-  invariant('value' in parsed, `${name} was checked before it was kept`);
+  invariant('value' in parsed, `${name} was validated before it was stored`);
   return numberOf(parsed.value);
 }
 
@@ -84,7 +84,7 @@ function parsedTopicConfig(
   const text = topicConfigText(configs, statics, topic, name);
   invariant(definition !== undefined && text !== null, `${name} has a value`);
   const parsed = parseConfig({ ...definition, check: undefined }, text);
-  invariant('value' in parsed, `${name} was checked before it was kept`);
+  invariant('value' in parsed, `${name} was validated before it was stored`);
   return parsed.value;
 }
 

@@ -1,6 +1,6 @@
 import type { ConfigDefinition, ConfigType, ConfigValue } from './definition.js';
 
-/** A value that parsed, or what is wrong with it. */
+/** A parsed value, or the reason why it is invalid. */
 export type Parsed = { readonly value: ConfigValue } | { readonly wrong: string };
 
 const RANGES: Readonly<Partial<Record<ConfigType, readonly [bigint, bigint]>>> = {
@@ -10,9 +10,9 @@ const RANGES: Readonly<Partial<Record<ConfigType, readonly [bigint, bigint]>>> =
 };
 
 /**
- * Reads the text of a config value as Kafka does: surrounding blanks do not count, booleans are told in any case.
+ * Parses a config value as Kafka does: surrounding whitespace is ignored, and booleans are case-insensitive.
  *
- * `wrong` is the second half of a sentence that begins with the key and the value.
+ * `wrong` is the end of a sentence that starts with the key and the value.
  */
 export function parseConfig(definition: ConfigDefinition, text: string): Parsed {
   const parsed = parseType(definition.type, text);
@@ -21,7 +21,7 @@ export function parseConfig(definition: ConfigDefinition, text: string): Parsed 
   return wrong === undefined ? parsed : { wrong };
 }
 
-/** What is wrong with a value, as a whole sentence that names key and value; undefined when nothing is. */
+/** Returns an error message that names the key and the value, or undefined if the value is valid. */
 export function configFault(definition: ConfigDefinition, text: string): string | undefined {
   const parsed = parseConfig(definition, text);
   if (!('wrong' in parsed)) return undefined;
@@ -29,7 +29,7 @@ export function configFault(definition: ConfigDefinition, text: string): string 
   return `Invalid value ${shown} for configuration ${definition.name}: ${parsed.wrong}`;
 }
 
-/** The elements of a LIST: split at commas, trimmed; an empty text is an empty list. */
+/** Splits a LIST at commas and trims the elements. An empty string is an empty list. */
 export function listOf(text: string): readonly string[] {
   const trimmed = text.trim();
   return trimmed === '' ? [] : trimmed.split(/\s*,\s*/);
@@ -59,14 +59,14 @@ function parseType(type: ConfigType, text: string): Parsed {
   }
 }
 
-/** A whole number that was checked before: its text as Kafka allows it, with blanks or a plus sign. */
-export function wholeOf(text: string): bigint {
+/** Parses an already validated integer, which may have surrounding whitespace or a plus sign. */
+export function parseValidInteger(text: string): bigint {
   return BigInt(text.trim().replace(/^\+/, ''));
 }
 
 function parseInteger(type: 'SHORT' | 'INT' | 'LONG', text: string): Parsed {
-  if (!/^[+-]?\d{1,20}$/.test(text)) return { wrong: `must be a whole number of type ${type}` };
-  const value = wholeOf(text);
-  const [least, most] = RANGES[type] ?? [0n, 0n];
-  return value < least || value > most ? { wrong: `must be between ${least} and ${most}` } : { value };
+  if (!/^[+-]?\d{1,20}$/.test(text)) return { wrong: `must be an integer of type ${type}` };
+  const value = parseValidInteger(text);
+  const [min, max] = RANGES[type] ?? [0n, 0n];
+  return value < min || value > max ? { wrong: `must be between ${min} and ${max}` } : { value };
 }

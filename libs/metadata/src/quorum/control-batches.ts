@@ -10,7 +10,7 @@ import {
 import type { ControlRecord, Voter } from '@trunkline/raft';
 import { CONTROL_TYPES, buildBatch, controlTypeOf, type ControlType, type RecordBatch } from '@trunkline/records';
 
-/** What a batch of the log is stamped with. */
+/** The header values of a batch in the log. */
 export interface BatchStamp {
   readonly baseOffset: number;
   readonly epoch: number;
@@ -18,12 +18,12 @@ export interface BatchStamp {
   readonly crc32c: Crc32c;
 }
 
-/** Versions of the quorum's own protocol that a voter of ours knows (KIP-853). */
+/** The range of `kraft.version` that a voter supports (KIP-853). */
 const KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 };
 const LEADER_CHANGE_VERSION = 1;
 const VOTERS_VERSION = 0;
 
-/** The bytes of a control batch, as Apache Kafka writes it. */
+/** Encodes a control batch as Apache Kafka does. */
 export function controlBatch(control: ControlRecord, stamp: BatchStamp): Uint8Array {
   if (control.kind === 'voters') return controlBatchOf('KRAFT_VOTERS', votersValue(control.voters), stamp);
   const value: Encodable<typeof LeaderChangeMessage> = {
@@ -48,29 +48,29 @@ export function controlBatchOf(type: ControlType, value: Uint8Array, stamp: Batc
 
 /** The value of a VotersRecord. */
 export function votersValue(voters: readonly Voter[]): Uint8Array {
-  const told = voters.map(({ id, directoryId, endpoints }) => ({
+  const encoded = voters.map(({ id, directoryId, endpoints }) => ({
     voterId: id,
     voterDirectoryId: directoryId,
     endpoints,
     kRaftVersionFeature: KRAFT_VERSIONS,
   }));
-  return concatBytes(encodeBody(VotersRecord, VOTERS_VERSION, { version: VOTERS_VERSION, voters: told }));
+  return concatBytes(encodeBody(VotersRecord, VOTERS_VERSION, { version: VOTERS_VERSION, voters: encoded }));
 }
 
-/** The value of the record that says which protocol the quorum speaks: the one with voters in the log. */
+/** Encodes the KRaftVersionRecord for version 1, in which the voter set is stored in the log. */
 export function quorumVersionValue(): Uint8Array {
   const kRaftVersion = KRAFT_VERSIONS.maxSupportedVersion;
   return concatBytes(encodeBody(KRaftVersionRecord, 0, { version: 0, kRaftVersion }));
 }
 
-/** What a control batch of the log says; undefined for a batch of metadata. Throws CORRUPT_MESSAGE for other kinds. */
+/** Decodes a control batch, or returns undefined for a data batch. Throws CORRUPT_MESSAGE for an unexpected type. */
 export function controlOf(batch: RecordBatch): ControlRecord | undefined {
   if (!batch.isControl) return undefined;
   const type = controlTypeOf(batch);
   const value = batch.records().next().value?.value;
   if (value === null || value === undefined) throw unknown(batch, 'no value');
   if (type === 'KRAFT_VOTERS') return { kind: 'voters', voters: votersOf(value) };
-  if (type !== 'LEADER_CHANGE') throw unknown(batch, `the type ${type ?? 'of nobody'}`);
+  if (type !== 'LEADER_CHANGE') throw unknown(batch, `the type ${type ?? 'unknown'}`);
   const { leaderId, voters, grantingVoters } = decodeBody(LeaderChangeMessage, LEADER_CHANGE_VERSION, value);
   return {
     kind: 'leader-change',

@@ -4,7 +4,7 @@ import { endOf, type HardState, type LogBatch, type SnapshotId, type StoredRaft,
 import { crc32c } from '@trunkline/platform';
 import { buildBatch } from '@trunkline/records';
 import { ManualClock, SimDisk, SimDiskFault, SimRandom } from '@trunkline/testing';
-import { encodeSnapshot } from '../snapshot.js';
+import { encodeSnapshot } from '../storage/snapshot.js';
 import { quorumVersionValue, votersValue } from './control-batches.js';
 import { DiskRaftStorage } from './disk-raft-storage.js';
 
@@ -14,11 +14,11 @@ const runs = SEED === undefined ? Number(RUNS) : 1;
 const LIVES = 8;
 const ACTS_MAX = 60;
 const CHUNK_BYTES = 150;
-const SOUND = { needsRepair: false, mayHaveForgotten: false };
+const HEALTHY = { needsRepair: false, mayHaveForgotten: false };
 
 type Act = 'none' | 'hard' | 'truncate' | 'install' | 'snapshot';
 
-/** What a replica knows of its disk: what was promised, and what was under way when the power went. */
+/** The model of a replica's disk: what was acknowledged as durable, and what was in flight when the power failed. */
 class Model {
   hard: HardState | undefined;
   nextHard: HardState | undefined;
@@ -44,7 +44,7 @@ class Model {
     return found ?? this.snapshots.find(({ endOffset }) => endOffset === end)?.epoch ?? 0;
   }
 
-  /** Ends of batches from an offset on. */
+  /** Returns the end offsets of the batches, from an offset on. */
   ends(from: number): number[] {
     return this.log.map((batch) => endOf(batch) as number).filter((end) => end >= from);
   }
@@ -54,8 +54,8 @@ const votersOf = (at: number): Voter[] => [
   { id: nodeId(1), directoryId: 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid, endpoints: [{ name: 'Q', host: 'h', port: at + 1 }] },
 ];
 
-/** One replica's life on a disk that may lose its power at any act. */
-class Life {
+/** One run of a replica, on a disk that may lose power at any operation. */
+class ReplicaRun {
   constructor(
     readonly storage: DiskRaftStorage,
     readonly model: Model,
@@ -67,13 +67,13 @@ class Life {
   }
 
   async #step(): Promise<void> {
-    const die = this.random.below(100);
-    if (die < 40) await this.#append();
-    else if (die < 60) await this.#sync();
-    else if (die < 68) await this.#writeHard();
-    else if (die < 78) await this.#truncate();
-    else if (die < 88) await this.#takeSnapshot();
-    else if (die < 93) await this.#install();
+    const roll = this.random.below(100);
+    if (roll < 40) await this.#append();
+    else if (roll < 60) await this.#sync();
+    else if (roll < 68) await this.#writeHard();
+    else if (roll < 78) await this.#truncate();
+    else if (roll < 88) await this.#takeSnapshot();
+    else if (roll < 93) await this.#install();
     else this.model.committed = this.#someEnd(this.model.committed) ?? this.model.committed;
     this.model.act = 'none';
   }
@@ -117,7 +117,7 @@ class Life {
     const { model, random } = this;
     model.act = 'hard';
     const votedFor = random.chance(50) ? undefined : { id: nodeId(random.below(3)), directoryId: 'x' as Uuid };
-    model.nextHard = { epoch: epoch(++model.epoch), leaderId: undefined, votedFor, ...SOUND };
+    model.nextHard = { epoch: epoch(++model.epoch), leaderId: undefined, votedFor, ...HEALTHY };
     await this.storage.writeHardState(model.nextHard);
     model.hard = model.nextHard;
   }
@@ -194,7 +194,7 @@ const storageOn = (disk: SimDisk, canRepair: boolean): DiskRaftStorage =>
     canRepair,
   });
 
-/** After the power came back: all that was promised is there, and nothing that never was. */
+/** Checks after a power loss that everything durable is present, and nothing that was never written. */
 async function check(model: Model, storage: DiskRaftStorage, { hardState, log }: StoredRaft): Promise<void> {
   const isNextHard = model.act === 'hard' && JSON.stringify(hardState) === JSON.stringify(model.nextHard);
   if (!isNextHard) expect(hardState).toEqual(model.hard);
@@ -212,8 +212,8 @@ async function check(model: Model, storage: DiskRaftStorage, { hardState, log }:
     const known = [...model.snapshots, ...(act === 'snapshot' && model.taking !== undefined ? [model.taking] : [])];
     if (newest !== undefined) expect(known).toContainEqual(newest);
     expect(newest?.endOffset ?? 0).toBeGreaterThanOrEqual(model.snapshots.at(-1)?.endOffset ?? 0);
-    const least = act === 'truncate' ? Math.min(model.target, model.durableEnd) : model.durableEnd;
-    expect(log.endOffset).toBeGreaterThanOrEqual(least);
+    const min = act === 'truncate' ? Math.min(model.target, model.durableEnd) : model.durableEnd;
+    expect(log.endOffset).toBeGreaterThanOrEqual(min);
     const from = model.log.findIndex(({ baseOffset }) => baseOffset === log.startOffset);
     const others = found.filter((batch, at) => !isSame(batch, model.log[from + at]));
     expect(others).toEqual([]);
@@ -237,7 +237,7 @@ async function play(seed: number): Promise<void> {
   const canRepair = random.chance(50);
   const disk = new SimDisk({ seed, jitter: 3 });
   const model = new Model();
-  for (let life = 0; life < LIVES; life++) {
+  for (let run = 0; run < LIVES; run++) {
     let storage = storageOn(disk, canRepair);
     if (random.chance(30)) {
       disk.powerFailsAt = disk.acts + random.below(8);
@@ -247,7 +247,7 @@ async function play(seed: number): Promise<void> {
     }
     await check(model, storage, await storage.open());
     disk.powerFailsAt = disk.acts + random.below(ACTS_MAX);
-    await ignorePower(new Life(storage, model, random).live());
+    await ignorePower(new ReplicaRun(storage, model, random).live());
     if (random.chance(80)) disk.crash();
     else disk.kill();
   }
@@ -260,7 +260,7 @@ async function ignorePower(act: Promise<unknown>): Promise<void> {
 }
 
 describe('the disk of a voter', () => {
-  it('keeps what it promised, and finds nothing that never was, whenever the power goes', async () => {
+  it('keeps all durable data and invents none, wherever the power fails', async () => {
     const failed: string[] = [];
     for (let seed = first; seed < first + runs; seed++) {
       await play(seed).catch((reason: unknown) => {
@@ -278,7 +278,7 @@ describe('the disk of a voter', () => {
     const disk = new SimDisk({ seed });
     const storage = storageOn(disk, true);
     await storage.open();
-    await storage.writeHardState({ epoch: epoch(1), votedFor: undefined, leaderId: undefined, ...SOUND });
+    await storage.writeHardState({ epoch: epoch(1), votedFor: undefined, leaderId: undefined, ...HEALTHY });
     for (let at = 0; at < 6; at++) {
       if (at === 3) await storage.writeSnapshot({ endOffset: offset(1), epoch: epoch(1) }, snapshotBytes(1));
       const bytes = buildBatch([{ value: new Uint8Array(100).fill(7), timestampMs: 1 }], {
@@ -294,7 +294,7 @@ describe('the disk of a voter', () => {
     return disk;
   }
 
-  it('does not forget that it must be repaired when the power goes while damage is cut off (C19)', async () => {
+  it('keeps the repair flag if the power fails while corruption is truncated', async () => {
     for (let acts = 0; acts < 12; acts++) {
       const disk = await damagedDisk(first + acts);
       disk.powerFailsAt = disk.acts + acts;
@@ -305,7 +305,7 @@ describe('the disk of a voter', () => {
     }
   });
 
-  it('is closed when nothing of it goes any more: the next who opens it finds all that is listed', async () => {
+  it('finishes removing files before it closes', async () => {
     const disk = new SimDisk({ seed: first, jitter: 4 });
     const storage = storageOn(disk, false);
     await storage.open();
@@ -329,7 +329,7 @@ describe('the disk of a voter', () => {
     ]);
   });
 
-  it('takes an epoch that was never begun for damage, though no checksum covers it (C59)', async () => {
+  it('treats a batch from a future epoch as corruption, although no checksum covers the epoch', async () => {
     const disk = await damagedDisk(first);
     disk.flip(`log/${'0'.repeat(20)}.log`, DAMAGED_AT * 2, 3);
     disk.flip(`log/${'0'.repeat(19)}3.log`, EPOCH_BYTE, 6);
@@ -338,7 +338,7 @@ describe('the disk of a voter', () => {
     expect([hardState?.needsRepair, log.endOffset]).toEqual([true, 3]);
   });
 
-  it('is refused as it is when it is damaged, or a file is missing, and nobody else has what was there', async () => {
+  it('is rejected and left unchanged if it is corrupt or incomplete and no other voter can repair it', async () => {
     const disk = await damagedDisk(first);
     const damaged = disk.peek(`log/${'0'.repeat(20)}.log`);
     await expect(storageOn(disk, false).open()).rejects.toMatchObject({ code: 'KAFKA_STORAGE_ERROR' });

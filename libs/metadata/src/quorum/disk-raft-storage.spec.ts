@@ -4,11 +4,11 @@ import { crc32c } from '@trunkline/platform';
 import { INITIAL_HARD_STATE } from '@trunkline/raft';
 import { buildBatch } from '@trunkline/records';
 import { ManualClock, SimDisk } from '@trunkline/testing';
-import { logName } from '../metadata-files.js';
+import { logName } from '../storage/metadata-files.js';
 import { DiskRaftStorage } from './disk-raft-storage.js';
 
 describe('a log whose end was torn', () => {
-  it('says so at every start, until it has grown again', async () => {
+  it('is reported as torn at every start, until it has grown again', async () => {
     const disk = new SimDisk({ seed: 1 });
     const seen: string[] = [];
     const start = async (appends: boolean): Promise<void> => {
@@ -19,7 +19,7 @@ describe('a log whose end was torn', () => {
         crc32c,
         logger: silentLogger,
         canRepair: true,
-        inspect: async ({ endOffset, wasTorn }) => void seen.push(`${endOffset} ${wasTorn ? 'torn' : 'whole'}`),
+        inspect: async ({ endOffset, wasTorn }) => void seen.push(`${endOffset} ${wasTorn ? 'torn' : 'intact'}`),
       });
       const { log } = await storage.open();
       await storage.writeHardState({ ...INITIAL_HARD_STATE, epoch: epoch(1) });
@@ -32,7 +32,7 @@ describe('a log whose end was torn', () => {
     const file = await disk.open(`/log/${logName(0)}`);
     await file.truncate((await file.size()) - 1);
     for (const appends of [false, true, false]) await start(appends);
-    expect(seen).toEqual(['1 whole', '1 torn', '1 torn', '2 whole']);
+    expect(seen).toEqual(['1 intact', '1 torn', '1 torn', '2 intact']);
   });
 });
 

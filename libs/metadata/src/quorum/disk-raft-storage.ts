@@ -24,46 +24,46 @@ import {
   type VotersAt,
 } from '@trunkline/raft';
 import { RecordBatch } from '@trunkline/records';
-import { parentOf, removeUnfinished } from '../metadata-files.js';
+import { parentOf, removeUnfinished } from '../storage/metadata-files.js';
 import { controlBatch, controlOf } from './control-batches.js';
 import { readHardState, writeHardState } from './hard-state-file.js';
 import { LogSegments } from './log-segments.js';
-import { RaftSnapshots, type SoundSnapshot } from './raft-snapshots.js';
+import { RaftSnapshots, type SnapshotContents } from './raft-snapshots.js';
 
 export interface DiskRaftStorageOptions {
   readonly disk: Disk;
-  /** A directory of its own; it is made when it is missing. Another process must not have it open: lock it first. */
+  /** A dedicated directory, created if missing. The caller must lock it against other processes. */
   readonly dir: string;
   readonly clock: Clock;
   readonly crc32c: Crc32c;
   readonly logger: Logger;
-  /** There are other voters, who have what is damaged here. */
+  /** Whether there are other voters from which corrupt records can be fetched again. */
   readonly canRepair: boolean;
   /**
-   * Others may know that more was on this disk, though nothing on it says so: then this calls `markDamaged`. When it
-   * rejects, `open` does.
+   * Checks the opened log against what other nodes know. It calls `markDamaged` if the disk has lost records without
+   * any local sign of it. If it rejects, so does `open`.
    */
   readonly inspect?: (found: FoundLog, markDamaged: () => Promise<void>) => Promise<void>;
 }
 
-/** How far a replica's disk goes when it is opened. */
+/** The extent of a replica's log when it is opened. */
 export interface FoundLog {
-  /** The newest that it knows. */
+  /** The latest epoch in the hard state. */
   readonly epoch: Epoch;
-  /** Behind its last record. */
+  /** The offset after the last record. */
   readonly endOffset: Offset;
-  /** Behind that stood bytes that were no batch. */
+  /** Whether a torn write followed the last record. */
   readonly wasTorn: boolean;
 }
 
-/** The disk of one replica of the metadata log: Kafka's batches in `NNN.log`, snapshots, and `quorum-state`. */
+/** The storage of one metadata log replica: Kafka record batches in `NNN.log` files, snapshots and `quorum-state`. */
 export class DiskRaftStorage implements RaftStorage {
   readonly #segments: LogSegments;
   readonly #snapshots: RaftSnapshots;
   #hardState: HardState | undefined;
-  /** What `startAt` has begun. */
+  /** The file removals that `startAt` has started. */
   #trimming: Promise<unknown> = Promise.resolve();
-  #newest: { readonly id: SnapshotId; readonly content: SoundSnapshot } | undefined;
+  #newest: { readonly id: SnapshotId; readonly content: SnapshotContents } | undefined;
 
   constructor(private readonly options: DiskRaftStorageOptions) {
     this.#segments = new LogSegments({ ...options, onDamage: () => this.#markDamaged() });
@@ -73,7 +73,7 @@ export class DiskRaftStorage implements RaftStorage {
   async open(): Promise<StoredRaft> {
     const { disk, dir } = this.options;
     await disk.makeDir(dir);
-    await disk.syncDir(parentOf(dir)); // The directory's own name must not be lost either (C54).
+    await disk.syncDir(parentOf(dir)); // Makes the directory's own entry durable.
     await removeUnfinished(disk, dir);
     this.#hardState = await readHardState(disk, dir);
     await this.#snapshots.open();
@@ -128,38 +128,40 @@ export class DiskRaftStorage implements RaftStorage {
     return content.voters;
   }
 
-  /** What a snapshot of this storage holds. */
-  async snapshot(id: SnapshotId): Promise<SoundSnapshot> {
+  /** Loads the contents of a stored snapshot. */
+  async snapshot(id: SnapshotId): Promise<SnapshotContents> {
     const newest = this.#newest;
     if (newest?.id.endOffset !== id.endOffset) return this.#snapshots.load(id);
-    this.#newest = undefined; // It was kept for this one question.
+    this.#newest = undefined; // It was cached only for this first read.
     return newest.content;
   }
 
-  /** Keeps the state at an offset; the log goes on in a file of its own. Durable when it resolves. */
+  /** Stores a snapshot durably. The log continues in a new file. */
   async writeSnapshot(id: SnapshotId, bytes: Uint8Array): Promise<void> {
     await this.#snapshots.write(id, bytes);
     this.#segments.roll();
   }
 
-  /** Bytes of the log from an offset on. */
+  /** Returns the size of the log from an offset on. */
   bytesFrom(from: number): number {
     return this.#segments.bytesFrom(from);
   }
 
   async close(): Promise<void> {
-    await this.#trimming; // Whoever opens the directory next must not find files that go.
+    await this.#trimming; // The next process to open the directory must not list files that are being removed.
     await this.#snapshots.close();
     await this.#segments.close();
   }
 
-  /** What is in memory goes at once: nobody reads it between two waits. */
+  /** Removes older segments and snapshots. Each in-memory list is updated before its files are removed. */
   async #trim(snapshot: SnapshotId): Promise<void> {
     await this.#segments.removeBelow(snapshot.endOffset);
     await this.#snapshots.removeBefore(snapshot);
   }
 
-  /** What the leader appends has no true offset and epoch in its bytes yet; the checksum covers neither. */
+  /**
+   * Sets the base offset and epoch in a batch's bytes, or encodes a control batch. The checksum covers neither field.
+   */
   #stamped(batch: LogBatch): LogBatch {
     const { baseOffset, epoch: of, control, bytes } = batch;
     if (control !== undefined && bytes.byteLength === 0) {
@@ -177,15 +179,17 @@ export class DiskRaftStorage implements RaftStorage {
       this.#newest = { id, content: await this.#snapshots.load(id) };
     } catch (reason) {
       if (!(reason instanceof ApiError)) throw reason;
-      const why = `The snapshot at offset ${id.endOffset} in ${this.options.dir} is damaged: ${asError(reason).message}`;
-      const advice = 'Restore the directory from a copy; or, when other voters are there, join with an empty directory';
-      throw new ApiError('KAFKA_STORAGE_ERROR', `${why}. ${advice}`, { cause: reason });
+      const message = `The snapshot at offset ${id.endOffset} in ${this.options.dir} is damaged: ${asError(reason).message}`;
+      const advice =
+        'Restore the directory from a backup or, if there are other voters, rejoin with an empty directory';
+      throw new ApiError('KAFKA_STORAGE_ERROR', `${message}. ${advice}`, { cause: reason });
     }
   }
 
   /**
-   * The newest snapshot must lie in the log. When it does not, it came from the leader, and a crash kept the log from
-   * making way for it; or the log's end was not synced yet, or damaged: all that counts is in the snapshot then.
+   * Aligns the log with the newest snapshot. They can mismatch if a crash interrupted the installation of a fetched
+   * snapshot, or if the log's end was unsynced or corrupt. The snapshot then has all valid state, so the log is
+   * cleared.
    */
   async #align(): Promise<void> {
     const first = this.#segments.firstOffset;
@@ -197,7 +201,7 @@ export class DiskRaftStorage implements RaftStorage {
     else await this.#segments.clear();
   }
 
-  /** An empty disk has an own way to be recognised: `HardState.mayHaveForgotten`. */
+  /** Runs the `inspect` option. An empty disk is detected separately, through `HardState.mayHaveForgotten`. */
   async #inspect({ endOffset }: LogShape): Promise<void> {
     const hard = this.#hardState;
     if (hard === undefined || hard.needsRepair || endOffset === 0) return;
@@ -239,15 +243,15 @@ export class DiskRaftStorage implements RaftStorage {
   }
 
   #gap(end: number, first: number): ApiError {
-    const why = `${this.options.dir}: the log from offset ${end} to ${first} is missing`;
-    return new ApiError('KAFKA_STORAGE_ERROR', `${why}. Restore it from a copy, or join with an empty directory`);
+    const message = `${this.options.dir}: the log from offset ${end} to ${first} is missing`;
+    return new ApiError('KAFKA_STORAGE_ERROR', `${message}. Restore it from a backup, or join with an empty directory`);
   }
 }
 
-/** What a batch that came from another node holds: raft's own view of it. Throws CORRUPT_MESSAGE. */
+/** Verifies a batch from another node and converts it for Raft. Throws CORRUPT_MESSAGE. */
 export function logBatchOf(batch: RecordBatch, crc32c: Crc32c): LogBatch {
   if (!batch.checksumHolds(crc32c)) {
-    throw new ApiError('CORRUPT_MESSAGE', `the checksum of the batch at offset ${batch.baseOffset} does not hold`);
+    throw new ApiError('CORRUPT_MESSAGE', `the checksum of the batch at offset ${batch.baseOffset} does not match`);
   }
   const control = controlOf(batch);
   return {

@@ -2,12 +2,12 @@ import { ApiError, epoch, fromUtf8, nodeId, utf8, type Disk, type Uuid } from '@
 import { readWhole, replaceFile } from '@trunkline/log';
 import type { HardState } from '@trunkline/raft';
 
-/** Kafka's name of the file. */
+/** The file has the same name in Kafka. */
 const NAME = 'quorum-state';
 const VERSION = 1;
-const NOBODY = -1;
+const NO_NODE = -1;
 
-/** As Apache Kafka writes it, but for the last two, which are ours and are left out when they are false. */
+/** The format of Apache Kafka's file. The last two fields exist only in Trunkline, and are omitted when false. */
 interface Written {
   readonly leaderId: number;
   readonly leaderEpoch: number;
@@ -18,12 +18,12 @@ interface Written {
   readonly mayHaveForgotten?: boolean;
 }
 
-/** Puts the state in place so that a crash leaves the old or the new one; durable when it resolves (C1, C55). */
+/** Replaces the file atomically, so that a crash leaves the old or the new state. Durable when it resolves. */
 export async function writeHardState(disk: Disk, dir: string, state: HardState): Promise<void> {
   const written: Written = {
-    leaderId: state.leaderId ?? NOBODY,
+    leaderId: state.leaderId ?? NO_NODE,
     leaderEpoch: state.epoch,
-    votedId: state.votedFor?.id ?? NOBODY,
+    votedId: state.votedFor?.id ?? NO_NODE,
     votedDirectoryId: state.votedFor?.directoryId ?? '',
     data_version: VERSION,
     ...(state.needsRepair && { needsRepair: true }),
@@ -32,7 +32,7 @@ export async function writeHardState(disk: Disk, dir: string, state: HardState):
   await replaceFile(disk, dir, NAME, utf8(JSON.stringify(written)));
 }
 
-/** The state that is there; undefined when there is none. Throws KAFKA_STORAGE_ERROR for what cannot be understood. */
+/** Reads the state, or returns undefined if there is no file. Throws KAFKA_STORAGE_ERROR if the file is invalid. */
 export async function readHardState(disk: Disk, dir: string): Promise<HardState | undefined> {
   if (!(await disk.list(dir)).includes(NAME)) return undefined;
   const path = `${dir}/${NAME}`;
@@ -40,28 +40,31 @@ export async function readHardState(disk: Disk, dir: string): Promise<HardState 
   const found = parse(text, path);
   return {
     epoch: epoch(found.leaderEpoch),
-    leaderId: found.leaderId === NOBODY ? undefined : nodeId(found.leaderId),
+    leaderId: found.leaderId === NO_NODE ? undefined : nodeId(found.leaderId),
     votedFor:
-      found.votedId === NOBODY ? undefined : { id: nodeId(found.votedId), directoryId: found.votedDirectoryId as Uuid },
+      found.votedId === NO_NODE
+        ? undefined
+        : { id: nodeId(found.votedId), directoryId: found.votedDirectoryId as Uuid },
     needsRepair: found.needsRepair === true,
     mayHaveForgotten: found.mayHaveForgotten === true,
   };
 }
 
 function parse(text: string, path: string): Written {
-  const damaged = (why: string): ApiError => {
+  const damaged = (message: string): ApiError => {
     const advice =
-      'A voter that has forgotten its vote must not vote: take the voter out, and let it join with an empty directory';
-    return new ApiError('KAFKA_STORAGE_ERROR', `${path} is damaged: ${why}. ${advice}`);
+      'A voter that has lost its vote record must not vote: remove the voter, and let it rejoin with an empty directory';
+    return new ApiError('KAFKA_STORAGE_ERROR', `${path} is damaged: ${message}. ${advice}`);
   };
   let found: Partial<Written>;
   try {
     found = JSON.parse(text) as Partial<Written>;
   } catch {
-    throw damaged('it is no JSON');
+    throw damaged('it is not valid JSON');
   }
   const { leaderId, leaderEpoch, votedId, votedDirectoryId, data_version: version } = found;
-  if (version !== VERSION) throw damaged(`it says version ${String(version)}, and this broker knows ${VERSION}`);
+  if (version !== VERSION)
+    throw damaged(`it has version ${String(version)}, but this broker supports version ${VERSION}`);
   for (const value of [leaderId, leaderEpoch, votedId])
     if (!Number.isInteger(value)) throw damaged('a number is missing');
   if (typeof votedDirectoryId !== 'string') throw damaged('votedDirectoryId is missing');

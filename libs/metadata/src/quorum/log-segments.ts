@@ -11,8 +11,8 @@ import {
 } from '@trunkline/kernel';
 import type { ControlRecord, LogBatch, SnapshotId } from '@trunkline/raft';
 import type { RecordBatch } from '@trunkline/records';
-import { inventory, logName, noteTorn } from '../metadata-files.js';
-import { scanLog, soundPrefix, type Scanned } from '../scan.js';
+import { inventory, logName, noteTorn } from '../storage/metadata-files.js';
+import { scanLog, validPrefix, type Scanned } from '../storage/scan.js';
 import { controlOf } from './control-batches.js';
 
 interface Segment {
@@ -29,7 +29,7 @@ interface Entry {
   readonly segment: Segment;
   readonly at: number;
   readonly sizeBytes: number;
-  /** Newest batches stay in memory: followers ask for them within a moment. */
+  /** Cached for the newest batches, which followers fetch soon after the append. */
   bytes: Uint8Array | undefined;
 }
 
@@ -38,33 +38,36 @@ export interface LogSegmentsOptions {
   readonly dir: string;
   readonly crc32c: Crc32c;
   readonly logger: Logger;
-  /** Other voters have what is damaged here: it is cut off and fetched again, instead of refused (P5). */
+  /** Whether other voters exist. If so, corrupt records are truncated and fetched again; otherwise opening fails. */
   readonly canRepair: boolean;
-  /** Called before anything of a damaged log is cut off; after a crash nothing would tell that it was (C19). */
+  /** Called before a corrupt log is truncated, so that the need for repair survives a crash. */
   readonly onDamage: () => Promise<void>;
 }
 
-const KEPT_BYTES_MAX = 8 * 1024 * 1024;
+const CACHE_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * The batches of a replicated log in files: `NNN.log`, each named by its first offset, a new one after each snapshot, so
- * that what lies below can go.
+ * The batches of a replicated log, in `NNN.log` files named by their first offset. A new file starts after each
+ * snapshot, so that older files can be deleted.
  */
 export class LogSegments {
   #segments: Segment[] = [];
   #entries: Entry[] = [];
-  #keptBytes = 0;
-  #firstKept = 0;
+  #cachedBytes = 0;
+  #firstCached = 0;
   #rolls = false;
   #epochMax: number | undefined;
-  /** Something that had been acknowledged was damaged, and was cut off. */
+  /** Acknowledged records were corrupt and have been truncated. */
   isDamaged = false;
-  /** Its end was no whole batch, and was cut off, by this start or one before: a crash, or damage just there. */
+  /**
+   * The log ended in an incomplete batch, which this start or an earlier one truncated. The cause is a crash, or
+   * corruption at the very end.
+   */
   wasTorn = false;
 
   constructor(private readonly options: LogSegmentsOptions) {}
 
-  /** Offset of the first batch that is there; undefined when there is none. */
+  /** The base offset of the first segment, or undefined if there is none. */
   get firstOffset(): number | undefined {
     return this.#segments[0]?.baseOffset;
   }
@@ -79,7 +82,7 @@ export class LogSegments {
     return this.#entries;
   }
 
-  /** Whether a snapshot that ends so may lie in this log: its last record is here, or the log goes on right behind it. */
+  /** Whether the log matches a snapshot: it contains the snapshot's last record, or starts right after it. */
   continues({ endOffset, epoch: of }: SnapshotId): boolean {
     const at = this.#entryOf(endOffset - 1);
     const last = this.#entries[at];
@@ -88,7 +91,7 @@ export class LogSegments {
     return last.baseOffset + last.count === endOffset && last.epoch === of;
   }
 
-  /** Bytes of the batches from an offset on. Asked with every batch that is committed. */
+  /** Returns the size of the batches from an offset on. Called for every committed batch. */
   bytesFrom(from: number): number {
     const first = this.#entries[this.#entryOf(from)];
     if (first === undefined) return 0;
@@ -97,8 +100,10 @@ export class LogSegments {
   }
 
   /**
-   * Reads what is there. What a crash cut short at the end goes. Rejects with KAFKA_STORAGE_ERROR for other damage, when
-   * nobody can repair it. `epochMax`: an epoch is on disk before anything is appended in it.
+   * Reads the segments and truncates a torn end. Other corruption rejects with KAFKA_STORAGE_ERROR unless it can be
+   * repaired.
+   *
+   * @param epochMax The epoch in the hard state. It is stored before any append, so no valid batch has a later one.
    */
   async open(epochMax?: number): Promise<void> {
     const { disk, dir } = this.options;
@@ -117,7 +122,7 @@ export class LogSegments {
   async append(batches: readonly LogBatch[]): Promise<void> {
     const first = batches[0];
     if (first === undefined) return;
-    invariant(this.#segments.length === 0 || first.baseOffset === this.endOffset, 'batches follow each other');
+    invariant(this.#segments.length === 0 || first.baseOffset === this.endOffset, 'batches have consecutive offsets');
     if (this.#rolls || this.#segments.length === 0) await this.#roll(first.baseOffset);
     const segment = this.#segments.at(-1)!;
     const from = segment.endByte;
@@ -125,12 +130,12 @@ export class LogSegments {
     for (const batch of batches) this.#put(batch, segment, batch.bytes);
   }
 
-  /** All that was appended before the call. */
+  /** Syncs everything that was appended before the call. */
   async sync(): Promise<void> {
     await this.#segments.at(-1)?.file.sync();
   }
 
-  /** Whole batches from the one that holds `from` up to `until` or `bytesMax`; at least one. */
+  /** Reads complete batches, from the one that contains `from` up to `until` or `bytesMax`. Returns at least one. */
   async read(from: number, until: number, bytesMax: number): Promise<LogBatch[]> {
     const batches: LogBatch[] = [];
     let bytes = 0;
@@ -155,39 +160,41 @@ export class LogSegments {
     const cut = this.#entries.findIndex(({ baseOffset, count }) => baseOffset + count > endOffset);
     if (cut === -1) return;
     const { segment, at, baseOffset } = this.#entries[cut]!;
-    invariant(baseOffset === endOffset, 'a log is cut between batches');
+    invariant(baseOffset === endOffset, 'a log is truncated at a batch boundary');
     this.#entries.length = cut;
-    this.#forget();
-    const gone = this.#segments.filter((each) => each.baseOffset > segment.baseOffset);
+    this.#recountCache();
+    const removed = this.#segments.filter((each) => each.baseOffset > segment.baseOffset);
     this.#segments = this.#segments.filter((each) => each.baseOffset <= segment.baseOffset);
     segment.endByte = at;
-    for (const each of gone.toReversed()) await this.#remove(each);
+    for (const each of removed.toReversed()) await this.#remove(each);
     await segment.file.truncate(at);
     await segment.file.sync();
   }
 
-  /** The next batch begins a file of its own. */
+  /** Makes the next batch start a new file. */
   roll(): void {
     this.#rolls = this.#entries.length > 0;
   }
 
-  /** Files whose batches all lie below go. */
+  /** Removes the files whose batches are all below `startOffset`. */
   async removeBelow(startOffset: number): Promise<void> {
     const keep = this.#segments.findLastIndex(({ baseOffset }) => baseOffset <= startOffset);
     if (keep <= 0) return;
-    const gone = this.#segments.splice(0, keep);
+    const removed = this.#segments.splice(0, keep);
     const first = this.#segments[0]!.baseOffset;
     this.#entries = this.#entries.filter(({ baseOffset }) => baseOffset >= first);
-    this.#forget();
-    for (const each of gone) await this.#remove(each);
+    this.#recountCache();
+    for (const each of removed) await this.#remove(each);
   }
 
-  /** Everything goes, the end first: what a crash leaves can still be seen not to belong to a snapshot that came. */
+  /**
+   * Removes all files, last first, so that the files a crash leaves are still recognised as not matching the snapshot.
+   */
   async clear(): Promise<void> {
-    const gone = this.#segments.splice(0);
+    const removed = this.#segments.splice(0);
     this.#entries = [];
-    this.#forget();
-    for (const each of gone.toReversed()) await this.#remove(each);
+    this.#recountCache();
+    for (const each of removed.toReversed()) await this.#remove(each);
   }
 
   async close(): Promise<void> {
@@ -197,13 +204,13 @@ export class LogSegments {
   async #readVerified(entry: Entry): Promise<Uint8Array> {
     const { segment, at, sizeBytes, baseOffset } = entry;
     const bytes = await segment.file.read(at, sizeBytes);
-    const [batch] = soundPrefix(bytes, baseOffset, this.options.crc32c).batches;
+    const [batch] = validPrefix(bytes, baseOffset, this.options.crc32c).batches;
     if (batch?.sizeBytes === sizeBytes && batch.leaderEpoch === entry.epoch) return bytes;
     if (!this.#entries.includes(entry)) return bytes; // Truncated during the read: this is not damage.
     const path = `${this.options.dir}/${logName(segment.baseOffset)}`;
-    const why = `${path} is damaged at byte ${at} (offset ${baseOffset}): the batch is not the one that was written`;
-    this.options.logger.error(why);
-    throw new ApiError('KAFKA_STORAGE_ERROR', why);
+    const message = `${path} is damaged at byte ${at} (offset ${baseOffset}): the batch is not the one that was written`;
+    this.options.logger.error(message);
+    throw new ApiError('KAFKA_STORAGE_ERROR', message);
   }
 
   async #openSegment(baseOffset: number, isLast: boolean): Promise<void> {
@@ -214,11 +221,11 @@ export class LogSegments {
     const segment: Segment = { baseOffset, file, endByte: 0 };
     this.#segments.push(segment);
     const { batches, endByte } = await this.#scan(bytes, baseOffset, isLast, path);
-    for (const batch of batches) this.#putSound(batch, segment);
+    for (const batch of batches) this.#putValidated(batch, segment);
     this.wasTorn = endByte < bytes.byteLength && !this.isDamaged;
     if (this.wasTorn) await noteTorn(disk, dir, this.endOffset);
     if (endByte < bytes.byteLength) await file.truncate(endByte);
-    // After a sync that failed the kernel takes its pages for clean: what is written again is what a sync saves.
+    // Rewrite the segment: after a failed sync the kernel marks its pages clean, and a sync alone would write nothing.
     if (isLast && endByte > 0) await file.write(0, [bytes.subarray(0, endByte)]);
     if (isLast || endByte < bytes.byteLength) await file.sync();
   }
@@ -231,20 +238,20 @@ export class LogSegments {
       throw new ApiError('CORRUPT_MESSAGE', `it ends early, at byte ${scanned.endByte}, and other files follow it`);
     } catch (reason) {
       await this.#damaged(`${path} is damaged: ${asError(reason).message}`);
-      return soundPrefix(bytes, baseOffset, crc32c, this.#epochMax);
+      return validPrefix(bytes, baseOffset, crc32c, this.#epochMax);
     }
   }
 
-  /** Nothing was changed yet. */
-  async #damaged(why: string): Promise<void> {
+  /** Reports corruption. It is called before any file is changed. */
+  async #damaged(message: string): Promise<void> {
     const { logger, canRepair, onDamage } = this.options;
-    if (!canRepair) throw new ApiError('KAFKA_STORAGE_ERROR', why);
-    logger.error(`${why}; what follows is fetched from the other voters again`);
+    if (!canRepair) throw new ApiError('KAFKA_STORAGE_ERROR', message);
+    logger.error(`${message}; the following records will be fetched from the other voters again`);
     this.isDamaged = true;
     await onDamage();
   }
 
-  /** Files that do not follow what is sound. */
+  /** Renames the files that follow the corruption to `*.damaged`. */
   async #setAside(bases: readonly number[]): Promise<void> {
     const { disk, dir } = this.options;
     for (const base of bases) await disk.rename(`${dir}/${logName(base)}`, `${dir}/${logName(base)}.damaged`);
@@ -253,7 +260,7 @@ export class LogSegments {
 
   async #roll(baseOffset: number): Promise<void> {
     const { disk, dir } = this.options;
-    await this.#segments.at(-1)?.file.sync(); // A later sync is of the new file alone.
+    await this.#segments.at(-1)?.file.sync(); // Later syncs cover only the new file.
     const file = await disk.open(`${dir}/${logName(baseOffset)}`);
     await file.truncate(0);
     await disk.syncDir(dir);
@@ -261,7 +268,7 @@ export class LogSegments {
     this.#rolls = false;
   }
 
-  #putSound(batch: RecordBatch, segment: Segment): void {
+  #putValidated(batch: RecordBatch, segment: Segment): void {
     const { baseOffset, recordCount: count, leaderEpoch, bytes } = batch;
     const control = controlOf(batch);
     this.#put(
@@ -285,22 +292,22 @@ export class LogSegments {
       bytes,
     });
     segment.endByte += sizeBytes;
-    this.#keptBytes += sizeBytes;
-    while (this.#keptBytes > KEPT_BYTES_MAX && this.#firstKept < this.#entries.length - 1) {
-      const entry = this.#entries[this.#firstKept++]!;
-      this.#keptBytes -= entry.bytes?.byteLength ?? 0;
+    this.#cachedBytes += sizeBytes;
+    while (this.#cachedBytes > CACHE_BYTES_MAX && this.#firstCached < this.#entries.length - 1) {
+      const entry = this.#entries[this.#firstCached++]!;
+      this.#cachedBytes -= entry.bytes?.byteLength ?? 0;
       entry.bytes = undefined;
     }
   }
 
-  /** Counts anew what is kept in memory. */
-  #forget(): void {
+  /** Recounts the cached bytes after entries were removed. */
+  #recountCache(): void {
     const first = this.#entries.findIndex(({ bytes }) => bytes !== undefined);
-    this.#firstKept = first === -1 ? this.#entries.length : first;
-    this.#keptBytes = this.#entries.reduce((sum, { bytes }) => sum + (bytes?.byteLength ?? 0), 0);
+    this.#firstCached = first === -1 ? this.#entries.length : first;
+    this.#cachedBytes = this.#entries.reduce((sum, { bytes }) => sum + (bytes?.byteLength ?? 0), 0);
   }
 
-  /** Index of the entry that holds an offset, or of the first behind it. */
+  /** Returns the index of the entry that contains an offset, or of the first entry after it. */
   #entryOf(wanted: number): number {
     let [low, high] = [0, this.#entries.length];
     while (low < high) {
@@ -312,7 +319,7 @@ export class LogSegments {
     return low;
   }
 
-  /** Durable when it resolves: of several names that go together a crash may take any, and leave a gap. */
+  /** Removes one file durably. If several removals shared a sync, a crash could persist any subset and leave a gap. */
   async #remove({ baseOffset, file }: Segment): Promise<void> {
     const { disk, dir } = this.options;
     await file.close();

@@ -23,10 +23,10 @@ import {
   type SnapshotId,
 } from '@trunkline/raft';
 import { RecordBatch, buildBatch } from '@trunkline/records';
-import type { ControllerRole, MetadataLog, MetadataSink } from '../metadata-log.js';
-import { encodeRecord } from '../record-codec.js';
+import type { ControllerRole, MetadataLog, MetadataSink } from '../storage/metadata-log.js';
+import { encodeRecord } from '../storage/record-codec.js';
 import type { MetadataRecord } from '../records.js';
-import { encodeSnapshot, recordsIn, type SnapshotControl } from '../snapshot.js';
+import { encodeSnapshot, recordsIn, type SnapshotControl } from '../storage/snapshot.js';
 import { quorumVersionValue, votersValue } from './control-batches.js';
 import type { DiskRaftStorage } from './disk-raft-storage.js';
 
@@ -39,7 +39,7 @@ export interface QuorumMetadataLogOptions {
   readonly logger: Logger;
 }
 
-/** The metadata log of a cluster: a Raft quorum's, of which this node is a voter or an observer. */
+/** The metadata log of a cluster, replicated by a Raft quorum in which this node is a voter or an observer. */
 export class QuorumMetadataLog implements MetadataLog, RaftListener {
   readonly isReplicated = true;
   readonly #options: QuorumMetadataLogOptions;
@@ -52,12 +52,12 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
     this.#options = options;
   }
 
-  /** Bytes of the log behind the newest snapshot that are handed over. */
+  /** The size of the log after the newest snapshot that the sink has seen. */
   get bytesSinceSnapshot(): number {
     return this.#options.storage.bytesFrom(this.#snapshotEnd);
   }
 
-  /** Resolves when this replica takes part. What is committed comes from then on. */
+  /** Resolves when the replica has started. Committed records reach the sink from then on. */
   async open(sink: MetadataSink): Promise<void> {
     this.#sink = sink;
     sink.roleChanged({ leaderId: NO_LEADER, epoch: 0, isActive: false });
@@ -65,7 +65,7 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
     this.#host = await RaftHost.open({ config, storage, transport, listener: this, clock, logger });
   }
 
-  /** Called once, when this replica can go on no more. */
+  /** Called once, when the replica fails permanently. */
   set onFailed(listener: (reason: Error) => void) {
     this.#opened.onFailed = listener;
   }
@@ -74,17 +74,17 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
     return this.#opened.status();
   }
 
-  /** Answers another node, perhaps much later. */
+  /** Handles a request from another node. The response may be parked. */
   handle(request: RaftRequest): Promise<RaftResponse> {
     return this.#opened.handle(request);
   }
 
-  /** The quorum has never known this node before: see `RaftStatus.mayHaveForgotten`. */
+  /** Confirms that the quorum has never seen this node. See `RaftStatus.mayHaveForgotten`. */
   confirmNew(): void {
     this.#opened.confirmNew();
   }
 
-  /** Hands over the lead, if this node has it. */
+  /** Hands over leadership, if this node has it. */
   resign(): void {
     this.#opened.resign();
   }
@@ -103,7 +103,7 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
 
   async writeSnapshot(records: Iterable<MetadataRecord>, endOffset: Offset): Promise<void> {
     const { storage, clock, crc32c } = this.#options;
-    // A newer one came from the leader while listeners took in what lies below it: they begin anew with that next.
+    // A newer snapshot may have been fetched while the listeners applied older records. They will restore from it next.
     const isOld = endOffset < this.#opened.status().logStartOffset;
     if (endOffset <= this.#snapshotEnd || isOld) return;
     const { id, voters } = this.#opened.snapshotAt(endOffset);
@@ -140,12 +140,12 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
   }
 
   get #opened(): RaftHost {
-    invariant(this.#host !== undefined, 'the metadata log was opened');
+    invariant(this.#host !== undefined, 'the metadata log is open');
     return this.#host;
   }
 
   get #listening(): MetadataSink {
-    invariant(this.#sink !== undefined, 'the metadata log was opened');
+    invariant(this.#sink !== undefined, 'the metadata log is open');
     return this.#sink;
   }
 }

@@ -2,20 +2,20 @@ import { ApiError, epoch, invariant, offset, type Crc32c, type Disk, type DiskFi
 import { TEMPORARY, readWhole, replaceFile } from '@trunkline/log';
 import type { SnapshotId, SnapshotPiece, Voter } from '@trunkline/raft';
 import { batchesIn, controlTypeOf } from '@trunkline/records';
-import { snapshotName } from '../metadata-files.js';
+import { snapshotName } from '../storage/metadata-files.js';
 import type { MetadataRecord } from '../records.js';
-import { decodeSnapshot } from '../snapshot.js';
+import { decodeSnapshot } from '../storage/snapshot.js';
 import { votersOf } from './control-batches.js';
 
-/** A snapshot that is whole and sound. */
-export interface SoundSnapshot {
+/** The contents of a complete, verified snapshot. */
+export interface SnapshotContents {
   readonly voters: readonly Voter[];
   readonly records: readonly MetadataRecord[];
 }
 
 const NAME = /^(\d{20})-(\d{10})\.checkpoint$/;
 
-/** Snapshots of the metadata in a directory, and the one that is being fetched. */
+/** The metadata snapshots in a directory, and the one that is being fetched. */
 export class RaftSnapshots {
   #ids: SnapshotId[] = [];
   #fetched: { readonly id: SnapshotId; readonly file: DiskFile; sizeBytes: number } | undefined;
@@ -26,7 +26,7 @@ export class RaftSnapshots {
     private readonly crc32c: Crc32c,
   ) {}
 
-  /** Ascending. */
+  /** In ascending order. */
   get ids(): readonly SnapshotId[] {
     return this.#ids;
   }
@@ -41,8 +41,8 @@ export class RaftSnapshots {
     this.#ids = found.toSorted((left, right) => left.endOffset - right.endOffset);
   }
 
-  /** Reads one that is there. Throws CORRUPT_MESSAGE when it is not whole and sound from end to end (C21). */
-  async load(id: SnapshotId): Promise<SoundSnapshot> {
+  /** Reads a stored snapshot. Throws CORRUPT_MESSAGE if it is incomplete or corrupt; it is never treated as empty. */
+  async load(id: SnapshotId): Promise<SnapshotContents> {
     return decode(await readWhole(this.disk, this.#path(id)), this.crc32c);
   }
 
@@ -52,7 +52,7 @@ export class RaftSnapshots {
     this.#ids.push(id);
   }
 
-  /** A piece of one; undefined when it is not there, or ends before. */
+  /** Reads a chunk. Returns undefined if the snapshot does not exist or ends before `position`. */
   async read(id: SnapshotId, position: number, bytesMax: number): Promise<SnapshotPiece | undefined> {
     if (!this.#ids.some((known) => isSame(known, id))) return undefined;
     const file = await this.disk.open(this.#path(id));
@@ -66,7 +66,7 @@ export class RaftSnapshots {
     }
   }
 
-  /** Adds to the one that is being fetched; position 0 begins it. */
+  /** Appends to the snapshot that is being fetched. Position 0 starts it. */
   async writeChunk(id: SnapshotId, position: number, bytes: Uint8Array): Promise<void> {
     if (position === 0) {
       await this.#fetched?.file.close();
@@ -76,24 +76,24 @@ export class RaftSnapshots {
     }
     const fetched = this.#fetched;
     invariant(fetched !== undefined && isSame(fetched.id, id), 'a snapshot is fetched from its beginning');
-    invariant(position === fetched.sizeBytes, 'pieces of a snapshot follow each other');
+    invariant(position === fetched.sizeBytes, 'the chunks of a snapshot are consecutive');
     await fetched.file.write(position, [bytes]);
     fetched.sizeBytes += bytes.byteLength;
   }
 
-  /** Makes the fetched one durable; undefined, and it is gone, when it is not sound. */
-  async install(id: SnapshotId): Promise<SoundSnapshot | undefined> {
+  /** Makes the fetched snapshot durable. If it is corrupt, removes it and returns undefined. */
+  async install(id: SnapshotId): Promise<SnapshotContents | undefined> {
     const fetched = this.#fetched;
-    invariant(fetched !== undefined && isSame(fetched.id, id), 'what is installed was fetched');
+    invariant(fetched !== undefined && isSame(fetched.id, id), 'a snapshot is fetched before it is installed');
     this.#fetched = undefined;
     const path = this.#path(id);
     try {
-      const sound = decode(await fetched.file.read(0, fetched.sizeBytes), this.crc32c);
+      const contents = decode(await fetched.file.read(0, fetched.sizeBytes), this.crc32c);
       await fetched.file.sync();
       await this.disk.rename(path + TEMPORARY, path);
       await this.disk.syncDir(this.dir);
       this.#ids.push(id);
-      return sound;
+      return contents;
     } catch (reason) {
       if (!(reason instanceof ApiError)) throw reason;
       await this.disk.remove(path + TEMPORARY);
@@ -103,12 +103,12 @@ export class RaftSnapshots {
     }
   }
 
-  /** Older ones go. */
+  /** Removes the snapshots that are older than `id`. */
   async removeBefore(id: SnapshotId): Promise<void> {
-    const gone = this.#ids.filter(({ endOffset }) => endOffset < id.endOffset);
-    if (gone.length === 0) return;
+    const removed = this.#ids.filter(({ endOffset }) => endOffset < id.endOffset);
+    if (removed.length === 0) return;
     this.#ids = this.#ids.filter(({ endOffset }) => endOffset >= id.endOffset);
-    for (const each of gone) await this.disk.remove(this.#path(each));
+    for (const each of removed) await this.disk.remove(this.#path(each));
     await this.disk.syncDir(this.dir);
   }
 
@@ -122,7 +122,7 @@ export class RaftSnapshots {
   }
 }
 
-function decode(bytes: Uint8Array, crc32c: Crc32c): SoundSnapshot {
+function decode(bytes: Uint8Array, crc32c: Crc32c): SnapshotContents {
   const records = decodeSnapshot(bytes, crc32c);
   for (const batch of batchesIn(bytes)) {
     if (controlTypeOf(batch) !== 'KRAFT_VOTERS') continue;

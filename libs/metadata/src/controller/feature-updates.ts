@@ -1,0 +1,80 @@
+import { ApiError, type Decision, type NodeId } from '@trunkline/kernel';
+import type { Brokers } from './nodes/brokers.js';
+import { SUPPORTED_FEATURES, type Features } from './features.js';
+import type { FeatureRange, MetadataRecord } from '../records.js';
+
+/** A change of a feature's level (KIP-584). */
+export interface FeatureUpdate {
+  readonly feature: string;
+  /** 0 disables the feature. */
+  readonly level: number;
+  /** The kind of change that the caller allows. A downgrade may lose the feature's data. */
+  readonly kind: 'upgrade' | 'safe-downgrade' | 'unsafe-downgrade';
+}
+
+/** The nodes, other than the active controller, that must support a level. */
+export interface FeatureUsers {
+  readonly brokers: Brokers;
+  /** `features` is undefined for a controller that has not registered yet. */
+  readonly controllers: readonly { readonly id: NodeId; readonly features: readonly FeatureRange[] | undefined }[];
+}
+
+const METADATA_VERSION = 'metadata.version';
+
+/**
+ * Changes feature levels atomically. Throws INVALID_UPDATE_VERSION for a level that a node does not support or that
+ * does not match the kind of update, and INVALID_REQUEST for a duplicate feature.
+ */
+export function updateFeatures(
+  features: Features,
+  users: FeatureUsers,
+  updates: readonly FeatureUpdate[],
+): Decision<MetadataRecord, void> {
+  const named = new Set<string>();
+  const records = updates.flatMap((update): readonly MetadataRecord[] => {
+    const { feature, level } = update;
+    if (named.has(feature)) throw new ApiError('INVALID_REQUEST', `The feature ${feature} is listed more than once`);
+    named.add(feature);
+    const current = features.level(feature);
+    checkLevel(update, current);
+    checkSupport(update, users);
+    return level === current ? [] : [{ kind: 'feature-level', name: feature, featureLevel: level }];
+  });
+  return { records, response: undefined };
+}
+
+function checkLevel({ feature, level, kind }: FeatureUpdate, current: number): void {
+  const reject = (message: string): ApiError =>
+    new ApiError('INVALID_UPDATE_VERSION', `Feature ${feature}: ${message}`);
+  if (level < 0) throw reject(`the level is ${level}, and may not be below 0`);
+  if (level < current && kind === 'upgrade') {
+    throw reject(`level ${level} is below the current level, ${current}; that needs a downgrade (safe or unsafe)`);
+  }
+  if (level > current && kind !== 'upgrade') {
+    throw reject(`level ${level} is above the current level, ${current}; that needs an upgrade`);
+  }
+  if (level < current && feature === METADATA_VERSION) {
+    throw reject(`it stays at ${current}: the cluster's metadata is written in that format`);
+  }
+}
+
+/** Checks that this node, every controller and every registered broker supports the level. */
+function checkSupport({ feature, level }: FeatureUpdate, { brokers, controllers }: FeatureUsers): void {
+  const unregistered = controllers.find(({ features }) => features === undefined);
+  if (unregistered !== undefined) {
+    const message = `controller ${unregistered.id} is a voter and has not registered yet; start it, or remove it from the quorum`;
+    throw new ApiError('INVALID_UPDATE_VERSION', `Feature ${feature} cannot be changed: ${message}`);
+  }
+  const nodes = [
+    { who: 'the controller', features: SUPPORTED_FEATURES },
+    ...controllers.map(({ id, features = [] }) => ({ who: `controller ${id}`, features })),
+    ...[...brokers].map(({ id, features }) => ({ who: `broker ${id}`, features })),
+  ];
+  for (const { who: node, features } of nodes) {
+    const range = features.find(({ name }) => name === feature);
+    const [min, max] = [range?.minSupportedVersion ?? 0, range?.maxSupportedVersion ?? 0];
+    if (level >= min && level <= max) continue;
+    const support = range === undefined ? 'does not support it' : `supports only ${min} to ${max}`;
+    throw new ApiError('INVALID_UPDATE_VERSION', `Feature ${feature} cannot be at level ${level}: ${node} ${support}`);
+  }
+}

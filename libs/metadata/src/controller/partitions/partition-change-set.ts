@@ -1,0 +1,99 @@
+import { invariant, type NodeId, type Uuid } from '@trunkline/kernel';
+import type { Brokers } from '../nodes/brokers.js';
+import { topicConfigText, type StaticBrokerConfig } from '../../config/effective.js';
+import type { Configs } from '../configs.js';
+import { directoryOfNew, hasDirectory } from '../nodes/directories.js';
+import type { PartitionImage, TopicImage } from '../../image/image.js';
+import { changedPartition } from '../../image/record-conversions.js';
+import { changePartition, type PartitionRules, type PartitionUpdate } from './partition-changes.js';
+import type { MetadataRecord, PartitionChangeRecord } from '../../records.js';
+import type { Topics } from '../topics/topics.js';
+
+/** The state that partition decisions read. */
+export interface ReplicationState {
+  readonly topics: Topics;
+  readonly brokers: Brokers;
+  readonly configs: Configs;
+  readonly statics: StaticBrokerConfig;
+}
+
+/** Brokers whose state changes in the same decision, so that it has not been replayed yet. */
+export interface PendingBrokerChanges {
+  readonly going?: ReadonlySet<NodeId>;
+  readonly coming?: NodeId;
+}
+
+interface TopicRules extends PartitionRules {
+  readonly isUncleanAllowed: boolean;
+}
+
+/**
+ * Collects the partition changes of one decision. A second change to a partition is based on the result of the first,
+ * so that the epochs of each record are correct.
+ */
+export class PartitionChangeSet {
+  readonly records: MetadataRecord[] = [];
+  /** Maps each changed partition's state at the start of the decision to its current state. */
+  readonly #changed = new Map<PartitionImage, PartitionImage>();
+  readonly #rules = new Map<Uuid, TopicRules>();
+
+  constructor(
+    private readonly state: ReplicationState,
+    private readonly pending: PendingBrokerChanges = {},
+  ) {}
+
+  partition(topic: TopicImage, index: number): PartitionImage | undefined {
+    const before = topic.partitions[index];
+    return before && (this.#changed.get(before) ?? before);
+  }
+
+  /** Yields every partition in its current state. */
+  *partitions(): Generator<readonly [TopicImage, PartitionImage], void, void> {
+    for (const topic of this.state.topics) {
+      for (const before of topic.partitions) yield [topic, this.#changed.get(before) ?? before];
+    }
+  }
+
+  /** Applies an update and returns its record, or undefined if nothing changes. */
+  change(topic: TopicImage, partition: PartitionImage, update: PartitionUpdate): PartitionChangeRecord | undefined {
+    const record = changePartition(topic.id, partition, update, this.#rulesOf(topic));
+    if (record === undefined) return undefined;
+    const before = topic.partitions[partition.index];
+    invariant(before !== undefined, 'a partition that changes belongs to its topic');
+    this.records.push(record);
+    this.#changed.set(before, changedPartition(partition, record));
+    return record;
+  }
+
+  /** Whether the topic has unclean.leader.election.enable set. */
+  allowsUnclean(topic: TopicImage): boolean {
+    return this.#rulesOf(topic).isUncleanAllowed;
+  }
+
+  /** Returns `unclean` if the topic allows it, otherwise `online`. */
+  electionOf(topic: TopicImage): 'online' | 'unclean' {
+    return this.allowsUnclean(topic) ? 'unclean' : 'online';
+  }
+
+  #rulesOf(topic: TopicImage): TopicRules {
+    const known = this.#rules.get(topic.id);
+    if (known !== undefined) return known;
+    const { brokers, configs, statics } = this.state;
+    const text = (name: string): string => topicConfigText(configs, statics, topic.name, name) ?? '';
+    const rules: TopicRules = {
+      minIsr: Number(text('min.insync.replicas')),
+      isUncleanAllowed: text('unclean.leader.election.enable').toLowerCase() === 'true',
+      isActive: (id) => {
+        if (this.pending.going?.has(id) === true) return false;
+        return brokers.isActive(id) || this.pending.coming === id;
+      },
+      hasDirectory: (id, directory) => {
+        const broker = brokers.get(id);
+        return broker !== undefined && hasDirectory(broker, directory);
+      },
+      directoryOfNew: (id) => directoryOfNew(brokers.get(id)),
+    };
+    this.#rules.set(topic.id, rules);
+    return rules;
+  }
+}
