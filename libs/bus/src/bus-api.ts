@@ -31,7 +31,7 @@ import type {
 import type { Recurrence } from './queues/recurrence.js';
 import type { Table, TableOptions } from './topics/table.js';
 
-/** The verbs of a bus: what `Bus` does, and what a fake of it must do. */
+/** The operations of a bus. `Bus` implements them, and so must a test double. */
 export interface BusApi {
   readonly service: string;
   publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options?: PublishOptions): Promise<void>;
@@ -41,7 +41,7 @@ export interface BusApi {
     value: NoInfer<ReqIn>,
     options?: RequestOptions,
   ): Promise<Rep>;
-  /** Asks everybody who answers a call with `everyone`. */
+  /** Sends a request to all responders of a `broadcast` call. */
   gather<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: NoInfer<ReqIn>,
@@ -59,7 +59,10 @@ export interface BusApi {
     options?: RequestOptions,
   ): Promise<Rep>;
 
-  /** Registrations are taken before and after `start`; misuse throws `MISUSE` at once, or rejects `start`. */
+  /**
+   * Handlers can be registered before and after `start`. An invalid one throws `MISUSE` immediately, or makes `start`
+   * reject.
+   */
   subscribe<T, In>(
     topic: Topic<T, In>,
     handler: BatchHandler<NoInfer<T>>,
@@ -76,7 +79,7 @@ export interface BusApi {
     options: WorkOptions & Batched,
   ): RegisteredHandler;
   work<T, In>(queue: Queue<T, In>, handler: WorkHandler<NoInfer<T>>, options?: WorkOptions): RegisteredHandler;
-  /** Runs `handler` at each of these times, in one process of the service. */
+  /** Runs `handler` at each scheduled time, in one process of the service. */
   schedule(name: string, when: Recurrence, handler: ScheduleHandler, options?: ScheduleOptions): RegisteredHandler;
   respond<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
@@ -95,12 +98,12 @@ export interface BusApi {
     options?: RespondOptions,
   ): RegisteredHandler;
 
-  /** What a topic or queue holds, read once and in no group. */
+  /** Reads the stored messages of a topic or queue, without a group. */
   history<T, In>(
     of: Topic<T, In> | Queue<T, In>,
     options?: HistoryOptions,
   ): AsyncGenerator<PastMessage<T>, void, undefined>;
-  /** The newest value of each key of a topic, in the memory of this process. */
+  /** The latest value of each key of a topic, in the memory of this process. */
   table<T, In>(topic: Topic<T | null, In>, options?: TableOptions): Table<T>;
   /** The dead letters of a group. */
   deadLetters(group: string): DeadLetterBox;
@@ -110,11 +113,11 @@ export interface BusApi {
   native(): unknown;
   native<T>(type: ClassOf<T>): T;
 
-  /** Resolves when every lane that was registered reads. */
+  /** Resolves when every registered handler is consuming. */
   start(): Promise<void>;
-  /** Stops fetching, finishes what runs (at most `deadlineMs`), acknowledges, leaves, closes. */
+  /** Shuts down gracefully, waiting at most `deadlineMs` for running handlers. */
   drain(deadlineMs: number): Promise<void>;
-  /** The same without waiting for handlers. */
+  /** Like `drain`, but does not wait for handlers. */
   close(): Promise<void>;
   health(): BusHealth;
 }

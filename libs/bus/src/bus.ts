@@ -64,13 +64,13 @@ import { type TableOptions, Table } from './topics/table.js';
 /**
  * Publish/subscribe, work queues and request/response over one engine.
  *
- * The bus owns its engine from `start` on and closes it. Everything that waits here has a deadline or a limit.
+ * The bus owns its engine from `start` on, and closes it. Every wait has a deadline or a limit.
  */
 export class Bus implements BusApi {
   readonly service: string;
   /** The `logger` of its options, or one that logs nothing. */
   readonly logger: Logger;
-  /** Messages that are made now and sent later: for outboxes. */
+  /** Builds messages now and sends them later, for transactional outboxes. */
   readonly prepared: PreparedMessages;
   readonly #components: Components;
   readonly #requests: Requests;
@@ -80,7 +80,7 @@ export class Bus implements BusApi {
   readonly #consumers = new Map<string, HandlerConsumer>();
   readonly #declared: Contract[] = [];
 
-  /** Throws `MISUSE` for a wrong name, limit or policy. */
+  /** @throws {TrunklineError} `MISUSE` for an invalid service name, limit or retry policy. */
   constructor(options: BusOptions) {
     const components = createComponents(options);
     const { cancellations, inbox } = components;
@@ -107,21 +107,40 @@ export class Bus implements BusApi {
     );
   }
 
-  /** Resolves once the engine is answerable for the message. */
+  /**
+   * Publishes an event and resolves once the engine has stored it. Each subscriber group receives it at least once.
+   *
+   * @example
+   * await bus.publish(OrderPlaced, { id }, { key: id });
+   */
   async publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
     const connecting = this.#beforeSend(topic);
     if (connecting !== undefined) await connecting;
     await this.#components.sender.send(topic, value, options);
   }
 
-  /** Resolves once the engine is answerable for the job. */
+  /**
+   * Adds a job to a queue and resolves once the engine has stored it.
+   *
+   * Delivery is at least once. Jobs with the same `key` run one at a time, in the order they were enqueued.
+   *
+   * @example
+   * await bus.enqueue(SendEmail, { to }, { key: to, delayMs: 60_000 });
+   */
   async enqueue<T, In>(queue: Queue<T, In>, job: NoInfer<In>, options: EnqueueOptions = {}): Promise<void> {
     const connecting = this.#beforeSend(queue);
     if (connecting !== undefined) await connecting;
     await this.#components.sender.send(queue, job, options);
   }
 
-  /** Resolves with the answer. Rejects with `TIMED_OUT`, `ABORTED`, `REMOTE` (a `RemoteError`), or what a send may reject with. */
+  /**
+   * Sends a request to one responder and resolves with its reply.
+   *
+   * @throws {TrunklineError} `TIMED_OUT`, `ABORTED`, `NO_RESPONDER`, `REMOTE` (a `RemoteError`), or any error of a
+   * send.
+   * @example
+   * const price = await bus.request(GetPrice, { sku }, { timeoutMs: 2_000 });
+   */
   async request<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: NoInfer<ReqIn>,
@@ -132,7 +151,7 @@ export class Bus implements BusApi {
     return await this.#requests.request(call, value, options);
   }
 
-  /** What everybody who answers a call with `everyone` says, until there are enough replies or the time is over. */
+  /** Collects the replies of all responders of a `broadcast` call, until there are enough or the timeout passes. */
   async gather<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: NoInfer<ReqIn>,
@@ -143,8 +162,8 @@ export class Bus implements BusApi {
   }
 
   /**
-   * The answers of a responder, in order, each once. Asks with the first `next`. Leaving a `for await` early stops the
-   * responder; who takes the iterator by hand must call `return`.
+   * Iterates over the items of a streaming call, in order and without duplicates. The first `next` sends the request.
+   * Leaving a `for await` loop early cancels the responder; if you drive the iterator yourself, call `return`.
    */
   requestStream<Req, Item, ReqIn, ItemIn>(
     call: StreamCall<Req, Item, ReqIn, ItemIn>,
@@ -157,8 +176,8 @@ export class Bus implements BusApi {
   }
 
   /**
-   * Sends `parts` to one responder, as fast as it takes them, and resolves with its answer; that may come before the last
-   * part, and the source is left then. Rejects as `request` does, and with what the source throws.
+   * Streams `parts` to one responder as fast as it reads them, and resolves with its reply. If the reply comes before
+   * the last part, the source is closed. Rejects as `request` does, or with the error that the source throws.
    */
   async upload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
     call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
@@ -171,15 +190,15 @@ export class Bus implements BusApi {
   }
 
   /**
-   * Says that this process sends to these contracts: their channels are made by `start`; after it, with the first message.
-   * Throws `MISUSE` when a name has two meanings.
+   * Declares that this process sends to these contracts, so that `start` creates their channels. After `start`, the
+   * first message creates them. Throws `MISUSE` if one name is used for two different contracts.
    */
   declare(contracts: readonly Contract[]): void {
     for (const contract of contracts) this.#components.channels.claim(contract);
     this.#declared.push(...contracts);
   }
 
-  /** With `batch` in the options the handler gets payloads and messages in lists. */
+  /** Registers a handler for a topic. With the `batch` option, it receives arrays of payloads and messages. */
   subscribe<T, In>(
     topic: Topic<T, In>,
     handler: BatchHandler<NoInfer<T>>,
@@ -197,12 +216,12 @@ export class Bus implements BusApi {
   ): RegisteredHandler {
     this.#components.channels.claim(topic);
     const suffix = options.broadcast === true ? ' broadcast' : options.group === undefined ? '' : ` ${options.group}`;
-    return this.#register(`subscribe ${topic.name}${suffix}`, 'give one of them a group', () => {
+    return this.#register(`subscribe ${topic.name}${suffix}`, 'set the group option on one of them', () => {
       return createSubscriber(this.#components, topic, handler, options);
     });
   }
 
-  /** With `batch` in the options the handler gets jobs and messages in lists. */
+  /** Registers a worker for a queue. With the `batch` option, it receives arrays of jobs and messages. */
   work<T, In>(
     queue: Queue<T, In>,
     handler: BatchHandler<NoInfer<T>>,
@@ -217,9 +236,11 @@ export class Bus implements BusApi {
   }
 
   /**
-   * Runs `handler` at each of these times, in one process of the service, whichever that is. Restarts lose no time that
-   * falls due meanwhile: it comes late, once. A time that comes while the handler still runs is left out. Retried and
-   * dead-lettered as a job. Not promised: exactly once; a process that dies in the middle of a run leaves it to another.
+   * Runs `handler` at each scheduled time, in one process of the service.
+   *
+   * A run that falls due during a restart happens late, once. A run that falls due while the previous one is still
+   * running is skipped. Failed runs are retried and dead-lettered like jobs. Execution is at least once: if a process
+   * crashes during a run, another one repeats it.
    */
   schedule(name: string, when: Recurrence, handler: ScheduleHandler, options: ScheduleOptions = {}): RegisteredHandler {
     const { channels } = this.#components;
@@ -254,9 +275,9 @@ export class Bus implements BusApi {
   }
 
   /**
-   * What a topic or queue holds, from one time or offset to another, in the order of each partition; at most what is there
-   * when it begins. In no group, and nothing is acknowledged. Throws `DECODE_FAILED` or `INVALID_PAYLOAD` at a message that
-   * the contract cannot read.
+   * Reads the stored messages of a topic or queue between two times or offsets, in partition order, up to what exists
+   * when reading starts. It joins no group and acknowledges nothing. Throws `DECODE_FAILED` or `INVALID_PAYLOAD` at a
+   * message that the contract cannot decode.
    */
   async *history<T, In>(
     of: Topic<T, In> | Queue<T, In>,
@@ -267,34 +288,37 @@ export class Bus implements BusApi {
   }
 
   /**
-   * The newest value of each key of a topic (one with `compact` and `tombstones`), held by this process from `start` on, or
-   * soon after when it is asked for later: `await table.ready()`, then `table.get(key)`. Needs `replay`.
+   * Keeps the latest value of each key of a topic (one with `compact` and `tombstones`) in this process's memory. Await
+   * `table.ready()` before calling `table.get(key)`. The engine needs the `replay` feature.
    */
   table<T, In>(topic: Topic<T | null, In>, options: TableOptions = {}): Table<T> {
     this.#components.channels.claim(topic);
     const table = new Table<T>(this.#components, topic, options);
-    this.#register(table.consumer.name, 'share one', () => table.consumer);
+    this.#register(table.consumer.name, 'share one table instance', () => table.consumer);
     return table;
   }
 
   /**
-   * The dead letters of a group: `<queue>.workers`, or `<topic>.<service>`, and behind it the subscriber's own group if it
-   * has one.
+   * The dead letters of a group: `<queue>.workers`, `<topic>.<service>`, or `<topic>.<service>.<group>` for a
+   * subscriber with a `group` option.
    */
   deadLetters(group: string): DeadLetterBox {
     return new DeadLetterBox(this.#components, group);
   }
 
   /**
-   * All workers of a queue, or responders of a call, or subscribers of a topic, wherever they run. `name` is for topics:
-   * the service, and behind a dot the subscriber's own group if it has one; missing: this service. Throws `MISUSE`.
+   * Controls all workers of a queue, responders of a call, or subscribers of a topic, in every process. `name` applies
+   * to topics: `<service>` or `<service>.<group>`. Default: this service. Throws `MISUSE`.
    */
   group(contract: Contract, name?: string): HandlerGroup {
     return new HandlerGroup(this.#components, this.#components.inbox, contract, name);
   }
 
   /**
-   * The engine's client, for what the bus does not offer: `bus.native(KafkaClient)`; leave it open. Throws `CLOSED` before `start`, `UNSUPPORTED` in memory, `MISUSE` when it is no such client.
+   * The engine's own client, for operations that the bus does not offer: `bus.native(KafkaClient)`. Do not close it.
+   *
+   * @throws {TrunklineError} `CLOSED` before `start`, `UNSUPPORTED` on the memory engine, `MISUSE` if it is not a
+   * `type`.
    */
   native(): unknown;
   native<T>(type: ClassOf<T>): T;
@@ -304,7 +328,7 @@ export class Bus implements BusApi {
     return nativeOf(this.#components.engine, type);
   }
 
-  /** A handler of this process by its name in `health()`, such as `work email.send`; undefined when there is none. */
+  /** Looks up a handler of this process by its name in `health()`, such as `work email.send`. */
   handler(name: string): RegisteredHandler | undefined {
     return this.#consumers.get(name) ?? [...this.#consumers.values()].find((consumer) => consumer.name === name);
   }
@@ -322,12 +346,15 @@ export class Bus implements BusApi {
     return this.#lifecycle;
   }
 
-  /** Stops fetching, lets what runs finish (at most `deadlineMs`), acknowledges, leaves, closes. Handlers may still send. */
+  /**
+   * Shuts down gracefully: stops fetching, waits at most `deadlineMs` for running handlers, commits, leaves the groups
+   * and closes the engine. Running handlers can still send.
+   */
   drain(deadlineMs: number): Promise<void> {
     return this.#lifecycle.close(deadlineMs);
   }
 
-  /** The same without waiting for handlers: what they did not finish is delivered again to somebody else. */
+  /** Like `drain`, but does not wait for handlers. Their unfinished messages are redelivered to another process. */
   close(): Promise<void> {
     return this.drain(0);
   }
@@ -348,12 +375,12 @@ export class Bus implements BusApi {
     return reason === undefined ? health : { ...health, reason };
   }
 
-  /** What this process handles, has declared, or has sent to so far; the ticks of its schedules too. */
+  /** The contracts that this process handles, has declared or has sent to, including the queues of its schedules. */
   get contracts(): readonly Contract[] {
     return this.#components.channels.contracts;
   }
 
-  /** Counts and durations since the start of this process: what metrics are made of. */
+  /** Counts and durations since this process started, for export as metrics. */
   metrics(): BusMetrics {
     const { service } = this;
     const handlers = [...this.#consumers.values()].map((consumer) => consumer.metrics());
@@ -384,7 +411,7 @@ export class Bus implements BusApi {
 
   #registerResponder(call: Contract, create: () => HandlerConsumer): RegisteredHandler {
     this.#components.channels.claim(call);
-    return this.#register(`respond ${call.name}`, 'a call has one responder in a service', create);
+    return this.#register(`respond ${call.name}`, 'a service can have only one responder per call', create);
   }
 
   #register(name: string, advice: string, create: () => HandlerConsumer): RegisteredHandler {

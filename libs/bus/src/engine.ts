@@ -37,6 +37,7 @@ export { engineLogger } from './engine-kit/engine-logger.js';
 export { HistoryWatch, historyOffset } from './engine-kit/history.js';
 export { fnv1a } from './engine-kit/partition-queue.js';
 export type { OffsetRange, PendingRetry, Progress } from './engine-kit/progress.js';
+export { OutageLog } from './engine-kit/outage-log.js';
 export { PublishCall } from './engine-kit/publish-call.js';
 export { readHistory } from './engine-kit/read-history.js';
 export { SlidingWindowRates } from './engine-kit/sliding-window-rates.js';

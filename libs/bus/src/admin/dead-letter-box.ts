@@ -9,13 +9,15 @@ import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { DeadLetter, RedriveOptions, RedriveReport } from './dead-letter.js';
 
-/** A letter that came back so often stays where it is. */
+/** A dead letter that was redriven this many times is not redriven again. */
 const DEFAULT_MAX_REDRIVES = 3;
-/** Sent and marked together: what is sent and not marked when the process dies is sent again next time. */
+/**
+ * Dead letters are sent and then marked in batches. After a crash, those that were sent but not marked are sent again.
+ */
 const BATCH_SIZE = 100;
 const RATE_MAX = 1_000_000;
 
-/** Headers that say why it died; a letter that goes back starts anew. */
+/** The headers that describe the failure. They are removed from a redriven message. */
 const FAILURE_HEADERS = Object.values(HEADER).filter((name) => /^tl-(error|origin)-/.test(name));
 
 interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock'> {
@@ -24,8 +26,8 @@ interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock'> {
 }
 
 /**
- * The dead letters of one group: `<group>.dead`, and beside it `<group>.redriven`, which marks those that went back. The
- * letters themselves are never changed; they go with the retention of their channel.
+ * The dead letters of one group, in `<group>.dead`. The channel `<group>.redriven` marks those that were redriven. Dead
+ * letters are never modified, and expire with the retention of their channel.
  */
 export class DeadLetterBox {
   readonly channel: string;
@@ -38,7 +40,7 @@ export class DeadLetterBox {
     if (!/^[a-zA-Z0-9._-]{3,240}$/.test(group)) {
       throw new TrunklineError(
         'MISUSE',
-        `dead letters of "${group.slice(0, 240)}": give a group, as email.send.workers`,
+        `invalid dead-letter group "${group.slice(0, 240)}": expected a full group name such as email.send.workers`,
       );
     }
     this.channel = `${group}.dead`;
@@ -50,7 +52,7 @@ export class DeadLetterBox {
     return this.deps;
   }
 
-  /** The oldest first. Not held in memory: read as far as is needed. */
+  /** Streams the dead letters, oldest first. They are read on demand, not loaded into memory. */
   async *list(): AsyncGenerator<DeadLetter, void, undefined> {
     await this.#createChannels();
     const redriven = await this.#redrivenOffsets();
@@ -60,8 +62,8 @@ export class DeadLetterBox {
   }
 
   /**
-   * Sends letters back to where they failed, for the group that failed alone. Letters that went back already are passed
-   * over, so that a redrive that was interrupted goes on where it was; at least once, as everything.
+   * Sends dead letters back to their original channel, for the failed group only. Those already redriven are skipped,
+   * so an interrupted redrive resumes where it stopped. Delivery is at least once.
    */
   async redrive(options: RedriveOptions = {}): Promise<RedriveReport> {
     const { where = () => true, limit = Infinity, dryRun = false, signal } = options;
@@ -93,13 +95,13 @@ export class DeadLetterBox {
     return report;
   }
 
-  /** How long to wait after one more letter, ms. */
+  /** Returns a function that gives the delay in milliseconds after each dead letter. */
   #createPacer(perSecond: number | undefined): () => number {
     if (perSecond === undefined) return () => 0;
     if (!(perSecond > 0 && perSecond <= RATE_MAX)) {
       throw new TrunklineError(
         'MISUSE',
-        `${this.group}: perSecond is ${perSecond}; give more than 0, up to ${RATE_MAX}`,
+        `${this.group}: perSecond must be greater than 0 and at most ${RATE_MAX}, got ${perSecond}`,
       );
     }
     const { clock } = this.deps;
@@ -139,7 +141,10 @@ export class DeadLetterBox {
   async #createChannels(): Promise<void> {
     const { engine, channels } = this.deps;
     if (!engine.features.replay) {
-      throw new TrunklineError('UNSUPPORTED', `${this.channel}: the engine ${engine.name} lacks replay`);
+      throw new TrunklineError(
+        'UNSUPPORTED',
+        `${this.channel}: reading dead letters needs the replay feature, which the ${engine.name} engine lacks`,
+      );
     }
     await channels.create([this.channel, this.#markerChannel].map((channel) => ({ channel, partitions: 1 })));
   }

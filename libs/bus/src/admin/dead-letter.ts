@@ -1,8 +1,8 @@
 import type { MessageHeaders } from '../core/engine.js';
 
-/** A message that could not be handled, as it came, and why. What it says of itself is untrusted. */
+/** A message that could not be handled, with the reason. Its fields come from message headers and are untrusted. */
 export interface DeadLetter {
-  /** Its place among the dead letters. */
+  /** Its offset in the dead-letter channel. */
   readonly offset: number;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
@@ -17,40 +17,40 @@ export interface DeadLetter {
     /** The stack trace with its causes, up to 4,000 characters. Absent if the dead letter was stored without one. */
     readonly stack?: string;
   };
-  /** How often its handler ran; 0 when it could not be decoded. */
+  /** How many times its handler ran; 0 if it could not be decoded. */
   readonly attempts: number;
   readonly firstFailedMs: number;
   readonly lastFailedMs: number;
   readonly diedAtMs: number;
-  /** How often it had been sent back before it died again. */
+  /** How many times it had been redriven before this failure. */
   readonly redrives: number;
-  /** Whether it was sent back since. */
+  /** Whether it has been redriven since. */
   readonly isRedriven: boolean;
 }
 
 export interface RedriveOptions {
-  /** Which letters. Missing: all. */
+  /** Selects the dead letters to redrive. Default: all. */
   readonly where?: (letter: DeadLetter) => boolean;
-  /** Letters at most. */
+  /** The maximum number of dead letters. */
   readonly limit?: number;
-  /** Counts, and sends nothing. */
+  /** Only counts the matching dead letters. */
   readonly dryRun?: boolean;
-  /** Letters a second at most. Missing: as fast as the engine takes them. */
+  /** The maximum number of dead letters per second. Default: unlimited. */
   readonly perSecond?: number;
-  /** A letter that was sent back so often is left where it is. Default 3. */
+  /** A dead letter that was already redriven this many times is skipped. Default: 3. */
   readonly maxRedrives?: number;
   /** @deprecated Use `maxRedrives`. */
   readonly redrivesMax?: number;
-  /** Stops after what is on its way. */
+  /** Stops the redrive after the current batch. */
   readonly signal?: AbortSignal;
 }
 
-/** What a redrive did. */
+/** The result of a redrive. */
 export interface RedriveReport {
-  /** Letters that were meant: `redriven`, `quarantined` and, in a dry run, those that would have gone. */
+  /** The selected dead letters: `redriven`, `quarantined` and, in a dry run, those that would have been redriven. */
   readonly matched: number;
   readonly redriven: number;
-  /** Sent back too often before, or truncated, and left where they are. */
+  /** Skipped because they reached `maxRedrives` or are truncated. */
   readonly quarantined: number;
   readonly isDryRun: boolean;
 }

@@ -7,17 +7,17 @@ import type { HistoryPoint } from '../core/engine.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
-/** What to read of a channel's history. */
+/** The range of messages to read. */
 export interface HistoryOptions {
-  /** Missing: the oldest that is kept. */
+  /** Default: the oldest retained message. */
   readonly since?: Date | { readonly offset: number };
-  /** Missing: what is there when it begins. */
+  /** Exclusive. Default: the end of the log when reading starts. */
   readonly until?: Date | { readonly offset: number };
-  /** Missing: all. */
+  /** Default: all partitions. */
   readonly partition?: number;
 }
 
-/** A message of the past. */
+/** A stored message. */
 export interface PastMessage<T> {
   readonly payload: T;
   readonly message: Message;
@@ -27,7 +27,7 @@ interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'lim
   readonly channels: Channels;
 }
 
-/** What a topic or queue holds, decoded. Throws at a message that the contract cannot read. */
+/** Reads and decodes the stored messages of a topic or queue. Throws at a message that the contract cannot decode. */
 export async function* decodedHistory<T, In>(
   deps: HistoryDependencies,
   contract: Topic<T, In> | Queue<T, In>,

@@ -19,11 +19,11 @@ import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
 export interface DrainOptions {
-  /** Default 30,000. */
+  /** Default: 30,000. */
   readonly timeoutMs?: number;
 }
 
-/** How long the members' answers are waited for before they are asked again; twice as long each time. */
+/** How long a drain waits for the members' reports before it polls again. */
 const POLL_BACKOFF = { initialMs: 200, maxMs: 2_000 };
 
 interface GroupDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'uniqueId'> {
@@ -32,11 +32,11 @@ interface GroupDependencies extends Pick<BusContext, 'service' | 'engine' | 'clo
 }
 
 /**
- * The handlers of one group, in every process. What is said here is kept by the engine: members obey within a second, and
- * those that start later obey too, until `resume`. Their own pause buttons stay as they are.
+ * The handlers of one group, in every process. The engine stores a pause: members apply it within a second, and so do
+ * members that start later, until `resume`. It is independent of each handler's own `pause`.
  */
 export class HandlerGroup {
-  /** `<contract>.<group>`, as dead letters and tools name it. */
+  /** `<contract>.<group>`, the name used by dead letters and the CLI. */
   readonly name: string;
 
   constructor(
@@ -46,10 +46,13 @@ export class HandlerGroup {
     group: string | undefined,
   ) {
     if (isBroadcastCall(contract)) {
-      throw new TrunklineError('MISUSE', `${contract.name}: everybody answers it, in no group; pause its handlers`);
+      throw new TrunklineError(
+        'MISUSE',
+        `${contract.name}: a broadcast call has no consumer group; pause its handlers in each process instead`,
+      );
     }
     if (contract.kind !== 'topic' && group !== undefined) {
-      throw new TrunklineError('MISUSE', `${contract.name}: only a topic has several groups; leave "${group}" out`);
+      throw new TrunklineError('MISUSE', `${contract.name}: only topics have named groups; omit "${group}"`);
     }
     const own = { topic: group ?? deps.service, queue: WORKERS };
     this.name = groupName(contract, isCall(contract) ? RESPONDERS : own[contract.kind]);
@@ -60,7 +63,7 @@ export class HandlerGroup {
     return this.deps;
   }
 
-  /** No member starts another message; those under way finish. Requests to paused responders wait, and may time out. */
+  /** No member starts another message, and running ones finish. Requests to paused responders wait and may time out. */
   async pause(): Promise<void> {
     await this.#writeState(PAUSED);
   }
@@ -69,7 +72,7 @@ export class HandlerGroup {
     await this.#writeState(null);
   }
 
-  /** What was said last. */
+  /** Reads the stored state. */
   async isPaused(): Promise<boolean> {
     await this.deps.channels.create([PAUSES]);
     let isPaused = false;
@@ -80,8 +83,9 @@ export class HandlerGroup {
   }
 
   /**
-   * Pauses it, and resolves when nothing of it runs in any process. Rejects with `TIMED_OUT` when a handler takes longer,
-   * and with `UNSUPPORTED` on an engine that cannot count members; the group stays paused.
+   * Pauses the group and resolves when none of its handlers is running in any process. Rejects with `TIMED_OUT` if a
+   * handler takes longer, in which case the group stays paused, or with `UNSUPPORTED` if the engine cannot count
+   * members.
    */
   async drain({ timeoutMs = 30_000 }: DrainOptions = {}): Promise<void> {
     const { engine, clock, uniqueId } = this.deps;
@@ -95,7 +99,8 @@ export class HandlerGroup {
       if (headerNumber(headers, HEADER.sequence) === round) drained += 1;
     });
     try {
-      // Asked anew each time: who answered before may be gone, and its partitions with somebody who is not through.
+      // Each round counts afresh: a member that reported earlier may have left, and its partitions may be with a busy
+      // one.
       for (;;) {
         round += 1;
         drained = 0;
@@ -111,7 +116,7 @@ export class HandlerGroup {
         const members = await engine.members(this.contract.name, this.name);
         if (reported >= members) return;
         if (clock.monotonicMs() < untilMs) continue;
-        const detail = `${this.name}: ${reported} of ${members} members are through after ${timeoutMs} ms; it stays paused`;
+        const detail = `${this.name}: only ${reported} of ${members} members drained within ${timeoutMs} ms; the group stays paused`;
         throw new TrunklineError('TIMED_OUT', detail);
       }
     } finally {

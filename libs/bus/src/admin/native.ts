@@ -1,17 +1,19 @@
 import type { Engine } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 
-/** A class, as `instanceof` takes it. */
+/** A class that can be used with `instanceof`. */
 export type ClassOf<T> = abstract new (...args: never[]) => T;
 
-/** The client that an engine stands on, if it is such a one. Throws `UNSUPPORTED` when there is none, `MISUSE` for another. */
+/**
+ * The engine's underlying client. Throws `UNSUPPORTED` if it has none, and `MISUSE` if it is not an instance of `type`.
+ */
 export function nativeOf<T>(engine: Engine, type: ClassOf<T> | undefined): unknown {
   const client = engine.native?.();
   if (client === undefined) {
-    const detail = `native: the engine ${engine.name} stands on no client; use one that does: kafka, embedded or redis`;
+    const detail = `native: the ${engine.name} engine has no underlying client; only the kafka, embedded and redis engines do`;
     throw new TrunklineError('UNSUPPORTED', detail);
   }
   if (type === undefined || client instanceof type) return client;
-  const detail = `native: the client of the engine ${engine.name} is no ${type.name}; its README says what it is`;
+  const detail = `native: the client of the ${engine.name} engine is not a ${type.name}; see docs/engines.md for its type`;
   throw new TrunklineError('MISUSE', detail);
 }

@@ -3,23 +3,23 @@ import type { AsyncApiDocument } from './document.js';
 import { schemaMismatches } from './schema-mismatches.js';
 
 /**
- * What breaks services that know only the old document, a sentence each; empty when nothing does. Old messages must be
- * readable by new handlers, and what new services publish and answer by old ones. New contracts, optional properties and
- * errors break nobody: a caller has to expect others than the declared ones anyway.
+ * Lists the changes that break services built against the old document, one sentence each. New handlers must be able to
+ * read old messages, and old services must be able to read new events and replies. New contracts, optional properties
+ * and errors are compatible: a caller has to expect undeclared errors anyway.
  */
 export function breakingChanges(before: AsyncApiDocument, after: AsyncApiDocument): string[] {
   const removed = Object.keys(before.operations)
     .filter((id) => after.operations[id] === undefined)
-    .map((id) => `${id}: the operation is gone`);
+    .map((id) => `${id}: the operation was removed`);
   const channels = Object.entries(before.channels).flatMap(([name, { messages }]) => {
     const current = after.channels[name];
-    if (current === undefined) return [`${name}: the channel is gone`];
+    if (current === undefined) return [`${name}: the channel was removed`];
     return Object.entries(messages).flatMap(([id, previous]) => {
       const next = current.messages[id];
       if (next === undefined)
-        return [`${name}: ${previous.name === undefined ? `its ${id}` : `the error ${previous.name}`} is gone`];
+        return [`${name}: ${previous.name === undefined ? `its ${id}` : `the error ${previous.name}`} was removed`];
       if (next.contentType !== previous.contentType) {
-        return [`${name}: its content type was ${previous.contentType} and is ${next.contentType}`];
+        return [`${name}: its content type changed from ${previous.contentType} to ${next.contentType}`];
       }
       return changesOf(before, name, previous.payload, next.payload).map((change) => `${name}: ${change}`);
     });
@@ -38,11 +38,11 @@ function changesOf(
   const written = isReply
     ? []
     : schemaMismatches(previous, next).map(
-        ({ path, requirement: what }) => `${path} ${what} now; older messages may not fit`,
+        ({ path, requirement }) => `${path} ${requirement} now; older messages may be rejected`,
       );
   const read = isTopic || isReply ? schemaMismatches(next, previous) : [];
   return [
     ...written,
-    ...read.map(({ path, requirement: what }) => `${path} ${what} by older readers; newer messages may not fit`),
+    ...read.map(({ path, requirement }) => `${path} ${requirement} by older readers; newer messages may be rejected`),
   ];
 }

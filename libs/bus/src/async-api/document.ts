@@ -2,14 +2,14 @@ import type { Codec, JsonSchema } from '../core/codec.js';
 import { type Contract, type DeclaredError, isCall } from '../core/contract.js';
 import { HEADER } from '../core/headers.js';
 
-/** What a document is made of. */
+/** Options of {@link asyncApi}. */
 export interface AsyncApiOptions {
   readonly title: string;
-  /** Of the document: yours to choose. */
+  /** The version of the document. Any string. */
   readonly version: string;
   readonly description?: string;
   readonly contracts: readonly Contract[];
-  /** Names of contracts that the described service handles; it sends to the others. Missing: none. */
+  /** Names of the contracts that the described service handles. It sends to the others. Default: none. */
   readonly handled?: readonly string[];
 }
 
@@ -22,14 +22,14 @@ export interface AsyncApiDocument {
 }
 
 export interface AsyncApiChannel {
-  /** null: the caller's inbox, named in each request. */
+  /** null for replies, which go to the inbox that each request names. */
   readonly address: string | null;
   readonly description?: string;
   readonly messages: Readonly<Record<string, AsyncApiMessage>>;
 }
 
 export interface AsyncApiMessage {
-  /** Of an error that a call may end with: its code. Other messages have none. */
+  /** The error code, if the message is a declared error of a call. */
   readonly name?: string;
   readonly headers?: JsonSchema;
   readonly contentType: string;
@@ -53,16 +53,19 @@ const OPERATIONS = {
 } as const;
 
 const DESCRIPTIONS = {
-  topic: 'A topic: each group of subscribers gets each message.',
-  queue: 'A queue: one worker does each job.',
-  call: 'A call: a question with one answer.',
-  stream: 'A call: a question with many answers, one after the other.',
-  upload: 'A call: a question with parts that follow it to the inbox of who answers, and one answer.',
+  topic: 'A topic: each subscriber group receives every message.',
+  queue: 'A work queue: each job is processed by one worker.',
+  call: 'A call: a request with one reply.',
+  stream: 'A streaming call: a request whose response is a stream of items.',
+  upload: "An upload call: a request, followed by parts sent to the responder's inbox, with one reply.",
 } as const;
 
 const CORRELATION = { location: `$message.header#/${HEADER.correlationId}` };
 
-/** The AsyncAPI 3 document of these contracts, in the order of their names. Payloads whose codec has no schema may be anything. */
+/**
+ * Builds the AsyncAPI 3 document of these contracts, sorted by name. A payload whose codec has no schema is
+ * unconstrained.
+ */
 export function asyncApi({ title, version, description, contracts, handled = [] }: AsyncApiOptions): AsyncApiDocument {
   const channels: Record<string, AsyncApiChannel> = {};
   const operations: Record<string, AsyncApiOperation> = {};
@@ -91,7 +94,7 @@ export function asyncApi({ title, version, description, contracts, handled = [] 
   return { asyncapi: '3.0.0', info, channels, operations };
 }
 
-/** The name of the channel for a call's answers: no contract's name ends so. */
+/** The channel name for a call's replies. A contract's name cannot end in `.inbox`, so it cannot collide. */
 function replyTo(call: string): string {
   return `${call}.inbox`;
 }
@@ -119,7 +122,7 @@ function repliesOf(contract: Contract, reply: Codec<unknown, never>): Readonly<R
   return { message: messageOf(reply, true), ...Object.fromEntries(failed) };
 }
 
-/** Its code is in a header, its details are the payload. */
+/** The error code is in a header, and the error's details are the payload. */
 function errorOf({ code }: DeclaredError): AsyncApiMessage {
   const headers = { type: 'object', properties: { [HEADER.errorCode]: { const: code } }, required: [HEADER.errorCode] };
   return { name: code, headers, contentType: 'application/json', payload: {}, correlationId: CORRELATION };

@@ -1,14 +1,14 @@
 import type { JsonSchema } from '../core/codec.js';
 
-/** Why something that one schema allows does not satisfy another. */
+/** One reason why a value that the writer's schema allows fails the reader's schema. */
 export interface SchemaMismatch {
-  /** Dotted; `payload` for the whole. */
+  /** A dotted path; `payload` for the root. */
   readonly path: string;
-  /** What the reader wants: `is required`. */
+  /** What the reader requires, such as `is required`. */
   readonly requirement: string;
 }
 
-/** Limits of a schema, and whether the reader's may not be lower or not be higher than the writer's. */
+/** Numeric bounds. With 1, the reader's bound must not be higher than the writer's; with -1, it must not be lower. */
 const BOUNDS = {
   minimum: 1,
   exclusiveMinimum: 1,
@@ -20,7 +20,7 @@ const BOUNDS = {
   maxItems: -1,
 } as const;
 
-/** Keywords that are compared as they stand: the reader's must be the writer's, or missing. */
+/** Keywords that are compared literally: the reader's must equal the writer's or be absent. */
 const EXACT_KEYWORDS = [
   'format',
   'pattern',
@@ -35,7 +35,7 @@ const EXACT_KEYWORDS = [
 
 const DEPTH_MAX = 32;
 
-/** What a reader refuses of what a writer may write. Empty: it reads everything. */
+/** Lists what the reader rejects among the values that the writer may produce. Empty if it accepts them all. */
 export function schemaMismatches(
   writer: JsonSchema,
   reader: JsonSchema,
@@ -58,12 +58,12 @@ export function schemaMismatches(
     const limit = reader[name];
     const writerLimit = writer[name];
     if (typeof limit === 'number' && !(typeof writerLimit === 'number' && sign * writerLimit >= sign * limit)) {
-      report(`is held to ${name} ${limit}`);
+      report(`is limited to ${name} ${limit}`);
     }
   }
   for (const name of EXACT_KEYWORDS) {
     if (reader[name] !== undefined && JSON.stringify(reader[name]) !== JSON.stringify(writer[name]))
-      report(`is held to another ${name}`);
+      report(`is constrained with a different ${name}`);
   }
   const given = listOf(writer['required']);
   for (const name of listOf(reader['required']))

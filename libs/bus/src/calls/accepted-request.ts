@@ -9,23 +9,23 @@ import type { CancellationListener } from './cancellation-listener.js';
 
 const ID_BYTES_MAX = 128;
 
-/** What a foreign deadline may ask a timer for: one day. */
+/** Caps the timer for a deadline header, which is untrusted. */
 const DEADLINE_MS_MAX = 86_400_000;
 
 interface AcceptDependencies extends Pick<BusContext, 'clock' | 'logger'> {
   readonly cancellations: CancellationListener;
 }
 
-/** A request that can be answered. */
+/** A request that can be replied to. */
 export interface AcceptedRequest {
   readonly id: string;
-  /** The same as it came, to be sent back. */
+  /** The original bytes of `id`, which the reply repeats. */
   readonly idBytes: Uint8Array;
   readonly to: ReplyAddress;
   readonly message: DeliveredMessage;
 }
 
-/** Reads who asks; undefined when the request is not to be run: nobody waits for it, or nobody can be answered. */
+/** Parses a request. Returns undefined if it has expired, was cancelled, or has no valid reply address. */
 export function acceptRequest(
   { clock, logger, cancellations }: AcceptDependencies,
   consumer: HandlerConsumer,
@@ -36,7 +36,10 @@ export function acceptRequest(
   const to = parseReplyTo(delivery.headers);
   if (idBytes === undefined || idBytes.byteLength > ID_BYTES_MAX || to === undefined) {
     consumer.counters.expired += 1;
-    logger.warn(`${consumer.name}: dropped a request that names no inbox`, { call, offset: delivery.offset });
+    logger.warn(`${consumer.name}: dropped a request without a valid correlation id or reply address`, {
+      call,
+      offset: delivery.offset,
+    });
     return undefined;
   }
   const id = fromUtf8(idBytes);
@@ -49,14 +52,14 @@ export function acceptRequest(
   return { id, idBytes, to, message: new DeliveredMessage(delivery) };
 }
 
-/** Ends what {@link watchCancellation} began. */
+/** The handle that {@link watchCancellation} returns. */
 export interface CancellationWatch {
-  /** The deadline no longer counts: the first frame of a stream is out. */
+  /** Stops the deadline timer, once the first frame of a stream has been sent. */
   ignoreDeadline(): void;
   end(): void;
 }
 
-/** Lets the caller's cancel, its deadline and the lane's end abort the handler. */
+/** Aborts the handler's signal when the caller cancels, the deadline passes, or the consumer closes. */
 export function watchCancellation(
   { clock, cancellations }: AcceptDependencies,
   consumer: HandlerConsumer,
@@ -70,7 +73,9 @@ export function watchCancellation(
       : clock.after(Math.max(0, remainingMs), () => {
           message.abort(new TrunklineError('TIMED_OUT', `${consumer.name}: the caller's deadline passed`));
         });
-  cancellations.watch(id, () => message.abort(new TrunklineError('ABORTED', `${consumer.name}: the caller gave up`)));
+  cancellations.watch(id, () =>
+    message.abort(new TrunklineError('ABORTED', `${consumer.name}: the caller cancelled the request`)),
+  );
   consumer.track(message);
   return {
     ignoreDeadline: () => timer?.cancel(),
@@ -82,7 +87,7 @@ export function watchCancellation(
   };
 }
 
-/** What every frame to a caller carries. */
+/** The headers that every frame to a caller carries. */
 export function replyHeaders(message: DeliveredMessage, id: Uint8Array): Map<string, Uint8Array> {
   const headers = new Map<string, Uint8Array>();
   headers.set(HEADER.correlationId, id);

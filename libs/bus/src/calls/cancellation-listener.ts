@@ -6,17 +6,22 @@ import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
-/** Cancels that came before their requests; beyond that the oldest are forgotten, which runs a request for nobody. */
+/**
+ * Cancellations that arrived before their requests. Past the limit the oldest is dropped, and its request runs
+ * needlessly.
+ */
 const CANCELLED_MAX = 1_000;
 
-/** Requests of callers that gave up longer ago have run out of time themselves, but for the most patient. */
+/**
+ * How far back cancellations are read at start-up. Older requests have expired, unless their timeout is unusually long.
+ */
 const CATCH_UP_MS = 600_000;
 
 type ListenerDependencies = Pick<BusContext, 'engine' | 'clock'>;
 
 /**
- * Hears which callers gave up: `<call>.control` of each call that this process answers, in broadcast, since a caller does
- * not know who has its request.
+ * Receives cancellations on `<call>.control` for each call that this process responds to. It subscribes in broadcast
+ * mode, because a caller does not know which process has its request.
  */
 export class CancellationListener {
   readonly #watched = new InFlightMap<string, () => void>();
@@ -25,7 +30,7 @@ export class CancellationListener {
 
   constructor(private readonly deps: ListenerDependencies) {}
 
-  /** Listens for these calls; their control channels must exist. */
+  /** Starts listening for these calls. Their control channels must exist. */
   async listen(calls: readonly string[]): Promise<void> {
     if (calls.length === 0) return;
     const channels = calls.map(controlChannel);
@@ -36,7 +41,7 @@ export class CancellationListener {
     );
     this.#subscriptions.add(subscription);
     try {
-      // Who gave up before this process was there must not be served by it.
+      // A request that was cancelled before this process started must not be run.
       if (this.deps.engine.features.replay) await Promise.all(channels.map((channel) => this.#catchUp(channel)));
     } catch (reason) {
       this.#subscriptions.delete(subscription); // A retry subscribes again.
@@ -50,7 +55,7 @@ export class CancellationListener {
     for await (const delivery of readHistory(this.deps, channel, { since })) await this.#receive(delivery);
   }
 
-  /** Calls `cancel` when the caller of that request gives up. */
+  /** Calls `cancel` when the request with this id is cancelled. */
   watch(id: string, cancel: () => void): void {
     this.#watched.set(id, cancel);
   }
@@ -59,12 +64,12 @@ export class CancellationListener {
     this.#watched.delete(id);
   }
 
-  /** Whether the cancel came before the request; asking forgets it. */
+  /** Whether the cancellation arrived before the request. The check removes the entry. */
   wasCancelled(id: string): boolean {
     return this.#cancelled.size > 0 && this.#cancelled.delete(id);
   }
 
-  /** The worst of what its subscriptions say. */
+  /** The status of the first subscription that is not running, if there is one. */
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
     const states = [...this.#subscriptions].map((subscription) => subscription.status());
     return states.find(({ state }) => state !== 'running') ?? { state: 'running' };

@@ -5,7 +5,7 @@ import { type ReplyAddress, HEADER, boundedText } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 import { errorMessage, propertyOf } from '../core/thrown-value.js';
 
-/** What travels between the two ends of a request beside the plain reply. */
+/** The values of `tl-frame`: the messages between caller and responder other than a plain reply. */
 export const FRAME = {
   error: utf8('error'),
   item: utf8('item'),
@@ -17,10 +17,10 @@ export const FRAME = {
 
 const CODE_LENGTH_MAX = 100;
 const TEXT_LENGTH_MAX = 4_000;
-/** Bytes of an error's details as JSON; more are left out. */
+/** Details that are larger than this as JSON are omitted. */
 const DETAILS_BYTES_MAX = 65_536;
 
-/** Puts an error into headers, its details into the value: code, text and details reach the caller. */
+/** Builds an error frame, with the code and message in headers and the details in the value. */
 export function errorFrame(to: ReplyAddress, headers: Map<string, Uint8Array>, reason: unknown): OutgoingMessage {
   headers.set(HEADER.frame, FRAME.error);
   headers.set(HEADER.errorCode, boundedText(codeOf(reason), CODE_LENGTH_MAX));
@@ -36,7 +36,7 @@ export function remoteError(channel: string, frame: Delivery): RemoteError {
   return new RemoteError(channel, remoteFailure(frame));
 }
 
-/** What a frame says of an error at the other end. */
+/** Reads the error in an error frame. */
 export function remoteFailure(frame: Delivery): RemoteFailure {
   const code = headerText(frame.headers, HEADER.errorCode) ?? 'HANDLER_FAILED';
   const text = headerText(frame.headers, HEADER.errorText) ?? '';
@@ -44,7 +44,7 @@ export function remoteFailure(frame: Delivery): RemoteFailure {
   return { code, text, ...(details !== undefined && { details }) };
 }
 
-/** Tells one responder, or all of a call, that nobody waits for the answer any more. */
+/** A frame that cancels a request, addressed to one responder or to all responders of a call. */
 export function cancelFrame(to: { channel: string; partition?: number }, id: string): OutgoingMessage {
   const headers = new Map([
     [HEADER.correlationId, utf8(id)],
@@ -78,7 +78,7 @@ function detailsOf(reason: unknown): Uint8Array | undefined {
     const bytes = details === undefined ? undefined : utf8(details);
     return bytes !== undefined && bytes.byteLength <= DETAILS_BYTES_MAX ? bytes : undefined;
   } catch {
-    return undefined; // Not for JSON: code and text still reach the caller.
+    return undefined; // The details are not serializable. The caller still gets the code and message.
   }
 }
 

@@ -10,8 +10,8 @@ import { remoteError } from './frames.js';
 import type { Requests } from './requests.js';
 
 /**
- * Asks everybody who answers a call, and takes what comes until there are `replies` of them or the time is over. Rejects
- * only when the question could not be asked, or its signal is aborted.
+ * Sends a request to all responders of a call, and collects replies until there are `options.replies` of them or the
+ * timeout passes. Rejects if the request cannot be sent, a reply cannot be decoded, or the signal is aborted.
  */
 export async function gather<Req, Rep, ReqIn, RepIn>(
   deps: DecoderSettings & Pick<BusContext, 'clock'>,
@@ -21,7 +21,7 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
   options: GatherOptions,
 ): Promise<Gathered<Rep>> {
   if (!isBroadcastCall(call)) {
-    throw new TrunklineError('MISUSE', `${call.name}: one responder answers it; make the call with everyone: true`);
+    throw new TrunklineError('MISUSE', `${call.name}: gather needs a call defined with broadcast: true`);
   }
   const { replies: wanted = Infinity, signal } = options;
 
@@ -38,7 +38,7 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
   const timer = deps.clock.after(timeoutMs, end);
   signal?.addEventListener('abort', end, { once: true });
   const forget = await requests.broadcast(call, value, options, timeoutMs, (frame) => {
-    if (decoding.length >= wanted) return; // They are on their way together.
+    if (decoding.length >= wanted) return; // More replies can arrive in the same tick.
     decoding.push(collect(frame));
     if (decoding.length >= wanted) end();
   });

@@ -6,7 +6,7 @@ import { TrunklineError } from '../core/error.js';
 import { HEADER, headerProblem, replyTo } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 
-/** Takes a frame that came for an id. Must not throw. */
+/** Receives a frame for one correlation id. Must not throw. */
 export type FrameReceiver = (frame: Delivery) => void;
 
 interface InboxDependencies extends Pick<
@@ -17,9 +17,9 @@ interface InboxDependencies extends Pick<
 }
 
 /**
- * Where the answers to this process come: one partition of `<service>.inbox`, read from now on and in no group, so that
- * starting, stopping and rebalancing other processes loses no answer. Processes may share a partition: frames are told
- * apart by their correlation id.
+ * Receives the replies for this process from one partition of `<service>.inbox`. It reads from the latest offset and in
+ * no group, so a start, stop or rebalance of another process loses no reply. Processes may share a partition, because
+ * frames are matched by correlation id.
  */
 export class Inbox {
   readonly channel: string;
@@ -27,7 +27,7 @@ export class Inbox {
   partition: number;
   /** The value of `tl-reply-to`. */
   address: Uint8Array;
-  /** Frames for this process whose receiver is gone. */
+  /** The number of frames for this process that arrived after their request had ended. */
   late = 0;
   readonly #receivers = new InFlightMap<string, FrameReceiver>();
   #subscription: Subscription | undefined;
@@ -42,7 +42,7 @@ export class Inbox {
     this.address = replyTo(this);
   }
 
-  /** Frames are received once it resolves; undefined when they already are. */
+  /** Resolves once frames are being received. Returns undefined if they already are. */
   open(): Promise<void> | undefined {
     if (this.#ready) return undefined;
     this.#opening ??= this.#open();
@@ -78,7 +78,7 @@ export class Inbox {
     const { channel } = this;
     try {
       if (!engine.features.partitionedBroadcast) {
-        const detail = `requests need an inbox, and the engine ${engine.name} lacks partitionedBroadcast; choose another engine`;
+        const detail = `requests need the partitionedBroadcast feature for their reply inbox, which the ${engine.name} engine lacks; use another engine`;
         throw new TrunklineError('UNSUPPORTED', detail);
       }
       const { inboxPartitions: partitions, inboxRetentionMs: retentionMs } = limits;
@@ -92,8 +92,8 @@ export class Inbox {
         {
           channels: [channel],
           mode: { kind: 'broadcast', partition: this.partition },
-          // Frames are taken in the turn in which they start, and they start in order: what came together is answered
-          // together, and what its receivers send next leaves in one batch.
+          // Frames start in order and are handled synchronously. Replies that arrived together thus resolve in the same
+          // tick, and the requests that their callers send next share one batch.
           order: 'none',
           concurrency: FRAME_CONCURRENCY,
           from: 'latest',

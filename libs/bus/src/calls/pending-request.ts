@@ -2,24 +2,24 @@ import type { Clock, Timer } from '@trunkline/kernel';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError, abortedError } from '../core/error.js';
 
-/** Who keeps the requests that wait. */
+/** The owner of the pending requests. */
 export interface RequestHost {
-  /** It has an answer, or an error: it waits no more. */
+  /** The request has a reply or an error. */
   settled(id: string): void;
-  /** Nobody waits for the answer any more: fails it, and tells the responders. */
+  /** Fails a request that timed out or was aborted, and cancels it at the responders. */
   abandon(pending: PendingRequest, error: TrunklineError): void;
 }
 
-/** A request without an answer. */
+/** A request that is waiting for its reply. */
 export class PendingRequest {
-  /** Whether it was handed to the engine: a responder may know of it. */
+  /** Whether it was handed to the engine, so that a responder may have it. */
   wasSent = false;
   #timer: Timer | undefined;
 
   constructor(
     readonly id: string,
     readonly call: string,
-    /** Monotonic ms. */
+    /** On the monotonic clock. */
     readonly startedMs: number,
     readonly isBroadcast: boolean,
     readonly signal: AbortSignal | undefined,
@@ -28,11 +28,11 @@ export class PendingRequest {
     readonly reject: (error: Error) => void,
   ) {}
 
-  /** From now on it is given up after `timeoutMs`, or when its signal is aborted. */
+  /** Abandons the request after `timeoutMs`, or when its signal is aborted. */
   startTimer(clock: Clock, timeoutMs: number): void {
     this.signal?.addEventListener('abort', this.#onAbort, { once: true });
     this.#timer = clock.after(timeoutMs, () => {
-      const detail = `${this.call}: no answer within ${timeoutMs} ms; is a responder running?`;
+      const detail = `${this.call}: no response within ${timeoutMs} ms; is a responder running?`;
       this.host.abandon(this, new TrunklineError('TIMED_OUT', detail));
     });
   }
@@ -42,7 +42,7 @@ export class PendingRequest {
     this.resolve(frame);
   };
 
-  /** What became of its sending. */
+  /** Receives the result of sending it. */
   readonly onSent = (error?: TrunklineError): void => {
     if (error !== undefined) this.fail(error);
   };

@@ -44,7 +44,7 @@ export class Requests {
   };
 
   readonly #monitor: ResponderMonitor<PendingRequest>;
-  /** The last one written: requests of one millisecond share it. */
+  /** The last encoded deadline, which requests of the same millisecond share. */
   #deadline = { atMs: -1, bytes: EMPTY_BYTES };
 
   constructor(private readonly deps: CallerDependencies) {
@@ -56,7 +56,7 @@ export class Requests {
     return this.#pending.size;
   }
 
-  /** Throws or rejects, as `PubSub.publish` does. */
+  /** Throws or rejects: it is not `async`, which saves a promise per request. */
   request<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: ReqIn,
@@ -73,7 +73,7 @@ export class Requests {
     return result as Promise<Rep>;
   }
 
-  /** Asks once and lets `receive` have every answer, until the function that it resolves with is called. */
+  /** Sends one request and passes every reply to `receive`. Resolves with a function that stops receiving. */
   async broadcast<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: ReqIn,
@@ -100,16 +100,16 @@ export class Requests {
     return () => this.deps.inbox.forget(id);
   }
 
-  /** Resolves when no request waits for its answer. */
+  /** Resolves when no request is pending. */
   idle(): Promise<void> {
     return this.#empty.wait();
   }
 
-  /** Ends every request that waits: the bus closes. */
+  /** Fails every pending request. */
   close(): void {
     this.#monitor.close();
     for (const pending of this.#pending.values()) {
-      pending.fail(new TrunklineError('CLOSED', `${pending.call}: the bus was closed before the answer came`));
+      pending.fail(new TrunklineError('CLOSED', `${pending.call}: the bus was closed before the response arrived`));
     }
   }
 
@@ -123,7 +123,7 @@ export class Requests {
     const { deps } = this;
     const { maxPendingRequests } = deps.limits;
     if (this.#pending.size >= maxPendingRequests) {
-      const detail = `${call.name}: ${maxPendingRequests} requests wait for an answer (limits.maxPendingRequests)`;
+      const detail = `${call.name}: ${maxPendingRequests} requests are already pending (limits.maxPendingRequests)`;
       return Promise.reject(new TrunklineError('OVERLOADED', detail));
     }
     const { signal } = options;
@@ -157,7 +157,7 @@ export class Requests {
     });
   }
 
-  /** Where the answer goes, and until when. */
+  /** Adds the correlation id, the reply address and the deadline. */
   #address(headers: Map<string, Uint8Array>, id: string, timeoutMs: number): void {
     headers.set(HEADER.correlationId, utf8(id));
     headers.set(HEADER.replyTo, this.deps.inbox.address);
@@ -166,7 +166,7 @@ export class Requests {
     headers.set(HEADER.deadline, this.#deadline.bytes);
   }
 
-  /** When the inbox is not open yet, or the channel not made. */
+  /** The slow path: the inbox is not open yet, or the channel has not been created. */
   async #sendLater(
     pending: PendingRequest,
     message: OutgoingMessage,
@@ -188,14 +188,14 @@ export class Requests {
     this.deps.batcher.post(message, pending.onSent);
   }
 
-  /** Tells the responders too; whether that arrives is not waited for. */
+  /** Fails the request and sends a cancellation to the responders, without waiting for it. */
   #abandon(pending: PendingRequest, error: TrunklineError): void {
     pending.fail(error);
     if (!pending.wasSent) return;
     const frame = cancelFrame({ channel: controlChannel(pending.call) }, pending.id);
     this.deps.batcher.send(frame).catch((reason: unknown) => {
       const message = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug(`${pending.call}: a responder could not be told that its caller gave up`, {
+      this.deps.logger.debug(`${pending.call}: failed to send a cancellation to the responders`, {
         error: message,
       });
     });

@@ -3,14 +3,14 @@ import type { BusContext } from '../core/context.js';
 import { RESPONDERS } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 
-/** How often requests that wait are looked at. */
+/** How often the calls with waiting requests are checked. */
 const POLL_MS = 500;
 
-/** A question that has had no answer yet. */
+/** A request that has had no response yet. */
 export interface AwaitingResponse {
   /** The call's name. */
   readonly call: string;
-  /** Monotonic ms. */
+  /** On the monotonic clock. */
   readonly startedMs: number;
   readonly isBroadcast: boolean;
 }
@@ -18,24 +18,25 @@ export interface AwaitingResponse {
 export type MonitorDependencies = Pick<BusContext, 'engine' | 'clock' | 'limits'>;
 
 /**
- * Ends requests that nobody can answer, where the engine tells who reads: after `responderAbsenceMs`, and not when their
- * time is over. Unless that is 0, it costs a request nothing that is answered within half a second.
+ * Fails requests to a call that has no responders after `responderAbsenceMs`, instead of letting them time out. It
+ * needs an engine that counts group members. Unless the limit is 0, it adds no work for a request that completes within
+ * 500 ms.
  */
 export class ResponderMonitor<Pending extends AwaitingResponse> {
   #timer: Timer | undefined;
-  /** Since when calls have been without responders, monotonic ms. */
+  /** The monotonic time since which each call has had no responders. */
   readonly #absentSinceMs = new Map<string, number>();
-  /** Calls that the engine is asked about at once. */
+  /** Calls for which an immediate check is in flight. */
   readonly #checking = new Set<string>();
 
   constructor(
     private readonly deps: MonitorDependencies,
-    /** The oldest first. */
+    /** The waiting requests, oldest first. */
     readonly pending: () => Iterable<Pending>,
     readonly abandon: (pending: Pending, error: TrunklineError) => void,
   ) {}
 
-  /** There is a request to this call that waits. */
+  /** Call it when a request to `call` starts waiting. */
   watch(call: string): void {
     const { engine, limits } = this.deps;
     if (!engine.features.countsMembers) return;
@@ -51,7 +52,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     const { clock } = this.deps;
     const cutoffMs = clock.monotonicMs() - POLL_MS;
     const calls = new Set<string>();
-    // The oldest come first; those of a call for everybody are in no group.
+    // Requests are ordered oldest first. The responders of a broadcast call are in no group, so they cannot be counted.
     for (const { call, startedMs, isBroadcast } of this.pending()) {
       if (startedMs > cutoffMs) break;
       if (!isBroadcast) calls.add(call);
@@ -67,7 +68,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     for (const { call } of this.pending()) return this.watch(call);
   }
 
-  /** For engines whose first answer is right. */
+  /** For engines whose member count is accurate immediately. */
   async #checkNow(call: string): Promise<void> {
     if (this.#checking.has(call)) return;
     this.#checking.add(call);
@@ -77,7 +78,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
   }
 
   async #isEmpty(call: string): Promise<boolean> {
-    // An engine that cannot be asked proves nothing.
+    // A failed lookup does not prove that the group is empty.
     const members = await this.deps.engine.members(call, `${call}.${RESPONDERS}`).catch(() => undefined);
     return members === 0;
   }
@@ -90,11 +91,17 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     this.#failRequests(call, cutoffMs);
   }
 
-  /** Ends the requests to a call that were asked up to then. */
+  /** Fails the requests to `call` that started at or before `untilMs`. */
   #failRequests(call: string, untilMs: number): void {
     for (const pending of this.pending()) {
       if (pending.call !== call || pending.isBroadcast || pending.startedMs > untilMs) continue;
-      this.abandon(pending, new TrunklineError('NO_RESPONDER', `${call}: nobody answers it; start a responder`));
+      this.abandon(
+        pending,
+        new TrunklineError(
+          'NO_RESPONDER',
+          `${call}: no responder is running; start a service that responds to this call`,
+        ),
+      );
     }
   }
 }

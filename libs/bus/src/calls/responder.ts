@@ -22,7 +22,7 @@ import {
 import type { CancellationListener } from './cancellation-listener.js';
 import { errorFrame } from './frames.js';
 
-/** Requests that run at once in a lane that does not say; they wait for others more than they compute. */
+/** The default concurrency of a responder. It is high because responders mostly wait for I/O. */
 export const REQUEST_CONCURRENCY = 64;
 
 export interface ResponderDependencies
@@ -68,10 +68,13 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     if (request === undefined) return;
     const { message, id } = request;
     const reply = await this.#reply(request);
-    if (message.aborted?.code === 'CLOSED') throw message.aborted; // Not answered: another responder gets it.
+    if (message.aborted?.code === 'CLOSED') throw message.aborted; // Another responder will receive it.
     if (message.aborted !== undefined) {
       this.consumer.counters.expired += 1;
-      return this.deps.logger.debug(`${this.consumer.name}: not answered, the caller gave up`, { id });
+      return this.deps.logger.debug(
+        `${this.consumer.name}: reply dropped because the request was cancelled or timed out`,
+        { id },
+      );
     }
     try {
       await this.deps.batcher.send(reply);
@@ -82,22 +85,22 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
   }
 
   /**
-   * Throws when the request should be delivered again: the engine may take the reply later. What the engine refuses for
-   * good, or does not take in five attempts, is given up: its caller times out.
+   * Throws to have the request redelivered, since the engine may accept the reply later. After a permanent error or
+   * five attempts, the reply is dropped and the caller times out.
    */
   #onReplyFailed({ attempt }: Delivery, { channel: to }: OutgoingMessage, error: TrunklineError): void {
     if (error.retriable && attempt < REPLY_ATTEMPTS_MAX) throw error;
-    this.deps.logger.error(`${this.consumer.name}: a reply cannot be written`, { to, error: error.message });
+    this.deps.logger.error(`${this.consumer.name}: failed to send a reply`, { to, error: error.message });
   }
 
-  /** The answer, or the error that there is none. Never rejects. */
+  /** The reply, or an error frame. Never rejects. */
   async #reply(request: AcceptedRequest): Promise<OutgoingMessage> {
     const { idBytes, to, message } = request;
     const { call } = this;
     const headers = replyHeaders(message, idBytes);
     const { outcomes } = this.consumer;
     const startedMs = this.deps.clock.monotonicMs();
-    // Nothing can abort what is done within this turn: only who waits needs a timer.
+    // Synchronous work cannot be aborted, so the deadline timer is set only when something is awaited.
     let watching: CancellationWatch | undefined;
     const watched = <T>(waited: Promise<T>): Promise<T> => {
       watching ??= watchCancellation(this.deps, this.consumer, request);

@@ -5,8 +5,9 @@ import type { Message } from '../core/message.js';
 import { caught } from '../core/thrown-value.js';
 
 /**
- * Thrown by a batch handler when some of its messages failed: `failures` has their errors by their place in the batch. Each
- * counts as if its own handler had thrown it; the others are acknowledged. Any other error stands for all of them.
+ * Thrown by a batch handler when only some messages failed. `failures` maps their indexes in the batch to their errors.
+ * Each is treated as if its own handler had thrown that error, and the other messages are acknowledged. Any other error
+ * fails the entire batch.
  */
 export class BatchFailed extends Error {
   constructor(readonly failures: ReadonlyMap<number, unknown>) {
@@ -22,7 +23,7 @@ interface PendingItem {
   readonly reject: (reason: unknown) => void;
 }
 
-/** Gathers what single deliveries bring, and tells each of them how it went. */
+/** Collects single deliveries into batches, and settles each delivery with its own outcome. */
 export class BatchCollector {
   readonly #size: number;
   readonly #waitMs: number;
@@ -36,14 +37,17 @@ export class BatchCollector {
     readonly clock: Clock,
   ) {
     if (!(Number.isInteger(size) && size >= 1 && size <= 1_000 && waitMs >= 0 && waitMs <= 60_000)) {
-      const given = `batch of ${size} within ${waitMs} ms`;
-      throw new TrunklineError('MISUSE', `${handlerName}: ${given}; give a size from 1 to 1000 and at most 60000 ms`);
+      const given = `got size ${size} and waitMs ${waitMs}`;
+      throw new TrunklineError(
+        'MISUSE',
+        `${handlerName}: batch.size must be an integer from 1 to 1000 and batch.waitMs from 0 to 60000, ${given}`,
+      );
     }
     this.#size = size;
     this.#waitMs = waitMs;
   }
 
-  /** Settles as the message's part of its batch does. */
+  /** Settles with this message's outcome in its batch. */
   add(payload: unknown, message: Message): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ payload, message, resolve, reject });

@@ -10,13 +10,16 @@ interface Blocker {
   readonly reportedMs: number;
 }
 
-/** Writes that a handler keeps retrying and cannot continue without, such as a dead letter. Health reports them. */
+/**
+ * Operations that a handler keeps retrying and cannot continue without, such as a dead-letter write. Health reports
+ * them.
+ */
 export class Blockers {
   readonly #blockers = new Map<string, Blocker>();
 
   constructor(private readonly clock: Clock) {}
 
-  /** Call it after each failed try. */
+  /** Call it after each failed attempt. */
   set(id: string, reason: string, { channel, partition }: { channel: string; partition: number }): void {
     this.#blockers.set(id, { reason, partition: `${channel}/${partition}`, reportedMs: this.clock.monotonicMs() });
   }

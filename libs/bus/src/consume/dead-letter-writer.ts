@@ -9,7 +9,7 @@ import type { BusLimits } from '../core/limits.js';
 import { errorMessage, errorName } from '../core/thrown-value.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
-/** Why a message goes to the dead letters. */
+/** Why a message is dead-lettered. */
 export interface FinalFailure {
   readonly reason: unknown;
   /** How often its handler ran; 0 when it could not be decoded. */
@@ -34,7 +34,7 @@ export interface DeadLetterDependencies extends Pick<BusContext, 'claims' | 'lim
   readonly batcher: SendBatcher;
 }
 
-/** Writes messages to the dead letters of a group, as the bytes that came, with what went wrong in the headers. */
+/** Writes messages to a group's dead-letter channel, with their original bytes and the failure in the headers. */
 export class DeadLetterWriter {
   /** `<name>.<group>.dead`. */
   readonly channel: string;

@@ -16,7 +16,7 @@ import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, withInterceptors } from './intercepted-handler.js';
 import type { RateLimiter } from './rate-limiter.js';
 
-/** What a pipeline is made of. */
+/** The per-handler settings of a pipeline. */
 export interface PipelineOptions {
   readonly by: HandledBy;
   readonly codec: Codec<unknown, never>;
@@ -28,25 +28,25 @@ export interface PipelineOptions {
   readonly rate: RateLimiter | undefined;
 }
 
-/** Deliveries of one message at most, however often its handler says `RetryLater`. */
+/** The maximum number of deliveries of one message, however often its handler throws `RetryLater`. */
 const DELIVERIES_MAX = 1_000;
 
 /**
- * Processes that may die with the same message, at least: with engines that count them. The first of its partition stands
- * for all that were under way, so it is not given up as soon as one that fails.
+ * The minimum crash count at which a message is dead-lettered, on engines that count crashes. The first message of a
+ * partition is charged for all that were running with it, so it gets more chances than one that merely fails.
  */
 const CRASHES_MAX = 5;
 
 const HAS_WAITED: RedeliveryState = { hasWaited: true };
 
-/** Dead letters that cannot be written, and payloads that cannot be fetched, are tried again in such pauses. */
+/** The backoff for dead letters that cannot be written and payloads that cannot be fetched. */
 const OUTAGE_BACKOFF = exponential(200, 30_000);
 
-/** What a delivery leaves for the next of the same message in this process. */
+/** State that a delivery leaves for the next delivery of the same message in this process. */
 interface RedeliveryState {
-  /** This attempt has waited for its rate. */
+  /** The message has already waited in the rate limiter's queue. */
   readonly hasWaited?: boolean;
-  /** Set when it is for the dead letters and only the writing of that failed: the handler is not run again. */
+  /** Set if only the dead-letter write failed. The handler is not run again. */
   readonly failure?: FinalFailure;
 }
 
@@ -56,8 +56,9 @@ export type PipelineDependencies = Pick<
 >;
 
 /**
- * From a delivery to its outcome: decode, validate, interceptors, handler. Resolving acknowledges; rejecting asks for
- * the message again. It is acknowledged only after the handler resolved or its dead letter was written.
+ * Takes a delivery through decoding, validation, interceptors and the handler. Resolving acknowledges the message, and
+ * rejecting requests a redelivery. A message is acknowledged only after its handler succeeded or its dead letter was
+ * written.
  */
 export class DeliveryPipeline {
   readonly #deps: PipelineDependencies;
@@ -76,7 +77,10 @@ export class DeliveryPipeline {
     if (this.#isForOtherGroup(delivery)) return;
     const { deaths: crashes = 0, failures } = delivery;
     if (failures !== undefined && failures.count >= this.#options.retry.attempts) {
-      const reason = new TrunklineError('HANDLER_FAILED', `it failed ${failures.count} times in another process`);
+      const reason = new TrunklineError(
+        'HANDLER_FAILED',
+        `the message failed ${failures.count} times in another process`,
+      );
       return await this.#deadLetter(delivery, this.#finalFailure(delivery, reason, failures.count), consumer);
     }
     if (crashes >= Math.max(CRASHES_MAX, this.#options.retry.attempts)) {
@@ -105,7 +109,7 @@ export class DeliveryPipeline {
       const waiting = this.#options.rate?.admit(message, memory?.hasWaited === true, HAS_WAITED);
       postponement = isPromise(waiting) ? await waiting : waiting;
     } catch (reason) {
-      return await this.#failed(delivery, caught(reason), message, consumer); // The text of its rate is code of the application.
+      return await this.#failed(delivery, caught(reason), message, consumer); // `rate.by` is application code.
     }
     if (postponement !== undefined) throw postponement;
     consumer.track(message);
@@ -130,12 +134,12 @@ export class DeliveryPipeline {
     return decodePayload(codec, delivery, this.#deps);
   }
 
-  /** Its payload cannot be fetched now: that is no attempt of the handler. */
+  /** An outage of the claim store does not count as an attempt. */
   #outageRetry(delivery: Delivery, cause: TrunklineError): RetryLater {
     return new RetryLater(retryDelayMs(OUTAGE_BACKOFF, delivery.attempt, this.#deps.random), cause.message, { cause });
   }
 
-  /** Sent back from the dead letters of another group. */
+  /** Whether it was redriven for another group. */
   #isForOtherGroup({ headers }: Delivery): boolean {
     const group = headers.get(HEADER.forGroup);
     return group !== undefined && !equalsAscii(group, this.#options.deadLetters.group);
@@ -158,7 +162,7 @@ export class DeliveryPipeline {
     }
     const { retry } = this.#options;
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
-    const attempts = (delivery.failures?.count ?? 0) + (requestedDelayMs === undefined ? 1 : 0); // Those that count.
+    const attempts = (delivery.failures?.count ?? 0) + (requestedDelayMs === undefined ? 1 : 0);
     const isLast = attempts >= retry.attempts || delivery.attempt >= DELIVERIES_MAX;
     const isFinal =
       reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
@@ -203,7 +207,7 @@ export class DeliveryPipeline {
   }
 }
 
-/** Nobody but the pipeline leaves something. */
+/** Only the pipeline sets `memory`. */
 function memoryOf({ memory }: Delivery): RedeliveryState | undefined {
   return memory as RedeliveryState | undefined;
 }
@@ -212,7 +216,7 @@ function isStoreUnavailable(reason: unknown): reason is TrunklineError {
   return reason instanceof TrunklineError && reason.code === 'STORE_UNAVAILABLE';
 }
 
-/** Errors that the same payload can only end with again. */
+/** Errors that a retry with the same payload cannot fix. */
 const PERMANENT_CODES: readonly ErrorCode[] = ['INVALID_PAYLOAD', 'DECODE_FAILED', 'PAYLOAD_LOST', 'PAYLOAD_REMOVED'];
 
 function isPermanent(reason: unknown): boolean {

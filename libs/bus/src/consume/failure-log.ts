@@ -12,7 +12,7 @@ export class FailureLog {
   /** All messages of a batch fail with the same error object; its stack is logged with the first of them. */
   #lastTraced: unknown;
 
-  /** `handler` is the verb and the contract: `work email.send`. */
+  /** `handler` is the handler's kind and contract, such as `work email.send`. */
   constructor(
     private readonly logger: Logger,
     private readonly handler: string,
@@ -69,7 +69,7 @@ export class FailureLog {
   }
 }
 
-/** Whether the handler only stopped because its signal told it to. */
+/** Whether the handler stopped only because its signal was aborted. */
 function isAbort({ aborted }: DeliveredMessage, reason: unknown): boolean {
   if (aborted === undefined) return false;
   return reason === aborted || propertyOf(reason, 'name') === 'AbortError';

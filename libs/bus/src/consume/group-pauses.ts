@@ -9,15 +9,15 @@ import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 
-/** Which groups are paused: the key is the group, the value {@link PAUSED}, or null once it goes on. */
+/** The channel of paused groups. The key is the group, and the value is {@link PAUSED}, or null once it is resumed. */
 export const PAUSES: ChannelSpec = { channel: 'trunkline.pauses', partitions: 1, compact: true, isInternal: true };
 export const PAUSED = utf8('paused');
 
-/** Beyond that the oldest are forgotten, for handlers that are registered later. */
+/** The number of groups remembered for handlers that are registered later. The oldest is dropped first. */
 const GROUPS_MAX = 10_000;
 const GROUP_BYTES_MAX = 249;
 
-/** What was said last of a group. */
+/** The latest state of a group. */
 interface PauseState extends LogPosition {
   readonly isPaused: boolean;
 }
@@ -28,8 +28,8 @@ interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logge
 }
 
 /**
- * Makes the lanes of this process obey when their group is paused, by whomever: it hears of it from now on, and reads what
- * was said before, so that a process that starts anew obeys as well.
+ * Pauses and resumes this process's handlers when any process pauses or resumes their group. It also reads the stored
+ * states, so that a pause survives restarts.
  */
 export class GroupPauses {
   readonly #groups = new Map<string, PauseState>();
@@ -41,12 +41,12 @@ export class GroupPauses {
     readonly consumers: () => Iterable<HandlerConsumer>,
   ) {}
 
-  /** What must be there before these lanes are told. */
+  /** The channels that must exist before `apply` is called for these consumers. */
   channelsFor(consumers: readonly HandlerConsumer[]): readonly ChannelSpec[] {
     return consumers.some((consumer) => groupOf(consumer) !== undefined) ? [PAUSES] : [];
   }
 
-  /** Tells lanes that are about to start how it stands with their groups. Those in none need not know. */
+  /** Applies their group's state to consumers that are about to start. Broadcast consumers have no group. */
   async apply(consumers: readonly HandlerConsumer[]): Promise<void> {
     const inGroups = consumers.filter((consumer) => groupOf(consumer) !== undefined);
     if (inGroups.length === 0) return;
@@ -92,7 +92,7 @@ export class GroupPauses {
   #receive({ key, value, offset, epoch = 0, headers }: Delivery): Promise<void> {
     if (key === null || key.byteLength > GROUP_BYTES_MAX) return DONE;
     const group = fromUtf8(key);
-    // What was said before is read while something new may be heard.
+    // Stored states are read while new ones arrive, so an older one may come second.
     if (!isNewer({ offset, epoch }, this.#groups.get(group))) return DONE;
     const isPaused = value !== null;
     this.#remember(group, { offset, epoch, isPaused });
@@ -118,7 +118,7 @@ export class GroupPauses {
     if (oldest !== undefined) this.#groups.delete(oldest);
   }
 
-  /** Who drains the group counts the members that are through. It asks again, so an answer may be lost. */
+  /** Tells the draining process that this member is idle. It polls again, so a lost report does no harm. */
   #reportDrained(headers: Delivery['headers']): void {
     const to = parseReplyTo(headers);
     const id = headers.get(HEADER.correlationId);
@@ -130,7 +130,7 @@ export class GroupPauses {
     ]);
     this.deps.batcher.send({ ...to, value: NOTHING, headers: replyHeaders }).catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug('who drains a group could not be answered', { error });
+      this.deps.logger.debug('failed to report to the process that is draining a group', { error });
     });
   }
 }

@@ -12,18 +12,20 @@ import { waitAtMost } from '../core/waiting.js';
 import { Blockers } from './blockers.js';
 import { FailureLog } from './failure-log.js';
 
-/** What a lane subscribes to. */
+/** Describes the subscription of a consumer. */
 export interface ConsumerSpec {
   readonly name: string;
   readonly channel: string;
-  /** Read beside it, and started first. */
+  /** Further channels whose messages start first. */
   readonly preferred?: readonly string[];
   readonly mode: SubscriptionMode;
   readonly order: DeliveryOrder;
   readonly concurrency: number;
   readonly from: 'earliest' | 'latest';
   readonly transactional?: boolean;
-  /** Whether another handler begins anew what this one has not finished when its partition goes: then it is told. */
+  /**
+   * Whether unfinished messages go to another process when their partition is revoked. Their signals are then aborted.
+   */
   readonly isRedelivered?: boolean;
   /** See `SubscriptionOptions`. */
   readonly isWork?: boolean;
@@ -31,15 +33,15 @@ export interface ConsumerSpec {
   readonly isTable?: boolean;
   /** See `SubscriptionOptions`. */
   readonly recreated?: (channel: string) => void;
-  /** Channels that must be there before it reads. */
+  /** Channels that must exist before it consumes. */
   readonly channels: readonly ChannelSpec[];
-  /** Calls whose callers may give up. */
+  /** Calls whose cancellations it needs. */
   readonly control?: readonly string[];
-  /** What else must be there: the inbox of a responder of streams. */
+  /** Runs before it subscribes, for example to open the inbox that a stream responder needs. */
   readonly prepare?: () => Promise<void> | void;
 }
 
-/** Counts of a lane since the start of the process. */
+/** A handler's counts since the process started. */
 export interface HandlerCounters {
   handled: number;
   retried: number;
@@ -48,19 +50,22 @@ export interface HandlerCounters {
 }
 
 const ABORT_SETTLES_MS = 1_000;
-/** Who asks for figures has others to read, too. */
+/** Bounds the lag lookup, so that it cannot hold up a metrics scrape. */
 const LAG_TIMEOUT_MS = 2_000;
 
 export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
   readonly channels: Channels;
 }
 
-/** A registered handler: its own subscription, concurrency, order, retry and pause button. A slow one blocks no other. */
+/**
+ * Runs one registered handler with its own subscription, concurrency and pause state, so a slow handler blocks no
+ * other.
+ */
 export class HandlerConsumer implements RegisteredHandler {
-  /** The name of its spec, unless the bus extends it to tell two subscribers of one topic apart. */
+  /** The name of its spec, unless the bus extends it to distinguish two subscribers of one topic. */
   name: string;
   readonly counters: HandlerCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
-  /** How long its handler ran, and how that ended. */
+  /** The durations and outcomes of its handler. */
   readonly outcomes: Outcomes;
   readonly failureLog: FailureLog;
   readonly blockers: Blockers;
@@ -82,7 +87,7 @@ export class HandlerConsumer implements RegisteredHandler {
     private readonly deps: ConsumerDependencies,
     readonly spec: ConsumerSpec,
     readonly deliver: (delivery: Delivery) => Promise<void>,
-    /** What has to settle beside the deliveries when the lane closes: open streams. */
+    /** Work besides deliveries that `close` waits for: open streams. */
     readonly settle: () => Promise<void> = () => Promise.resolve(),
   ) {
     let markStarted = (): void => {};
@@ -94,14 +99,15 @@ export class HandlerConsumer implements RegisteredHandler {
     const { concurrency, name, mode } = spec;
     this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
-      throw new TrunklineError('MISUSE', `${name}: concurrency is ${concurrency}; give a whole number from 1 to 10000`);
+      throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
     }
   }
 
-  /** Reads when it resolves. With a `retrier`, failed attempts are repeated until the lane is closed. */
+  /** Resolves when it is consuming. With a `retrier`, failed attempts are repeated until it is closed. */
   start(retrier?: StartRetrier): Promise<void> {
     this.#markStarted();
-    // A held group member would block its partitions. Only a lane that would otherwise miss messages subscribes, paused.
+    // A held group member would block its partitions. Only a consumer that would otherwise miss messages subscribes,
+    // paused.
     if (this.#isHeld && this.spec.mode.kind === 'group' && this.spec.from === 'earliest') {
       this.#deferredStart = () => this.start(retrier);
       return Promise.resolve();
@@ -110,7 +116,7 @@ export class HandlerConsumer implements RegisteredHandler {
     return this.#starting;
   }
 
-  /** Delivers nothing until `ready` is called. Has no effect on a lane that has started. */
+  /** Delivers nothing until `ready` is called. Has no effect on a consumer that has started. */
   hold(): void {
     if (this.#starting === undefined) this.#isHeld = true;
   }
@@ -127,7 +133,7 @@ export class HandlerConsumer implements RegisteredHandler {
     await this.#starting;
   }
 
-  /** It could not begin. */
+  /** Records a permanent failure, which health and `ready` report. */
   fail(error: Error): void {
     this.#failure ??= error;
     this.#starting ??= Promise.reject(error);
@@ -145,14 +151,14 @@ export class HandlerConsumer implements RegisteredHandler {
     if (!this.#mustPause) this.#subscription?.resume();
   }
 
-  /** Its group was paused everywhere, or is no more. Its own button stays as it is. */
+  /** Applies the pause state of its group, which is independent of its own. */
   setGroupPaused(isPaused: boolean): void {
     this.#isGroupPaused = isPaused;
     if (isPaused) this.#subscription?.pause();
     else if (!this.#mustPause) this.#subscription?.resume();
   }
 
-  /** Whether it reads, is paused, and nothing of it runs any more. */
+  /** Whether it is subscribed, paused, and has nothing running. */
   get isDrained(): boolean {
     const status = this.#subscription?.status();
     return status?.state === 'paused' && status.inFlight === 0 && this.#running.size === 0;
@@ -169,7 +175,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#closeListeners.push(listener);
   }
 
-  /** Remembers what runs, so that a drain that waits no longer can abort it. */
+  /** Tracks a running message, so that it can be aborted when a drain reaches its deadline. */
   track(message: DeliveredMessage): void {
     this.#running.add(message);
   }
@@ -189,7 +195,7 @@ export class HandlerConsumer implements RegisteredHandler {
         message.abort(new TrunklineError('CLOSED', `${this.name}: the bus is closing`));
     });
     try {
-      // What was aborted at the deadline gets a moment to say so to its caller.
+      // A stream that is aborted at the deadline gets a moment to notify its caller.
       const settled = waitAtMost(this.deps.clock, deadlineMs + ABORT_SETTLES_MS, this.settle());
       await Promise.all([this.#subscription?.close(deadlineMs), settled]);
     } finally {
@@ -204,7 +210,7 @@ export class HandlerConsumer implements RegisteredHandler {
     const failure = this.#failure?.message ?? blocked;
     const current = this.#isHeld ? 'waiting' : (status?.state ?? this.#stateBeforeSubscribing());
     const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
-    const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused everywhere' : undefined;
+    const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused in all processes' : undefined;
     const reason = failure ?? status?.reason ?? pausedBy;
     return {
       name: this.name,
@@ -237,7 +243,7 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly #onPartitionLost = (channel: string, partition: number): void => {
     for (const message of this.#running) {
       if (message.partition !== partition || message.channel !== channel) continue;
-      const detail = `${this.name}: ${channel}/${partition} has moved, and its offset ${message.offset} is handled anew there`;
+      const detail = `${this.name}: partition ${channel}/${partition} was revoked; offset ${message.offset} will be redelivered to its next owner`;
       message.abort(new TrunklineError('ABORTED', detail));
     }
   };
@@ -302,6 +308,6 @@ export class HandlerConsumer implements RegisteredHandler {
 }
 
 function withoutTransactions(name: string, engine: string): TrunklineError {
-  const detail = `${name}: the engine ${engine}, or its broker, has no transactions, which transactional: true needs`;
-  return new TrunklineError('UNSUPPORTED', `${detail}; run it on Apache Kafka, or say idempotent instead`);
+  const detail = `${name}: transactional: true needs transactions, which the ${engine} engine or its broker does not support`;
+  return new TrunklineError('UNSUPPORTED', `${detail}; use Apache Kafka, or the idempotent option instead`);
 }

@@ -6,10 +6,10 @@ import type { Interceptor } from '../core/interceptor.js';
 import type { Message } from '../core/message.js';
 
 /**
- * Lets one of several messages with the same key through; the others are acknowledged unrun. When the handler fails the
- * key is free again, so retries run. A message whose twin runs right now is tried again a little later.
+ * Runs the handler for only one of several messages with the same key, and acknowledges the others. If the handler
+ * fails, the key is released so that retries run. A message whose duplicate is currently running is postponed.
  *
- * Not promised: exactly once. A crash between the handler's work and `done` handles the message again.
+ * This is not exactly-once processing: a crash between the handler's work and `done` repeats the message.
  */
 export function idempotent(options: IdempotentOptions & { readonly store: DedupeStore }): Interceptor {
   const { store, ttlMs } = options;
@@ -38,7 +38,7 @@ export function idempotent(options: IdempotentOptions & { readonly store: Dedupe
 }
 
 const DUPLICATE_RUNNING_DELAY_MS = 500;
-/** A store that is away must not use up the attempts of what comes meanwhile. */
+/** The retry delay while the store is unavailable. An outage does not use up a message's attempts. */
 const STORE_RETRY_MS = 2_000;
 
 /** How long a lookup holds a key if the process dies before it releases it. */

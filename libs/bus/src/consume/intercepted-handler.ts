@@ -2,13 +2,13 @@ import { type Exchange, type Interceptor, type Next, compose } from '../core/int
 import { type Message, DeliveredMessage } from '../core/message.js';
 import type { HandledBy } from '../core/observer.js';
 
-/** Any handler, of single messages or of batches; what it takes is checked where it is registered. */
+/** Any handler, of single messages or batches. Its parameter types are checked where it is registered. */
 export type Handler = (payload: never, message: never) => unknown;
 
-/** A handler inside its interceptors. */
+/** A handler wrapped in its interceptors. */
 export type Handle = (payload: unknown, message: Message) => unknown;
 
-/** The handler inside its interceptors, as one function. */
+/** Wraps a handler in interceptors, the first one outermost. */
 export function withInterceptors(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
   const run = handler as Handle;
   if (interceptors.length === 0) return run;
@@ -19,7 +19,7 @@ export function withInterceptors(by: HandledBy, interceptors: readonly Intercept
   return (payload, message) => first(exchangeOf(by, payload, message));
 }
 
-/** What interceptors see. The signal is made only when somebody asks for it. */
+/** The argument of the interceptors. Its signal is created lazily. */
 function exchangeOf({ kind, channel, group }: HandledBy, payload: unknown, message: Message): Exchange {
   return {
     kind,

@@ -3,9 +3,9 @@ import type { Claim, DedupeStore } from '../core/dedupe-store.js';
 import { TrunklineError } from '../core/error.js';
 
 /**
- * A store in the memory of this process: nothing is known after a restart, nor in another process.
+ * A store in the memory of this process. It is not shared with other processes and does not survive a restart.
  *
- * Holds at most `keysMax` keys; beyond that the oldest are forgotten, which may handle a message twice.
+ * It holds at most `keysMax` keys. Past that the oldest are dropped, so a message may be handled twice.
  */
 export class MemoryDedupeStore implements DedupeStore {
   readonly #keys = new Map<string, { done: boolean; untilMs: number }>();
@@ -14,7 +14,8 @@ export class MemoryDedupeStore implements DedupeStore {
     readonly clock: Clock,
     readonly keysMax = 100_000,
   ) {
-    if (!(keysMax >= 1)) throw new TrunklineError('MISUSE', `MemoryDedupeStore: keysMax is ${keysMax}; give 1 or more`);
+    if (!(keysMax >= 1))
+      throw new TrunklineError('MISUSE', `MemoryDedupeStore: keysMax must be at least 1, got ${keysMax}`);
   }
 
   claim(key: string, ttlMs: number): Claim {

@@ -6,40 +6,42 @@ import { TrunklineError } from '../core/error.js';
 import type { RateLimit } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
 
-/** What a rate is made of. */
 export interface RateLimiterDependencies {
-  /** The handler, for people. */
+  /** The handler's name, for messages. */
   readonly handlerName: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Takes a place for a text, if one is free. */
+  /** Acquires a permit for a name, if one is available. */
   readonly acquire: (name: string) => RatePlace | Promise<RatePlace>;
 }
 
-/** A message that wants a place. */
+/** A message that needs a permit. */
 interface PermitRequest {
   readonly name: string;
-  /** It stood in the line before. */
+  /** It has been in the wait queue before. */
   readonly hasWaited: boolean;
   readonly memory: unknown;
 }
 
-/** Who was woken may have gone, or wait for something else: then the next one is woken. */
+/**
+ * A woken message may have been revoked or may be waiting for something else. After this long, the next one is woken.
+ */
 const WATCH_MS = 1_000;
-/** The places cannot be asked for now. */
+/** The result while the engine is unreachable. */
 const UNAVAILABLE: RatePlace = { isTaken: false, nextMs: 1_000 };
 
-/** Those who wait for a place, first come first served. */
+/** The messages that wait for a permit, in arrival order. */
 interface WaitQueue {
-  /** They were woken, and others were faster. */
+  /** Messages that were woken but lost the permit to another. They go first. */
   readonly retrying: Set<() => void>;
   readonly arrivals: Set<() => void>;
   timer: Timer | undefined;
 }
 
 /**
- * Lets messages pass as the places allow. A place is taken by a message that starts now, never for later: who is paused, or
- * dies, holds none. Those who find none stand in a line, of which only the first ask again.
+ * Admits messages as permits become available. A permit is acquired when a message starts and is never reserved in
+ * advance, so a paused or crashed process holds none. Messages without a permit wait in a queue, and only its head
+ * retries.
  */
 export class RateLimiter {
   readonly #queues = new Map<string, WaitQueue>();
@@ -50,13 +52,16 @@ export class RateLimiter {
   ) {
     const { count, perMs } = limit;
     if (Number.isInteger(count) && count >= 1 && count <= 100_000 && perMs >= 1 && perMs <= 86_400_000) return;
-    const given = `${dependencies.handlerName}: a rate of ${count} per ${perMs} ms`;
-    throw new TrunklineError('MISUSE', `${given}; give a whole count from 1 to 100000 and 1 to 86400000 ms`);
+    const given = `got count ${count} and perMs ${perMs}`;
+    throw new TrunklineError(
+      'MISUSE',
+      `${dependencies.handlerName}: rate.count must be an integer from 1 to 100000 and rate.perMs from 1 to 86400000, ${given}`,
+    );
   }
 
   /**
-   * Answers nothing when the message may be handled now, else what its delivery is to be rejected with; `memory` comes back
-   * with it. `hasWaited`: it was rejected so before.
+   * Returns undefined if the message may run now. Otherwise returns the error to reject its delivery with, which
+   * carries `memory`. `hasWaited` is true if the message was rejected this way before.
    */
   admit(
     message: Message,
@@ -75,7 +80,7 @@ export class RateLimiter {
   #onUnavailable(reason: unknown): RatePlace {
     const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
     this.dependencies.logger.warn(
-      `${this.dependencies.handlerName}: messages wait, its global rate cannot be asked for`,
+      `${this.dependencies.handlerName}: cannot acquire a global rate-limit permit; messages are waiting`,
       { error },
     );
     return UNAVAILABLE;
@@ -87,11 +92,11 @@ export class RateLimiter {
     const queue = this.#queues.get(name);
     if (queue === undefined) return undefined;
     if (nextMs > 0) this.#wakeIn(name, queue, nextMs);
-    else this.#wake(name, queue, 2); // Each lets two others ask: soon all that have a place run side by side.
+    else this.#wake(name, queue, 2); // Each wakes two more, so concurrency ramps up quickly.
     return undefined;
   }
 
-  /** `nextMs`: when there is a place, if that was asked. */
+  /** `nextMs` is the time until the next permit, if it is known. */
   #postpone({ name, hasWaited, memory }: PermitRequest, nextMs: number | undefined): RedeliverAfter {
     const until = (redeliver: () => void): Timer => this.#join(name, hasWaited, redeliver, nextMs);
     return new RedeliverAfter(nextMs ?? this.limit.perMs, { memory, until });
@@ -132,7 +137,7 @@ export class RateLimiter {
     for (const redeliver of woken) redeliver();
   }
 
-  /** An empty line is none: who comes next asks at once. */
+  /** Without a queue, the next message requests a permit immediately. */
   #removeIfEmpty(name: string, queue: WaitQueue): void {
     if (queue.retrying.size + queue.arrivals.size > 0 || this.#queues.get(name) !== queue) return;
     queue.timer?.cancel();

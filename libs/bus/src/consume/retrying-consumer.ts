@@ -17,25 +17,25 @@ import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 import { RateLimiter } from './rate-limiter.js';
 
-/** What the lanes of subscribers and workers have in common. */
+/** Describes a subscriber or a worker. */
 export interface ConsumerDefinition {
   readonly kind: HandlerKind;
   readonly contract: Contract;
   readonly codec: Codec<unknown, never>;
   readonly tombstones: boolean;
   readonly mode: SubscriptionMode;
-  /** `<name>.<group>`: the dead letters' channel is this and `.dead`. */
+  /** `<name>.<group>`. The dead-letter channel is this name plus `.dead`. */
   readonly group: string;
   readonly retry: RetryPolicy;
   readonly handler: Handler;
   readonly options: WorkOptions & Partial<Batched>;
-  /** What must be done before it reads. */
+  /** Runs before it starts consuming. */
   readonly prepare?: () => Promise<void> | void;
 }
 
 export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
 
-/** A lane whose messages are retried and dead-lettered. */
+/** Creates a consumer whose failed messages are retried and then dead-lettered. */
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
   const { kind, contract, codec, tombstones, mode, group, retry, options } = spec;
   const name = `${kind} ${contract.name}`;
@@ -104,16 +104,16 @@ function createRateLimiter(
 function checkTransactional(name: string, order: DeliveryOrder, { mode, options }: ConsumerDefinition): void {
   const problem =
     mode.kind !== 'group'
-      ? 'broadcast remembers nothing; leave one of the two out'
+      ? 'cannot be combined with broadcast, which commits no offsets'
       : order !== 'partition'
-        ? `a position cannot pass messages that are not handled; leave order: '${order}' out`
+        ? `needs order 'partition', because offsets are committed in sequence; omit order: '${order}'`
         : options.batch !== undefined
-          ? 'each message has a transaction of its own; leave batch out'
+          ? 'cannot be combined with batch, because each message has its own transaction'
           : undefined;
-  if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true: ${problem}`);
+  if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true ${problem}`);
 }
 
-/** A handler of single messages, and how many of them run at once. A batch is one handler that has several. */
+/** The per-message handler and its concurrency. A batch handler holds one delivery for each message in the batch. */
 function singleMessageHandler(
   deps: RetryingConsumerDependencies,
   name: string,
@@ -142,7 +142,7 @@ function dedupeInterceptors(
 ): Interceptor[] {
   if (options === undefined) return [];
   if (!(options.ttlMs >= 1))
-    throw new TrunklineError('MISUSE', `${name}: idempotent.ttlMs is ${options.ttlMs}; give 1 or more`);
+    throw new TrunklineError('MISUSE', `${name}: idempotent.ttlMs must be at least 1, got ${options.ttlMs}`);
   const store = options.store ?? new MemoryDedupeStore(deps.clock);
   return [idempotent({ ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) })];
 }

@@ -6,24 +6,27 @@ import type { LimitOptions } from './limits.js';
 import type { BusObserver } from './observer.js';
 import type { RetryPolicy } from './retry.js';
 
-/** What a bus is made of. The ports are given whole: the bus never looks for a clock or an environment of its own. */
+/** The options of a bus. All ports are passed in: the bus never reads the system clock or the environment itself. */
 export interface BusOptions {
-  /** The service's name: group of its subscribers, name of its inbox, `ce_source`. 1 to 100 of `[a-zA-Z0-9._-]`. */
+  /** The service name: its subscribers' group, its inbox's prefix and its `ce_source`. 1 to 150 of `[a-zA-Z0-9._-]`. */
   readonly service: string;
   readonly engine: Engine;
   readonly clock: Clock;
   readonly random: Random;
   /** Also used by an engine that has no `logger` of its own. Default: no logging. */
   readonly logger?: Logger;
-  /** Around every handler, the first one outermost. */
+  /** Wrap every handler, the first one outermost. */
   readonly interceptors?: readonly Interceptor[];
-  /** Around every send, the first one outermost. */
+  /** Wrap every send, the first one outermost. */
   readonly sendInterceptors?: readonly SendInterceptor[];
   readonly observer?: BusObserver;
-  /** Retry of topic handlers that do not say; a queue's own policy goes before it. Default: 5 attempts. */
+  /** The default retry policy of topic subscribers. Queues have their own. Default: 5 attempts. */
   readonly retry?: Partial<RetryPolicy>;
   readonly limits?: LimitOptions;
-  /** Where large payloads go instead of into the log. Who reads them needs the same. Missing: they are refused. */
+  /**
+   * Stores large payloads outside the log. Receivers need the same store. Default: none; oversized payloads are
+   * rejected.
+   */
   readonly claims?: ClaimCheck;
   /**
    * Validates `schema` and `dto` payloads before they are sent, including replies and stream items. An invalid payload fails

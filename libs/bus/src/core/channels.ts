@@ -2,7 +2,7 @@ import { type Contract, isCall } from './contract.js';
 import type { ChannelSpec, Engine } from './engine.js';
 import { TrunklineError } from './error.js';
 
-/** Knows which channels exist, and which contract each name stands for in this process. */
+/** Tracks which channels exist, and which contract each name stands for in this process. */
 export class Channels {
   readonly #contracts = new Map<string, Contract>();
   readonly #ready = new Set<string>();
@@ -10,7 +10,7 @@ export class Channels {
 
   constructor(readonly engine: Engine) {}
 
-  /** Throws `MISUSE` when the name stands for something else already. */
+  /** Registers a contract's name. Throws `MISUSE` if an incompatible contract already uses it. */
   claim(contract: Contract): void {
     const known = this.#contracts.get(contract.name);
     if (known === contract) return;
@@ -20,24 +20,27 @@ export class Channels {
     }
     const difference = differenceBetween(known, contract);
     if (difference === undefined) return;
-    throw new TrunklineError('MISUSE', `${contract.name}: ${difference}; use one contract value, or another name`);
+    throw new TrunklineError(
+      'MISUSE',
+      `${contract.name}: ${difference}; share one contract definition, or rename one of them`,
+    );
   }
 
   contractOf(name: string): Contract | undefined {
     return this.#contracts.get(name);
   }
 
-  /** Those that were claimed so far. */
+  /** The contracts registered so far. */
   get contracts(): readonly Contract[] {
     return [...this.#contracts.values()];
   }
 
-  /** Makes the channels of a contract when they are missing; undefined when that was done already. */
+  /** Creates the missing channels of a contract. Returns undefined if they are known to exist. */
   ready(contract: Contract): Promise<void> | undefined {
     return this.#ready.has(contract.name) ? undefined : this.create(channelsOf(contract));
   }
 
-  /** Makes channels when they are missing; those that were made once are not asked for again. */
+  /** Creates the missing channels. The engine is not called again for a channel that is known to exist. */
   async create(specs: readonly ChannelSpec[]): Promise<void> {
     const missing = specs.filter(({ channel }) => !this.#ready.has(channel) && !this.#creating.has(channel));
     if (missing.length > 0) {
@@ -57,12 +60,12 @@ export class Channels {
   }
 }
 
-/** Requests are worth nothing once their callers gave up. */
+/** A request is useless once its caller has timed out. */
 const REQUEST_RETENTION_MS = 3_600_000;
 
 /**
- * The channels of a contract, as they are made when they are missing. Those of calls are flushed by the operating system:
- * a request that a power cut took is a timeout to its caller.
+ * The channels of a contract, with the settings used to create them. Those of calls are flushed by the operating
+ * system: a request lost in a power failure is only a timeout to its caller.
  */
 export function channelsOf(contract: Contract): readonly ChannelSpec[] {
   const { name, partitions, retentionMs, kind } = contract;
@@ -88,12 +91,14 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
   return [primary, control];
 }
 
-/** Where the urgent jobs of a queue wait. */
+/** The channel of a queue's high-priority jobs. */
 export function highChannel(queue: string): string {
   return `${queue}.high`;
 }
 
-/** Where a call's responders listen for callers that gave up. Used only then: the normal path costs no message more. */
+/**
+ * The channel on which a call's responders receive cancellations. A call that completes normally never writes to it.
+ */
 export function controlChannel(call: string): string {
   return `${call}.control`;
 }
@@ -102,8 +107,8 @@ const KIND_NAMES = {
   topic: 'a topic',
   queue: 'a queue',
   call: 'a call',
-  stream: 'a call with a stream',
-  upload: 'a call with an upload',
+  stream: 'a streaming call',
+  upload: 'an upload call',
 } as const;
 
 function differenceBetween(known: Contract, other: Contract): string | undefined {

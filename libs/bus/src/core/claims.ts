@@ -4,9 +4,9 @@ import { TrunklineError } from './error.js';
 import { HEADER, headerNumber } from './headers.js';
 import { headerText } from './message.js';
 
-/** What stands in a message instead of its payload. Untrusted on the way in. */
+/** The reference that a message carries instead of its payload. Untrusted when received. */
 export interface ClaimTicket {
-  /** The payload's name in the store. */
+  /** The payload's key in the store. */
   readonly key: string;
   readonly bytes: number;
   /** SHA-256 of the payload, 64 hexadecimal digits. */
@@ -14,29 +14,31 @@ export interface ClaimTicket {
 }
 
 /**
- * Keeps payloads that are too large for a log, outside of it: `claimCheck` of @trunkline/claims is one. Both methods reject
- * with `STORE_UNAVAILABLE` when the store cannot be reached: then the same may work later.
+ * Stores payloads that are too large for a log; `claimCheck` from `trunkline/claims` creates one. Both methods reject
+ * with `STORE_UNAVAILABLE` if the store is unreachable, in which case a retry may succeed.
  */
 export interface ClaimCheck {
-  /** Payloads of more bytes go to the store. */
+  /** Payloads larger than this go to the store. */
   readonly overBytes: number;
-  /** Resolves once the store is answerable for the payload. */
+  /** Resolves once the payload is stored durably. */
   put(payload: Uint8Array): Promise<ClaimTicket>;
   /**
-   * The payload as it was given. Rejects with `PAYLOAD_LOST` when it is not there any more, or is not the same, and with
-   * `PAYLOAD_REMOVED` when that was on purpose.
+   * Returns the stored payload. Rejects with `PAYLOAD_LOST` if it is missing or damaged, and with `PAYLOAD_REMOVED` if
+   * it was removed deliberately.
    */
   get(ticket: ClaimTicket): Promise<Uint8Array>;
 }
 
-/** Puts a payload's ticket into the headers of its message. */
+/** Adds a payload's ticket to the headers of its message. */
 export function addTicket(headers: Map<string, Uint8Array>, { key, bytes, sha256 }: ClaimTicket): void {
   headers.set(HEADER.ceDataRef, utf8(key));
   headers.set(HEADER.claimBytes, utf8(String(bytes)));
   headers.set(HEADER.claimSha256, utf8(sha256));
 }
 
-/** The ticket of a message whose payload lies in a store; undefined for any other. Throws `DECODE_FAILED` for half of one. */
+/**
+ * The ticket of a message whose payload is in a store, or undefined. Throws `DECODE_FAILED` for an incomplete ticket.
+ */
 export function ticketOf(headers: MessageHeaders, channel: string): ClaimTicket | undefined {
   if (!headers.has(HEADER.claimSha256)) return undefined;
   const key = headerText(headers, HEADER.ceDataRef);
@@ -46,5 +48,5 @@ export function ticketOf(headers: MessageHeaders, channel: string): ClaimTicket 
     return { key, bytes, sha256 };
   }
   const names = `${HEADER.ceDataRef}, ${HEADER.claimBytes} and ${HEADER.claimSha256}`;
-  throw new TrunklineError('DECODE_FAILED', `${channel}: ${names} name no payload in a store`);
+  throw new TrunklineError('DECODE_FAILED', `${channel}: the claim-check headers ${names} are incomplete or malformed`);
 }

@@ -4,18 +4,18 @@ import { TrunklineError } from './error.js';
 import { typeName } from './input-types.js';
 
 /**
- * Turns values into bytes and back. `T` is what a handler gets; `In` is what a sender may give (the same, unless the
- * codec fills in defaults or converts).
+ * Converts values to bytes and back. `T` is the type that a handler receives. `In` is the type that a sender passes,
+ * which differs only if the codec applies defaults or conversions.
  *
- * `decode` must not trust its bytes. It throws `TrunklineError('INVALID_PAYLOAD', …, { details })` when the bytes were read
- * but are not valid, and anything when they cannot be read: both lead straight to the dead letters.
+ * `decode` must not trust its input. It throws `TrunklineError('INVALID_PAYLOAD', …, { details })` if the bytes parse
+ * but fail validation, and any error if they do not parse. Either way the message is dead-lettered without a retry.
  */
 export interface Codec<T, In = T> {
-  /** The media type that travels in the header `content-type`: `application/json`. */
+  /** The media type for the `content-type` header, such as `application/json`. */
   readonly contentType: string;
-  /** A property and no method, so that the compiler is strict about what may be sent. */
+  /** A property instead of a method, so that the compiler checks its parameter strictly. */
   readonly encode: (value: In) => Uint8Array;
-  /** May return a promise; then the message waits for it before its handler runs. The bytes must not be changed. */
+  /** May return a promise, which is awaited before the handler runs. Must not modify `bytes`. */
   decode(bytes: Uint8Array): T | Promise<T>;
   /**
    * Lets a call carry `undefined`, as a responder that returns nothing does. The bus then calls this instead of `encode`
@@ -24,9 +24,11 @@ export interface Codec<T, In = T> {
   readonly decodeUndefined?: (() => T | Promise<T>) | undefined;
   /** True if `decode` validates. With `validateOnSend`, the bus then decodes each payload before it sends it. */
   readonly validates?: boolean;
-  /** Which content types it reads. Missing: its own, whatever the parameters behind `;` say. */
+  /** Which content types it can decode. Default: its own, ignoring parameters after `;`. */
   accepts?(contentType: string): boolean;
-  /** What its payloads look like, for documents: a whole JSON Schema (draft 7), without references. Missing: nobody knows. */
+  /**
+   * A self-contained JSON Schema (draft 7) of its payloads, for AsyncAPI documents. Omit it if the shape is unknown.
+   */
   readonly jsonSchema?: (() => JsonSchema) | undefined;
   /** For a binary format: lets tools such as `trunkline consume --contracts` show and accept payloads as JSON. */
   readonly jsonMapping?: JsonMapping | undefined;
@@ -43,7 +45,7 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
 /**
  * JSON in UTF-8. A leading byte order mark is skipped; bytes that are not UTF-8 are a decoding error.
  *
- * The type is the sender's word: nothing is validated. Use `schema` or `dto` where the bytes come from elsewhere.
+ * The payload is not validated against `T`. Use `schema` or `dto` where the bytes come from elsewhere.
  */
 export function json<T>(): Codec<T> {
   return {
@@ -59,15 +61,15 @@ export function text(): Codec<string> {
   return { contentType: 'text/plain', encode: toText, decode: strictText, jsonSchema: () => ({ type: 'string' }) };
 }
 
-/** The bytes as they are, whatever their content type says. */
+/** Passes bytes through unchanged, whatever their content type. */
 export function bytes(): Codec<Uint8Array> {
   const identity = (value: Uint8Array): Uint8Array => value;
   return { contentType: 'application/octet-stream', encode: identity, decode: identity, accepts: () => true };
 }
 
 /**
- * JSON that is validated on the way in by a Standard Schema (zod, valibot, arktype, …). Senders give the schema's input
- * type, handlers get its output type.
+ * JSON that is validated on receipt by a Standard Schema (zod, valibot, arktype, …). Senders pass the schema's input
+ * type, and handlers receive its output type.
  *
  * Outgoing payloads are validated only if the bus has `validateOnSend`.
  */
@@ -93,18 +95,21 @@ export function schema<Schema extends StandardSchemaV1>(
   };
 }
 
-/** As the Standard JSON Schema has it, which zod and others fill; anything where there is none, or where it has no JSON form. */
+/**
+ * Uses Standard JSON Schema, which zod and others implement. Returns the empty schema if there is none, or no JSON
+ * form.
+ */
 function standardJsonSchema(standard: StandardSchemaV1): JsonSchema {
   const { jsonSchema } = standard['~standard'] as { jsonSchema?: { input(options: { target: string }): JsonSchema } };
   try {
-    const { $schema: _, ...description } = jsonSchema?.input({ target: 'draft-07' }) ?? {};
-    return description;
+    const { $schema: _, ...document } = jsonSchema?.input({ target: 'draft-07' }) ?? {};
+    return document;
   } catch {
     return {};
   }
 }
 
-/** One thing that is wrong with a payload; `path` is dotted, empty for the whole. */
+/** One validation problem of a payload. `path` is dotted, and empty for the root. */
 export interface PayloadIssue {
   readonly path: string;
   readonly message: string;
@@ -124,13 +129,13 @@ function issueOf(issue: StandardSchemaV1.Issue): PayloadIssue {
   return { path: keys.join('.'), message: issue.message };
 }
 
-/** Whether a message with `contentType` may be read by `codec`. Nothing guesses: what is not accepted is an error. */
+/** Whether `codec` may decode a message with `contentType`. The format is never guessed: a mismatch is an error. */
 export function acceptsContentType(codec: Codec<unknown, never>, contentType: string): boolean {
   if (contentType === codec.contentType) return true;
   return codec.accepts?.(contentType) ?? mediaType(contentType) === mediaType(codec.contentType);
 }
 
-/** Whether it must be awaited; also for promises of another realm. What is not awaited costs no turn. */
+/** Whether a value is a thenable, including promises of another realm. Hot paths use it to avoid needless awaits. */
 export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
 }
@@ -146,9 +151,10 @@ function toText(value: unknown): Uint8Array {
 }
 
 function toJson(value: unknown): Uint8Array {
-  const description: string | undefined = JSON.stringify(value);
-  if (description === undefined) throw new TrunklineError('ENCODE_FAILED', `JSON has no form for ${typeof value}`);
-  return utf8(description);
+  const encoded: string | undefined = JSON.stringify(value);
+  if (encoded === undefined)
+    throw new TrunklineError('ENCODE_FAILED', `a value of type ${typeof value} cannot be encoded as JSON`);
+  return utf8(encoded);
 }
 
 const strictSkippingBom = new TextDecoder('utf-8', { fatal: true });

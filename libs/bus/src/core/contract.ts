@@ -2,44 +2,44 @@ import type { Codec } from './codec.js';
 import { TrunklineError } from './error.js';
 import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './retry.js';
 
-/** How the channel of a contract is made when it is missing. Channels that exist are left as they are. */
+/** Settings used when a contract's channel is created. An existing channel is not changed. */
 export interface ChannelOptions {
-  /** Missing: the engine's default. */
+  /** Default: the engine's. */
   readonly partitions?: number;
   /**
-   * How long messages are kept. Of a queue: jobs that were done; those that wait stay for good on Redis, and for at least a
-   * week on a Kafka log. Missing: the engine's default.
+   * How long messages are kept. For a queue this applies to finished jobs; waiting jobs are kept indefinitely on Redis,
+   * and for at least a week on a Kafka log. Default: the engine's.
    */
   readonly retentionMs?: number;
 }
 
-/** Facts that happened, for whoever listens: each group of subscribers gets each message. */
+/** A stream of events. Each subscriber group receives every message. */
 export interface Topic<T, In = T> extends ChannelOptions {
   readonly kind: 'topic';
   readonly name: string;
   readonly codec: Codec<T, In>;
-  /** Whether null may be sent: the key's deletion in a compacted topic. */
+  /** Whether null may be published, to delete a key in a compacted topic. */
   readonly tombstones: boolean;
-  /** Whether the newest message of each key is kept for good. */
+  /** Whether the latest message of each key is kept indefinitely. */
   readonly compact: boolean;
 }
 
-/** Jobs: each is done by one worker. */
+/** A work queue. Each job is processed by one worker. */
 export interface Queue<T, In = T> extends ChannelOptions {
   readonly kind: 'queue';
   readonly name: string;
   readonly codec: Codec<T, In>;
   readonly retry: RetryPolicy;
-  /** Whether jobs may be sent with `priority: 'high'`: they have a channel of their own, `<name>.high`. */
+  /** Whether jobs may have `priority: 'high'`. Those jobs use a separate channel, `<name>.high`. */
   readonly priorities: boolean;
 }
 
-/** An error that responders may answer with: a {@link callError}. */
+/** An error that responders may return; see {@link callError}. */
 export interface DeclaredError {
   readonly code: string;
 }
 
-/** A question with one answer. */
+/** A request with one reply. */
 export interface Call<Request, Reply, RequestIn = Request, ReplyIn = Reply> extends ChannelOptions {
   readonly kind: 'call';
   readonly name: string;
@@ -50,23 +50,23 @@ export interface Call<Request, Reply, RequestIn = Request, ReplyIn = Reply> exte
   readonly broadcast?: boolean;
   /** @deprecated Use `broadcast`. */
   readonly everyone: boolean;
-  /** What it may fail with: for documents, nothing holds a responder to it. */
+  /** The errors it may fail with. They are documentation, and are not enforced. */
   readonly errors: readonly DeclaredError[];
 }
 
-/** A question with many answers, one after the other. */
+/** A request whose response is a stream of items. */
 export interface StreamCall<Request, Item, RequestIn = Request, ItemIn = Item> extends ChannelOptions {
   readonly kind: 'stream';
   readonly name: string;
   readonly request: Codec<Request, RequestIn>;
   readonly item: Codec<Item, ItemIn>;
-  /** The longest silence: to the first item, and from one to the next while the caller waits for it. */
+  /** The longest wait for the first item, and for each further item while the caller is waiting. */
   readonly timeoutMs: number;
-  /** As of a call. */
+  /** See {@link Call.errors}. */
   readonly errors: readonly DeclaredError[];
 }
 
-/** A question with parts that follow it, one after the other, and one answer. */
+/** A request that is followed by a stream of parts and gets one reply. */
 export interface UploadCall<
   Request,
   Part,
@@ -80,13 +80,13 @@ export interface UploadCall<
   readonly request: Codec<Request, RequestIn>;
   readonly part: Codec<Part, PartIn>;
   readonly reply: Codec<Reply, ReplyIn>;
-  /** The longest standstill: until a responder is there, from one part that it takes to the next, and to its answer. */
+  /** The longest wait without progress: for a responder, between the parts that it consumes, and for its reply. */
   readonly timeoutMs: number;
-  /** As of a call. */
+  /** See {@link Call.errors}. */
   readonly errors: readonly DeclaredError[];
 }
 
-/** Any contract; what it carries is unknown. */
+/** Any contract, with unknown payload types. */
 export type Contract =
   | Topic<unknown, never>
   | Queue<unknown, never>
@@ -94,7 +94,7 @@ export type Contract =
   | StreamCall<unknown, unknown, never, never>
   | UploadCall<unknown, unknown, unknown, never, never, never>;
 
-/** Whether somebody waits for what its handlers answer. */
+/** Whether the sender waits for a response. */
 export function isCall(contract: Contract): contract is Exclude<Contract, { readonly kind: 'topic' | 'queue' }> {
   return contract.kind !== 'topic' && contract.kind !== 'queue';
 }
@@ -105,11 +105,11 @@ export function isBroadcastCall(contract: Contract): boolean {
 }
 
 export interface TopicOptions extends ChannelOptions {
-  /** Allows null as a value: the deletion of its key. Handlers then get null too. Default false. */
+  /** Allows null as a value, which deletes its key. Handlers then receive null too. Default: false. */
   readonly tombstones?: boolean;
   /**
-   * The newest message of each key is kept for good, older ones may go: what `bus.table` reads. Overrules `retentionMs`, and
-   * counts when the channel is made. Default false.
+   * Keeps the latest message of each key indefinitely and allows older ones to be removed, as `bus.table` needs. It
+   * overrides `retentionMs`, and applies when the channel is created. Default: false.
    */
   readonly compact?: boolean;
 }
@@ -117,46 +117,51 @@ export interface TopicOptions extends ChannelOptions {
 export interface QueueOptions extends ChannelOptions {
   /** Default: 5 attempts, `exponential(200, 30_000)`. */
   readonly retry?: Partial<RetryPolicy>;
-  /** Allows `priority: 'high'`. Every service that works this queue must say the same. Default false. */
+  /** Allows `priority: 'high'`. Every service that works this queue must set it the same way. Default: false. */
   readonly priorities?: boolean;
 }
 
 export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends ChannelOptions {
   readonly request: Codec<Request, RequestIn>;
   readonly reply: Codec<Reply, ReplyIn>;
-  /** How long a caller waits when it does not say. Default 30,000. */
+  /** The timeout of a request that does not set its own. Default: 30,000. */
   readonly timeoutMs?: number;
   /** Every process with a responder replies, instead of one of them. Send the request with `bus.gather`. Default: false. */
   readonly broadcast?: boolean;
   /** @deprecated Use `broadcast`. */
   readonly everyone?: boolean;
-  /** Errors that responders may answer with, for documents: {@link callError}. */
+  /** The errors that responders may return, for documentation; see {@link callError}. */
   readonly errors?: readonly DeclaredError[];
 }
 
 export interface StreamCallOptions<Request, Item, RequestIn, ItemIn> extends ChannelOptions {
   readonly request: Codec<Request, RequestIn>;
   readonly item: Codec<Item, ItemIn>;
-  /** The longest silence between two items when the caller does not say. Default 30,000. */
+  /** The longest wait between two items, unless the request sets its own. Default: 30,000. */
   readonly timeoutMs?: number;
-  /** As of a call. */
+  /** See {@link CallOptions.errors}. */
   readonly errors?: readonly DeclaredError[];
 }
 
 export interface UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, ReplyIn> extends ChannelOptions {
-  /** What the responder knows before the first part. */
+  /** The payload that the responder receives before the first part. */
   readonly request: Codec<Request, RequestIn>;
   readonly part: Codec<Part, PartIn>;
   readonly reply: Codec<Reply, ReplyIn>;
-  /** The longest standstill when the caller does not say. Default 30,000. */
+  /** The longest wait without progress, unless the upload sets its own. Default: 30,000. */
   readonly timeoutMs?: number;
-  /** As of a call. */
+  /** See {@link CallOptions.errors}. */
   readonly errors?: readonly DeclaredError[];
 }
 
 const TIMEOUT_MS = 30_000;
 
-/** A topic by name. Throws `MISUSE` for a name that no engine could carry. */
+/**
+ * Defines a topic. Throws `MISUSE` for an invalid name.
+ *
+ * @example
+ * export const OrderPlaced = topic('orders.placed', json<{ id: string }>());
+ */
 export function topic<T, In = T>(
   name: string,
   codec: Codec<T, In>,
@@ -174,7 +179,12 @@ export function topic<T, In>(name: string, codec: Codec<T, In>, options: TopicOp
   });
 }
 
-/** A queue by name. Throws `MISUSE` for a wrong name or a retry policy without bounds. */
+/**
+ * Defines a queue. Throws `MISUSE` for an invalid name or an unbounded retry policy.
+ *
+ * @example
+ * export const SendEmail = queue('email.send', json<{ to: string }>(), { retry: { attempts: 8 } });
+ */
 export function queue<T, In = T>(name: string, codec: Codec<T, In>, options: QueueOptions = {}): Queue<T, In> {
   return Object.freeze({
     kind: 'queue',
@@ -236,44 +246,50 @@ function callWithParts<Request, Part, Reply, RequestIn = Request, PartIn = Part,
 }
 
 /**
- * A call by name; `call.stream` has many answers, `call.upload` many parts and one answer. Throws `MISUSE` for a wrong name
- * or timeout.
+ * Defines a call. `call.stream` defines one that responds with many items, and `call.upload` one that sends many parts
+ * and gets one reply. Throws `MISUSE` for an invalid name or timeout.
+ *
+ * @example
+ * export const GetPrice = call('prices.get', { request: json<{ sku: string }>(), reply: json<number>() });
  */
 export const call = Object.assign(callWithOneReply, { stream: callWithStream, upload: callWithParts });
 
-/** Characters in a name at most; room is left for `.<group>.dead` behind it. */
+/** The maximum length of a name. It leaves space for the suffix `.<group>.dead`. */
 export const NAME_LENGTH_MAX = 150;
 
-/** Checks a contract's name: 1 to 150 of `[a-zA-Z0-9._-]`, none of the bus's own endings. Returns it. */
+/** Validates and returns a contract's name: 1 to 150 of `[a-zA-Z0-9._-]`, without a suffix that the bus reserves. */
 export function contractName(kind: string, name: string): string {
   channelName(`${kind} "${name}"`, name);
   const ending = ['.inbox', '.control'].find((own) => name.endsWith(own));
   if (ending !== undefined) {
     throw new TrunklineError(
       'MISUSE',
-      `${kind} "${name}": names that end with ${ending} are the bus's own; choose another`,
+      `${kind} "${name}": names that end with ${ending} are reserved; choose another name`,
     );
   }
   return name;
 }
 
-/** Checks what becomes part of a channel's name. Returns it. */
+/** Validates and returns a string that becomes part of a channel's name. */
 export function channelName(what: string, name: string): string {
   if (name.length === 0 || name.length > NAME_LENGTH_MAX || !/^[a-zA-Z0-9._-]+$/.test(name)) {
-    throw new TrunklineError('MISUSE', `${what}: a name is 1 to ${NAME_LENGTH_MAX} of a-z A-Z 0-9 . _ -`);
+    throw new TrunklineError(
+      'MISUSE',
+      `${what}: a name must have 1 to ${NAME_LENGTH_MAX} characters from a-z A-Z 0-9 . _ -`,
+    );
   }
   if (/^\.+$/.test(name) || name.startsWith('__')) {
-    throw new TrunklineError('MISUSE', `${what}: a name is not made of dots, and does not begin with __`);
+    throw new TrunklineError('MISUSE', `${what}: a name must not consist only of dots or start with __`);
   }
   return name;
 }
 
 function channelOptions(name: string, { partitions, retentionMs }: ChannelOptions): ChannelOptions {
   if (partitions !== undefined && !(Number.isInteger(partitions) && partitions >= 1 && partitions <= 10_000)) {
-    throw new TrunklineError('MISUSE', `${name}: partitions is ${partitions}; give a whole number from 1 to 10000`);
+    throw new TrunklineError('MISUSE', `${name}: partitions must be an integer from 1 to 10000, got ${partitions}`);
   }
   if (retentionMs !== undefined && !(Number.isSafeInteger(retentionMs) && retentionMs > 0)) {
-    throw new TrunklineError('MISUSE', `${name}: retentionMs is ${retentionMs}; give a whole number of milliseconds`);
+    throw new TrunklineError('MISUSE', `${name}: retentionMs must be a positive integer, got ${retentionMs}`);
   }
   return { ...(partitions !== undefined && { partitions }), ...(retentionMs !== undefined && { retentionMs }) };
 }
@@ -282,28 +298,31 @@ function timeoutOf(name: string, timeoutMs: number = TIMEOUT_MS): number {
   return checkedTimeout(`call ${name}`, timeoutMs);
 }
 
-/** A timeout of a call: 1 ms to one day. */
+/** Validates and returns the timeout of a call: 1 ms to one day. */
 export function checkedTimeout(what: string, timeoutMs: number): number {
   if (!(timeoutMs >= 1 && timeoutMs <= 86_400_000)) {
-    throw new TrunklineError('MISUSE', `${what}: timeoutMs is ${timeoutMs}; give 1 to 86400000 (one day)`);
+    throw new TrunklineError('MISUSE', `${what}: timeoutMs must be from 1 to 86400000 (one day), got ${timeoutMs}`);
   }
   return timeoutMs;
 }
 
-/** A channel's name may have 249 characters; `.redriven` goes behind the group's. */
+/** A channel name has at most 249 characters, and `.redriven` is appended to the group's name. */
 const GROUP_LENGTH_MAX = 240;
 
-/** The full name of a group: `<name>.<group>`, room left for `.dead` and `.redriven`. Throws `MISUSE`. */
+/** The full name of a group, `<contract>.<group>`. Throws `MISUSE` if it is invalid or too long. */
 export function groupName(contract: Contract, group: string): string {
   const name = `${contract.name}.${channelName(`group "${group}" of ${contract.name}`, group)}`;
   if (name.length > GROUP_LENGTH_MAX) {
-    throw new TrunklineError('MISUSE', `${name}: a name and its group have ${GROUP_LENGTH_MAX} characters at most`);
+    throw new TrunklineError(
+      'MISUSE',
+      `${name}: a contract name and its group must not exceed ${GROUP_LENGTH_MAX} characters together`,
+    );
   }
   return name;
 }
 
-/** The group of all workers of a queue, whatever service they are in. */
+/** The group of all workers of a queue, across services. */
 export const WORKERS = 'workers';
 
-/** The group of all responders of a call, whatever service they are in. */
+/** The group of all responders of a call, across services. */
 export const RESPONDERS = 'responders';

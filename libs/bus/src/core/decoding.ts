@@ -8,18 +8,18 @@ import type { BusLimits } from './limits.js';
 import { equalsAscii } from './message.js';
 import { errorMessage } from './thrown-value.js';
 
-/** What decoding needs of a bus. */
+/** The settings that decoding depends on. */
 export interface DecoderSettings {
   readonly limits: BusLimits;
   readonly claims: ClaimCheck | undefined;
 }
 
 /**
- * A delivery's payload, out of the store when it lies there. Throws `DECODE_FAILED`, `INVALID_PAYLOAD` or `PAYLOAD_LOST`, or
- * rejects with them: none is worth another try. `STORE_UNAVAILABLE` is.
+ * Decodes a delivery's payload, fetching it from the claim store if necessary. Throws or rejects with `DECODE_FAILED`,
+ * `INVALID_PAYLOAD` or `PAYLOAD_LOST`, which are permanent, or with `STORE_UNAVAILABLE`, which is retriable.
  *
- * A content type that the codec does not accept is an error. Without one the contract's codec reads it: other clients of
- * the log need not write ours.
+ * A content type that the codec does not accept is an error. A message without one is decoded with the contract's
+ * codec, because other clients of the log need not set the header.
  */
 export function decodePayload<T>(
   codec: Codec<T, never>,
@@ -31,18 +31,21 @@ export function decodePayload<T>(
   if (problem !== undefined) throw new TrunklineError('DECODE_FAILED', `${channel}: ${problem}`);
   const contentType = otherContentType(codec, headers.get(HEADER.contentType));
   if (contentType !== undefined) {
-    const detail = `content-type is ${contentType.slice(0, 100)}, the contract says ${codec.contentType}`;
+    const detail = `content-type is ${contentType.slice(0, 100)}, but the contract expects ${codec.contentType}`;
     throw new TrunklineError('DECODE_FAILED', `${channel}: ${detail}`);
   }
   const ticket = ticketOf(headers, channel);
   if (ticket !== undefined) {
     if (settings.claims !== undefined)
       return settings.claims.get(ticket).then((stored) => decoded(codec, stored, channel));
-    const detail = 'its payload lies in a store, and this bus has none; give the bus the claims of its sender';
+    const detail = 'the payload is in a claim store, but this bus has none; set the same claims option as its sender';
     throw new TrunklineError('DECODE_FAILED', `${channel}: ${detail}`);
   }
   if (value === null)
-    throw new TrunklineError('DECODE_FAILED', `${channel}: no value, and the contract has no tombstones`);
+    throw new TrunklineError(
+      'DECODE_FAILED',
+      `${channel}: the message has no value, and the contract does not allow tombstones`,
+    );
   const isUndefined = equalsAscii(value, 'null') && headers.has(HEADER.isUndefined);
   return decoded(codec, value, channel, isUndefined);
 }
@@ -56,7 +59,7 @@ function decoded<T>(codec: Codec<T, never>, value: Uint8Array, channel: string, 
   }
 }
 
-/** The content type when the codec does not accept it. */
+/** The message's content type if the codec does not accept it; otherwise undefined. */
 function otherContentType(codec: Codec<unknown, never>, header: Uint8Array | undefined): string | undefined {
   if (header === undefined || equalsAscii(header, codec.contentType)) return undefined;
   const contentType = fromUtf8(header);

@@ -1,18 +1,18 @@
-/** What a store knows of a key. */
+/** The state of a key in a {@link DedupeStore}. */
 export type Claim = 'new' | 'running' | 'done';
 
 /**
- * Remembers which keys were handled. Memory here, Redis or a database elsewhere. Keys begin with the handler's group, so that
- * several handlers may share a store.
+ * Records which keys were handled, in memory, Redis or a database. Keys start with the handler's group, so several
+ * handlers can share a store.
  */
 export interface DedupeStore {
   /**
-   * `new`: the key is the caller's now, until `done` or `release`, at most `ttlMs`. One caller gets it. When it throws, the
-   * message comes again a little later; that counts as no attempt.
+   * Claims a key atomically. `new` means that the caller now owns it, until `done` or `release` and for at most
+   * `ttlMs`. If this throws, the message is postponed without using an attempt.
    */
   claim(key: string, ttlMs: number): Promise<Claim> | Claim;
-  /** The key was handled: remember it for `ttlMs`. */
+  /** Records that the key was handled, for `ttlMs`. */
   done(key: string, ttlMs: number): Promise<void> | void;
-  /** The handler failed: the key is anybody's again. */
+  /** Releases the key after its handler failed. */
   release(key: string): Promise<void> | void;
 }

@@ -4,7 +4,7 @@ import { TrunklineError } from './error.js';
 import { isBytes, typeName } from './input-types.js';
 import { errorMessage } from './thrown-value.js';
 
-/** Takes the place of a payload that is already encoded, so that it is not encoded twice. */
+/** Wraps a payload that is already encoded, so that it is not encoded twice. */
 export class EncodedPayload {
   constructor(readonly bytes: Uint8Array) {}
 }

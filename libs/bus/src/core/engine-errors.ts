@@ -3,13 +3,13 @@ import type { Failures } from './engine.js';
 import { TrunklineError } from './error.js';
 
 /**
- * What the bus rejects a delivery with when it names the pause before the next one. An engine waits that long, then
- * delivers the message again with `attempt` one higher; messages with other keys go on meanwhile.
+ * The rejection with which the bus requests a redelivery after a specific delay. The engine waits that long, then
+ * delivers the message again with `attempt` incremented. Messages with other keys continue meanwhile.
  *
- * Any other rejection gets the engine's own pause.
+ * Any other rejection gets the engine's own backoff.
  */
 export class RedeliverAfter extends Error {
-  /** What the next delivery of the message gets as its `memory`. */
+  /** Passed to the next delivery of the message as `memory`. */
   readonly memory: unknown;
   /** See {@link RedeliverOptions.failures}. */
   readonly failures: Failures | undefined;
@@ -20,7 +20,7 @@ export class RedeliverAfter extends Error {
     readonly delayMs: number,
     options?: RedeliverOptions,
   ) {
-    super(`again in ${delayMs} ms`, options);
+    super(`redeliver in ${delayMs} ms`, options);
     this.name = 'RedeliverAfter';
     this.memory = options?.memory;
     this.failures = options?.failures;
@@ -30,23 +30,23 @@ export class RedeliverAfter extends Error {
 
 export interface RedeliverOptions extends ErrorOptions {
   readonly memory?: unknown;
-  /** What its next delivery gets as `failures`, in another process too where the engine can. Missing: the same as this one. */
+  /** Passed to the next delivery as `failures`, in another process too if the engine can. Default: unchanged. */
   readonly failures?: Failures;
   /**
-   * Waits for something else than time: calls `again` once, and not inside this call. `delayMs` is then a guess, and
-   * `attempt` stays as it is. What it answers is cancelled when the message goes to another process.
+   * Waits for an event instead of a time. The function must call `again` once, asynchronously. `delayMs` is then only
+   * an estimate, and `attempt` is not incremented. The returned timer is cancelled if the partition is revoked.
    */
   readonly until?: (again: () => void) => Timer;
 }
 
 /**
- * What an engine rejects `publish` with when it knows which of the messages failed: those whose index is a key of
- * `failed`. It is answerable for all the others. Any other rejection stands for all of them.
+ * The error of a `publish` in which only some messages failed. `failed` maps their indexes to their errors, and all
+ * other messages are stored. Any other error applies to all messages.
  */
 export class PublishFailed extends TrunklineError {
   constructor(readonly failed: ReadonlyMap<number, TrunklineError>) {
     const first = failed.values().next().value;
-    super(first?.code ?? 'ENGINE_UNAVAILABLE', `${failed.size} messages failed, the first: ${first?.detail ?? ''}`, {
+    super(first?.code ?? 'ENGINE_UNAVAILABLE', `${failed.size} messages failed; first error: ${first?.detail ?? ''}`, {
       cause: first,
     });
     this.name = 'PublishFailed';

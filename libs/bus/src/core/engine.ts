@@ -1,35 +1,35 @@
 import type { Logger } from '@trunkline/kernel';
 
 /**
- * The port that every engine fills. An engine has two verbs, `publish` and `subscribe`; publish/subscribe, work queues
- * and request/response are built above them once, for every engine.
+ * The port that every engine implements. Its two main operations are `publish` and `subscribe`. Topics, work queues and
+ * request/response are built on top of them, once for all engines.
  *
- * Bytes in are bytes out: an engine never looks into payloads, and knows nothing of contracts, retries or dead letters.
+ * An engine never inspects payloads, and knows nothing about contracts, retry policies or dead letters.
  */
 
 /**
- * Header values are bytes. The bus writes lower case ASCII names; other names pass as they are, case kept (a name that
- * comes twice: the last one counts). Untrusted on the way in.
+ * Header values are bytes. The bus writes lower-case ASCII names; other names pass unchanged. If a name occurs twice,
+ * the last value applies. Received headers are untrusted.
  */
 export interface MessageHeaders extends ReadonlyMap<string, Uint8Array> {
-  /** Of headers that are read only when they are asked for: true when they are surely no more, nor longer together. */
+  /** For lazily parsed headers: true if their count and total size are certainly within these limits. */
   areWithin?(countMax: number, bytesMax: number): boolean;
 }
 
-/** A message on its way out. */
+/** A message to be published. */
 export interface OutgoingMessage {
-  /** The topic's name at the engine: 1 to 249 of `[a-zA-Z0-9._-]`. */
+  /** The topic's name in the engine: 1 to 249 of `[a-zA-Z0-9._-]`. */
   readonly channel: string;
-  /** Messages with one key keep their order. Missing: the engine spreads them. */
+  /** Messages with the same key keep their order. Without a key, the engine chooses the partition. */
   readonly key?: Uint8Array;
   /** null is a tombstone. */
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;
-  /** Only for inboxes: the partition that the reader of the reply asked for. Overrules the key. */
+  /** For reply inboxes only: the partition that the caller reads. It overrides the key. */
   readonly partition?: number;
-  /** Delivered from then on, ms since 1970. Only for engines that claim `nativeDelay`. */
+  /** The earliest time of delivery, in milliseconds since the epoch. Only for engines with `nativeDelay`. */
   readonly notBeforeMs?: number;
-  /** Left out when a message with this id was taken within its window. Only for engines that claim `dedupes`. */
+  /** The message is dropped if one with this id was accepted within the window. Only for engines with `dedupes`. */
   readonly dedupe?: Dedupe;
   /**
    * A copy of a message that the engine has stored before, such as a dead letter. `messageBytesMax` does not apply to it,
@@ -38,10 +38,10 @@ export interface OutgoingMessage {
   readonly isCopy?: boolean;
 }
 
-/** Tells messages that are sent twice. */
+/** Identifies duplicate sends. */
 export interface Dedupe {
   readonly id: string;
-  /** Counted from the first of them, ms. */
+  /** Measured from the first message with this id. */
   readonly windowMs: number;
 }
 
@@ -49,195 +49,208 @@ export interface Dedupe {
 export interface Delivery {
   readonly channel: string;
   readonly partition: number;
-  /** Its place in its partition; rises within a partition. */
+  /** Its offset, which increases within a partition. */
   readonly offset: number;
-  /** Rises each time a broadcast subscription finds that the partition lost data and reuses offsets. Default: 0. */
+  /**
+   * Incremented each time a broadcast subscription finds that the partition lost data and reuses offsets. Default: 0.
+   */
   readonly epoch?: number;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;
-  /** Milliseconds since 1970, when the message was written. */
+  /** When the message was written, in milliseconds since the epoch. */
   readonly timestampMs: number;
   /**
-   * 1 the first time; one more each time that it is delivered again because `deliver` rejected. The next process goes on
-   * counting where the engine keeps the progress of a partition, else it begins anew.
+   * 1 for the first delivery, incremented each time `deliver` rejects. If the engine stores a partition's progress, the
+   * next owner continues the count; otherwise it restarts at 1.
    */
   readonly attempt: number;
-  /** What the last `RedeliverAfter` said of them; kept as `attempt` is. */
+  /** The `failures` of the last `RedeliverAfter`. It is stored like `attempt`. */
   readonly failures?: Failures;
-  /** How many processes died with it, where the engine knows: a rejection is none. See `countsDeaths`. */
+  /** How many processes crashed while handling it, if the engine knows. Rejections do not count. See `countsDeaths`. */
   readonly deaths?: number;
-  /** What the last `RedeliverAfter` left for this attempt; missing at the first. It ends with the assignment. */
+  /**
+   * The `memory` of the last `RedeliverAfter`. Absent on the first delivery, and discarded when the partition is
+   * revoked.
+   */
   readonly memory?: unknown;
-  /** Of a transactional subscription: open until `deliver` settles. */
+  /** Set for a transactional subscription. It is open until `deliver` settles. */
   readonly transaction?: DeliveryTransaction;
 }
 
-/** What counts against the attempts that a message has. */
+/** The failed attempts that count against a message's retry policy. */
 export interface Failures {
   readonly count: number;
-  /** When the first of them was, ms since 1970. */
+  /** The time of the first failure, in milliseconds since the epoch. */
   readonly firstMs: number;
 }
 
-/** What is published in it is seen once the delivery is acknowledged, together with that, and never when it is rejected. */
+/**
+ * Messages published in it become visible atomically with the delivery's acknowledgement, and never if it is rejected.
+ */
 export interface DeliveryTransaction {
-  /** Resolves once the engine has them. */
+  /** Resolves once the engine has accepted the messages. */
   publish(messages: readonly OutgoingMessage[]): Promise<void>;
-  /** Takes back what was published so far. */
+  /** Discards everything published so far. */
   restart(): Promise<void>;
 }
 
-/** A channel that must exist before it is used. An engine makes what is missing and leaves the rest as it is. */
+/**
+ * A channel that must exist before it is used. An engine creates missing channels and leaves existing ones unchanged.
+ */
 export interface ChannelSpec {
   readonly channel: string;
-  /** Partitions if the channel is made now. Missing: the engine's default. */
+  /** The partition count of a new channel. Default: the engine's. */
   readonly partitions?: number;
   /**
-   * `default`: as the engine is set up. `os`: acknowledged once the operating system has it; a power cut may lose it.
-   * Requests and replies are such: a lost one is a timeout to its caller.
+   * `default` uses the engine's setting. `os` acknowledges once the operating system has the data, so a power failure
+   * may lose it. Requests and replies use `os`, because losing one is only a timeout to its caller.
    */
   readonly flush?: 'default' | 'os';
-  /** How long messages are kept if the channel is made now. Missing: the engine's default. */
+  /** The retention of a new channel. Default: the engine's. */
   readonly retentionMs?: number;
   /**
-   * Its messages are jobs: `retentionMs` counts for those that were acknowledged. One that was not stays, however old it is;
-   * on a log, which cannot tell them apart, for at least a week.
+   * Its messages are jobs, and `retentionMs` applies to acknowledged ones. Unacknowledged jobs are kept indefinitely,
+   * or for at least a week on a log that cannot distinguish the two.
    */
   readonly isWork?: boolean;
-  /** The newest message of each key is kept for ever if the channel is made now; older ones may go. Overrules `retentionMs`. */
+  /**
+   * A new channel keeps the latest message of each key indefinitely and may remove older ones. It overrides
+   * `retentionMs`.
+   */
   readonly compact?: boolean;
   /** The bus needs it for itself. If it is deleted while a subscription reads it, the engine may create it again. */
   readonly isInternal?: boolean;
 }
 
 export type SubscriptionMode =
-  | { readonly kind: 'group'; readonly group: string } // members share: each message to one of them
-  | { readonly kind: 'broadcast'; readonly partition?: number } // every subscriber, from now on; one partition or all
+  | { readonly kind: 'group'; readonly group: string } // Each message goes to one member.
+  | { readonly kind: 'broadcast'; readonly partition?: number } // Each new message goes to every subscriber.
   | HistoryMode;
 
 /**
- * What is there already: every message from `since` up to `until`, then the subscription closes itself (`ended`). In no
- * group; nothing is remembered. `from` of the subscription means nothing here. Needs the feature `replay`.
+ * Delivers the stored messages from `since` up to `until`, then closes the subscription (see `ended`). It joins no
+ * group and commits nothing, and the subscription's `from` is ignored. Needs the `replay` feature.
  */
 export interface HistoryMode {
   readonly kind: 'history';
-  /** Missing: all partitions. */
+  /** Default: all partitions. */
   readonly partition?: number;
-  /** The first message at or after it. Missing: the oldest that is kept. */
+  /** Starts with the first message at or after this point. Default: the oldest retained message. */
   readonly since?: HistoryPoint;
-  /** The first message that is not meant any more. Missing, or later than now: what was there when `subscribe` resolved. */
+  /** The exclusive end. Default, and upper bound: the end of the log when `subscribe` resolved. */
   readonly until?: HistoryPoint;
 }
 
-/** A place in a partition: a time by the messages' timestamps, ms since 1970, or an offset. */
+/** A position in a partition: a message timestamp in milliseconds since the epoch, or an offset. */
 export type HistoryPoint = { readonly timeMs: number } | { readonly offset: number };
 
 /**
- * In which order the messages of a subscription are handled. Concurrency never breaks it. Those of a partition start in the
- * order of their offsets whatever it is: `none` means that none of them waits for another to finish.
+ * The ordering guarantee of a subscription, which holds at any concurrency. In every mode, a partition's messages start
+ * in offset order; `none` means that no message waits for another to finish.
  */
 export type DeliveryOrder = 'key' | 'partition' | 'none';
 
 export interface SubscriptionOptions {
   readonly channels: readonly string[];
   readonly mode: SubscriptionMode;
-  /** `key` (the usual one): messages with one key one after the other, others side by side. */
+  /** With `key`, messages with the same key run one at a time, and different keys run concurrently. */
   readonly order: DeliveryOrder;
-  /** Deliveries under way at once, over all partitions of this subscription. 1 and up. */
+  /** Concurrent deliveries over all partitions of this subscription. At least 1. */
   readonly concurrency: number;
-  /** Those of `channels` whose messages start before others: `DispatcherOptions.preferred`. */
+  /** The `channels` whose messages start first; see `DispatcherOptions.preferred`. */
   readonly preferred?: readonly string[];
   /** Where a group without a committed offset starts. */
   readonly from: 'earliest' | 'latest';
-  /** Told when a partition goes while some of its deliveries still run: whoever has it now gets those messages again. */
+  /** Called when a partition is revoked while deliveries are running. Its next owner receives those messages again. */
   readonly lost?: (channel: string, partition: number) => void;
   /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
   readonly recreated?: (channel: string) => void;
-  /** Its messages are jobs, which may take long: a partition that moves waits longer for those that run. */
+  /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
   readonly isWork?: boolean;
-  /** Wants `Delivery.deaths`: a message that ends its process again and again is given up. For groups. */
+  /** Requests `Delivery.deaths`, the crash count by which the bus detects poison messages. For groups only. */
   readonly countsDeaths?: boolean;
-  /** Each delivery has a transaction. For groups, in the order `partition`, on engines that claim `transactions`. */
+  /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` feature. */
   readonly transactional?: boolean;
-  /** Begins as if {@link Subscription.pause} had been called: nothing starts before `resume`. */
+  /** Starts as if {@link Subscription.pause} had been called: nothing is delivered before `resume`. */
   readonly paused?: boolean;
 }
 
 /**
- * Resolving acknowledges; rejecting asks for the message again with `attempt` one higher, after the pause that a
- * `RedeliverAfter` names, and with its `memory`, or after the engine's own. Until then the message stays unfinished: in order `key` those behind it
- * with its key wait, all others go on, and it does not count against `concurrency`.
+ * Resolving acknowledges the message. Rejecting requests a redelivery with `attempt` incremented: after the delay and
+ * with the `memory` of a `RedeliverAfter`, or otherwise after the engine's own backoff. Until then the message is
+ * unfinished. In the order `key`, later messages with its key wait and all others continue. It does not count against
+ * `concurrency`.
  */
 export type Deliver = (delivery: Delivery) => Promise<void>;
 
-/** What a subscription says of itself. Red must never look green: a deaf subscription is not `running`. */
+/** The status of a subscription. One that cannot consume must never report `running`. */
 export interface SubscriptionStatus {
   readonly state: 'starting' | 'running' | 'paused' | 'failed' | 'closed';
-  /** Why it is not running, in words. */
+  /** Why it is not running. */
   readonly reason?: string;
-  /** Deliveries under way. */
+  /** Running deliveries. */
   readonly inFlight: number;
-  /** For how long one of them has kept others waiting, ms; missing or 0 when none does. */
+  /** How long a delivery has blocked others, in milliseconds. 0 or absent if none does. */
   readonly stalledMs?: number;
-  /** Partitions that this subscription reads now, as `channel/partition`. */
+  /** The partitions that this subscription currently reads, as `channel/partition`. */
   readonly assigned: readonly string[];
 }
 
-/** A running subscribe. */
+/** An active subscription. */
 export interface Subscription {
   /**
-   * Resolves when it is closed. One of mode `history` closes itself once all it was to deliver is acknowledged. Never
-   * rejects; what could not be read stands in `status` until then.
+   * Resolves when the subscription is closed. A `history` subscription closes itself once all its messages are
+   * acknowledged. Never rejects: `status` reports read failures in the meantime.
    */
   readonly ended: Promise<void>;
   status(): SubscriptionStatus;
-  /** No new deliveries start; those under way finish. */
+  /** No new deliveries start. Running ones finish. */
   pause(): void;
   resume(): void;
   /**
-   * Stops fetching, waits until what is in flight has settled (at most `deadlineMs`), acknowledges, leaves the group.
-   * What did not settle in time stays unacknowledged and is delivered again to another.
+   * Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. Deliveries that
+   * did not settle in time stay unacknowledged, and another member receives them.
    */
   close(deadlineMs: number): Promise<void>;
 }
 
-/** A rate that all processes keep together: `count` places in any stretch of `perMs`, for each group and name. */
+/** A rate limit shared by all processes: `count` permits in any window of `perMs`, for each group and name. */
 export interface GlobalRate {
   readonly group: string;
-  /** Any text; `''` when the group has one rate. */
+  /** Any string; `''` if the group has a single rate limit. */
   readonly name: string;
   readonly count: number;
   readonly perMs: number;
 }
 
-/** What became of asking for a place. */
+/** The result of requesting a rate-limit permit. */
 export interface RatePlace {
   readonly isTaken: boolean;
-  /** How long until the next one is free, ms; 0: there is one now. */
+  /** Milliseconds until the next permit is available; 0 if one is available now. */
   readonly nextMs: number;
 }
 
-/** What an engine can do. A claim is tested by the conformance suite; what is asked for and not claimed fails at start-up. */
+/** The capabilities of an engine. The conformance suite tests each one, and using a missing one fails at start-up. */
 export interface EngineFeatures {
-  /** Acknowledged messages survive the end of this process. */
+  /** Acknowledged messages survive a restart of this process. */
   readonly durable: boolean;
   readonly orderedByKey: boolean;
   /** Several processes share one engine. */
   readonly multiProcess: boolean;
-  /** A new group may read what was written before it, and so may `history`. */
+  /** A new group, and `history`, can read messages that were written earlier. */
   readonly replay: boolean;
-  /** Each partition may be subscribed alone in broadcast mode: what inboxes are made of. */
+  /** A broadcast subscription can read a single partition. Reply inboxes need this. */
   readonly partitionedBroadcast: boolean;
-  /** Delayed messages without the bus's help. */
+  /** The engine delays messages itself, without the bus's delay logs. */
   readonly nativeDelay: boolean;
-  /** Of messages with one id and key it takes the first, and answers for the others as if it had taken them. */
+  /** The engine stores only the first of several messages with the same id and key, and acknowledges the others. */
   readonly dedupes: boolean;
-  /** Transactional subscriptions. Where that depends on the brokers it is false until the engine has started. */
+  /** Transactional subscriptions. If support depends on the brokers, it is false until the engine has started. */
   readonly transactions: boolean;
-  /** Whether `members` can tell who reads in a group. */
+  /** Whether `members` is supported. */
   readonly countsMembers: boolean;
-  /** Handlers may have a rate over all processes: `takePlace`. */
+  /** Rate limits across all processes, through `takePlace`. */
   readonly globalRates: boolean;
 }
 
@@ -249,15 +262,17 @@ export interface EngineStartOptions {
   readonly willRetry?: boolean;
 }
 
-/** Thrown by engines as `TrunklineError` with `ENGINE_UNAVAILABLE` (retriable) or `ENGINE_REFUSED` (not). */
+/**
+ * A message store. Its methods throw `TrunklineError` with `ENGINE_UNAVAILABLE` (retriable) or `ENGINE_REFUSED` (not).
+ */
 export interface Engine {
   readonly name: string;
   readonly features: EngineFeatures;
-  /** Largest value of a message, bytes. */
+  /** The maximum size of a message value. */
   readonly messageBytesMax: number;
   /**
-   * A group that `members` has shown empty for so long has none, ms. Missing: as long as a group of Kafka may need to find
-   * itself again. 0: the first answer is right.
+   * How long `members` must report 0 before a group is considered empty. Default: the time that a Kafka group may need
+   * to re-form. 0 means that the first result is reliable.
    */
   readonly emptyGroupMs?: number;
   /** True if `start` may be called again after it rejected, and `close` aborts it. `connectInBackground` needs that. */
@@ -268,21 +283,21 @@ export interface Engine {
   readonly isolatesDeliveries?: boolean;
   /** Connects. Rejects when the engine cannot be reached within its connect timeout. */
   start(options?: EngineStartOptions): Promise<void>;
-  /** Makes the channels that are missing. They are usable when this resolves. */
+  /** Creates the missing channels. They are usable when this resolves. */
   ensure(channels: readonly ChannelSpec[]): Promise<void>;
   /**
-   * Resolves once the engine is answerable for all of them; rejects when it is not known to be for at least one: with
-   * `PublishFailed` when it knows which (it is answerable for the others then). Messages with one key keep the order in
-   * which they were given, over several calls too, also when these are not awaited one by one.
+   * Resolves once all messages are stored, and rejects if that is uncertain for any of them. If the engine knows which
+   * ones failed, it rejects with `PublishFailed`, and the others are stored. Messages with the same key keep their
+   * order, also across calls that are not awaited.
    */
   publish(messages: readonly OutgoingMessage[]): Promise<void>;
-  /** Resolves when the subscription reads: what is published afterwards will be delivered. */
+  /** Resolves when the subscription is consuming, so that every message published afterwards will be delivered. */
   subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription>;
-  /** Who reads a channel in a group now, in all processes. Rejects with `UNSUPPORTED` without `countsMembers`. */
+  /** The current number of members of a group, in all processes. Rejects with `UNSUPPORTED` without `countsMembers`. */
   members(channel: string, group: string): Promise<number>;
   /**
-   * Messages of a channel that a group has not acknowledged, or has not told the engine of yet. Asks the engine: for who
-   * looks now and then. Offsets without a message (of transactions) may count.
+   * The number of messages in a channel that a group has not committed. It queries the server, so call it only
+   * periodically. Offsets without a message, such as transaction markers, may be counted.
    */
   lag(channel: string, group: string): Promise<number>;
   /**
@@ -290,10 +305,14 @@ export interface Engine {
    * method and no `nativeDelay` gets a delay log for each queue instead of a shared one.
    */
   partitionCount?(channel: string): Promise<number>;
-  /** Takes a place of a rate if one is free. Only of engines that claim `globalRates`. */
+  /** Acquires a rate-limit permit if one is available. Only for engines with `globalRates`. */
   takePlace?(rate: GlobalRate): Promise<RatePlace>;
-  /** Its own client, for `bus.native`. Throws `CLOSED` before `start` and after `close`. Missing: it stands on none. */
+  /**
+   * The underlying client, for `bus.native`. Throws `CLOSED` before `start` and after `close`. Absent if there is none.
+   */
   native?(): object;
-  /** Sends what waits and lets what is in flight finish; closes every subscription. */
+  /** Called when the bus starts to close, so that the engine can log what the shutdown is waiting for. */
+  shutdownStarted?(): void;
+  /** Flushes pending sends, waits for those in flight, and closes every subscription. */
   close(): Promise<void>;
 }

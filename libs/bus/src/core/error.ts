@@ -1,63 +1,65 @@
 import { errorMessage } from './thrown-value.js';
 
-/** Every code that a {@link TrunklineError} may carry, and whether the same thing may work when it is tried again. */
+/** Every code that a {@link TrunklineError} can have, and whether a retry of the same operation may succeed. */
 export const ERROR_CODES = {
-  /** Nobody answers a call: no responder is running. */
+  /** The call has no running responder. */
   NO_RESPONDER: { retriable: true },
-  /** A deadline passed before the answer came, or before the handler was through. */
+  /** A deadline passed before the reply arrived or the handler finished. */
   TIMED_OUT: { retriable: true },
   /** The caller's signal was aborted. */
   ABORTED: { retriable: false },
   /** A handler threw. */
   HANDLER_FAILED: { retriable: false },
-  /** A handler said no: {@link Reject}. */
+  /** A handler threw {@link Reject}. */
   REJECTED: { retriable: false },
-  /** The other end of a call said that it failed: see {@link RemoteError}. */
+  /** The other side of a call failed; see {@link RemoteError}. */
   REMOTE: { retriable: false },
-  /** Bytes that are not what the content type or the codec says. */
+  /** The bytes do not match the content type or cannot be parsed by the codec. */
   DECODE_FAILED: { retriable: false },
-  /** A payload that was read, but does not satisfy its schema. `details` holds what is wrong. */
+  /** The payload was parsed but does not satisfy its schema. `details` lists the problems. */
   INVALID_PAYLOAD: { retriable: false },
-  /** A value that its codec cannot turn into bytes. */
+  /** The codec cannot encode the value. */
   ENCODE_FAILED: { retriable: false },
-  /** A value of more bytes than a message may have. */
+  /** The value, key or headers exceed a size limit. */
   MESSAGE_TOO_LARGE: { retriable: false },
-  /** The payload lies outside of its message, and is not there any more, or is damaged. */
+  /** The payload in the claim store is missing or damaged. */
   PAYLOAD_LOST: { retriable: false },
-  /** The payload lay outside of its message, and was taken away on purpose: whoever wanted it is through with it. */
+  /** The payload was deliberately removed from the claim store after it was used. */
   PAYLOAD_REMOVED: { retriable: false },
-  /** The store of large payloads cannot be reached, or did not answer in time. */
+  /** The claim store or deduplication store is unreachable or timed out. */
   STORE_UNAVAILABLE: { retriable: true },
-  /** A limit of this process is reached: pending requests, open streams, waiting sends. */
+  /** A limit of this process was reached: pending requests, open streams or pending sends. */
   OVERLOADED: { retriable: true },
-  /** A stream lost a frame, or its responder. */
+  /** A stream lost a frame or its responder. */
   STREAM_BROKEN: { retriable: true },
-  /** The engine cannot be reached, or did not answer in time. */
+  /** The engine is unreachable or timed out. */
   ENGINE_UNAVAILABLE: { retriable: true },
-  /** The engine answered, and said no for good. */
+  /** The engine rejected the operation permanently. */
   ENGINE_REFUSED: { retriable: false },
-  /** The engine lacks what a handler or a call asks for. */
+  /** The engine lacks a feature that a handler or send needs. */
   UNSUPPORTED: { retriable: false },
-  /** A wrong name, option or registration: a mistake in the program. */
+  /** A programming error: an invalid name, option or registration. */
   MISUSE: { retriable: false },
-  /** The bus is closed, or not started. */
+  /** The bus is closed or has not started. */
   CLOSED: { retriable: false },
 } as const satisfies Record<string, { retriable: boolean }>;
 
-/** A code out of the closed table {@link ERROR_CODES}. */
+/** One of the codes in {@link ERROR_CODES}. */
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** What an error may carry beside its text. */
+/** Optional data of a {@link TrunklineError}. */
 export interface TrunklineErrorOptions {
   readonly cause?: unknown;
-  /** Facts for programs: what is wrong with which field. Must survive JSON; travels to the caller of a request. */
+  /**
+   * Machine-readable details, such as the invalid fields. Must be serializable as JSON: it is sent to a request's
+   * caller.
+   */
   readonly details?: unknown;
 }
 
 /**
- * Something that went wrong and is not a defect of the library: `[CODE] what happened; what to do`.
- *
- * The text never holds payload bytes.
+ * An expected failure, as opposed to a bug in the library. Its message has the form `[CODE] what happened; what to do`,
+ * and never contains payload bytes.
  */
 export class TrunklineError extends Error {
   readonly details: unknown;
@@ -72,29 +74,31 @@ export class TrunklineError extends Error {
     this.details = options?.details;
   }
 
-  /** Whether the same thing may work when it is tried again. */
+  /** Whether a retry of the same operation may succeed. */
   get retriable(): boolean {
     return ERROR_CODES[this.code].retriable;
   }
 
-  /** `reason` itself when it is one already, else a new error with `code` that keeps it as `cause`. */
+  /** Returns `reason` if it is a `TrunklineError`. Otherwise wraps it as the `cause` of a new error with `code`. */
   static from(reason: unknown, code: ErrorCode = 'HANDLER_FAILED'): TrunklineError {
     if (reason instanceof TrunklineError) return reason;
     return new TrunklineError(code, errorMessage(reason), { cause: reason });
   }
 }
 
-/** What an error looked like at the other end of a call. */
+/** An error as reported by the other side of a call. */
 export interface RemoteFailure {
-  /** Code of a `TrunklineError`, of a {@link CallFailed}, or of any error with a text as `code`; else `HANDLER_FAILED`. */
+  /**
+   * The code of a `TrunklineError`, a {@link CallFailed} or any error with a string `code`; otherwise `HANDLER_FAILED`.
+   */
   readonly code: string;
   readonly text: string;
   readonly details?: unknown;
 }
 
 /**
- * The answer to a request was an error; or, to the handler of an upload, its caller's parts ended with one. Untrusted:
- * `remote` is what the other side wrote, within the limits of headers.
+ * The responder returned an error or, in an upload handler, the caller's source failed. `remote` is untrusted: it holds
+ * whatever the other side wrote, within the header limits.
  */
 export class RemoteError extends TrunklineError {
   constructor(
@@ -102,17 +106,19 @@ export class RemoteError extends TrunklineError {
     readonly remote: RemoteFailure,
     did: 'answered' | 'failed with' = 'answered',
   ) {
-    super('REMOTE', `${channel} ${did} ${remote.code}: ${remote.text}`, { details: remote.details });
+    super('REMOTE', `${channel} ${did === 'answered' ? 'responded with' : did} ${remote.code}: ${remote.text}`, {
+      details: remote.details,
+    });
     this.name = 'RemoteError';
   }
 
-  /** The code over there. */
+  /** The error code on the other side. */
   get remoteCode(): string {
     return this.remote.code;
   }
 }
 
-/** Thrown by a responder that wants its caller to read a code of its own. `details` must survive JSON. */
+/** Thrown by a responder to give its caller an application-defined code. `details` must be serializable as JSON. */
 export class CallFailed extends Error {
   constructor(
     readonly code: string,
@@ -124,7 +130,7 @@ export class CallFailed extends Error {
   }
 }
 
-/** Thrown by a handler: this message is for the dead letters, now, without another attempt. */
+/** Thrown by a handler to dead-letter its message immediately, without a retry. */
 export class Reject extends Error {
   constructor(
     readonly reason: string,
@@ -136,49 +142,57 @@ export class Reject extends Error {
 }
 
 /**
- * Thrown by a handler: again in `delayMs` or a little later. It does not count as an attempt of the retry policy. Bounded
- * all the same: a message that was delivered 1,000 times goes to the dead letters.
+ * Thrown by a handler to have its message redelivered after at least `delayMs`. It does not count as an attempt of the
+ * retry policy, but a message that has been delivered 1,000 times is dead-lettered.
+ *
+ * A `cause` with the code `STORE_UNAVAILABLE` marks an outage. That bound then does not apply, and health is `down`.
  */
 export class RetryLater extends Error {
   constructor(
     readonly delayMs: number,
-    reason = `again in ${delayMs} ms`,
+    reason = `retry in ${delayMs} ms`,
     options?: ErrorOptions,
   ) {
     super(reason, options);
     this.name = 'RetryLater';
     if (!Number.isFinite(delayMs) || delayMs < 0) {
-      throw new TrunklineError('MISUSE', `new RetryLater(${delayMs}): give milliseconds from 0 up`);
+      throw new TrunklineError(
+        'MISUSE',
+        `RetryLater delay must be a non-negative number of milliseconds, got ${delayMs}`,
+      );
     }
   }
 }
 
-/** The error of an option that the engine cannot honour. */
+/** The error for an option that needs a feature which the engine lacks. */
 export function unsupportedFeature(
   engine: { readonly name: string },
   name: string,
   option: string,
   feature: string,
 ): TrunklineError {
-  const detail = `${name}: the engine ${engine.name} lacks ${feature}, which ${option} needs; choose another engine or leave it out`;
+  const detail = `${name}: ${option} needs the ${feature} feature, which the ${engine.name} engine lacks; use another engine or omit it`;
   return new TrunklineError('UNSUPPORTED', detail);
 }
 
-/** The error of a caller who gave up. */
+/** The error for a request whose signal was aborted. */
 export function abortedError(name: string, signal: AbortSignal | undefined): TrunklineError {
-  return new TrunklineError('ABORTED', `${name}: the caller gave up`, { cause: signal?.reason });
+  return new TrunklineError('ABORTED', `${name}: the caller cancelled the request`, { cause: signal?.reason });
 }
 
 /**
- * Lets go of the stack frames of an error. Until `stack` is first read, V8 keeps the functions on the stack alive, and
+ * Releases the stack frames of an error. Until `stack` is first read, V8 keeps the functions on the stack alive, and
  * with them every payload in their closures, for as long as the caller holds the error.
  */
 export function releaseStackFrames(reason: unknown): void {
   if (reason instanceof TrunklineError) void reason.stack;
 }
 
-/** The error of a value that is too large: names the limit and its setting. */
+/** The error for an oversized value. It names the limit and its setting. */
 export function tooLarge(channel: string, bytes: number, limit: number): TrunklineError {
-  const detail = `${channel}: ${bytes} bytes, over the limit of ${limit} bytes; raise limits.maxMessageBytes and the engine's own`;
-  return new TrunklineError('MESSAGE_TOO_LARGE', `${detail}, or give the bus claims (@trunkline/claims)`);
+  const detail = `${channel}: ${bytes} bytes, over the limit of ${limit} bytes; raise limits.maxMessageBytes and the engine's limit`;
+  return new TrunklineError(
+    'MESSAGE_TOO_LARGE',
+    `${detail}, or set the claims option to store large payloads elsewhere`,
+  );
 }

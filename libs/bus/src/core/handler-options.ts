@@ -5,92 +5,95 @@ import type { Interceptor } from './interceptor.js';
 import type { Message, UploadMessage } from './message.js';
 import type { RetryPolicy } from './retry.js';
 
-/** Handles one of several messages with the same key, as long as the store remembers it. */
+/** Handles only one of several messages with the same key, for as long as the store remembers that key. */
 export interface IdempotentOptions {
-  /** Default: the header `tl-dedupe-id`, else `ce_source` and `ce_id`. A message without a key is handled. */
+  /** Default: the `tl-dedupe-id` header, or else `ce_source` and `ce_id`. A message without a key is always handled. */
   readonly key?: (message: Message, payload: unknown) => string | undefined;
   /** How long a handled key is remembered. */
   readonly ttlMs: number;
-  /** Missing: memory of this process, one for each handler. */
+  /** Default: an in-memory store for each handler. */
   readonly store?: DedupeStore;
 }
 
-/** How messages are gathered for a handler. */
+/** How messages are collected into batches. */
 export interface BatchOptions {
-  /** Messages at most: 1 to 1,000. */
+  /** The maximum number of messages in a batch: 1 to 1,000. */
   readonly size: number;
-  /** How long the first one may wait for others. Default 50. */
+  /** How long the first message waits for others. Default: 50. */
   readonly waitMs?: number;
 }
 
-/** How often a handler may run. */
+/** Limits how often a handler runs. */
 export interface RateLimit {
-  /** Messages at most in any stretch of `perMs`: 1 to 100,000. */
+  /** The maximum number of messages in any window of `perMs`: 1 to 100,000. */
   readonly count: number;
-  /** Up to a day. */
+  /** The length of the window, up to one day. */
   readonly perMs: number;
-  /** A limit for each of these texts apart, instead of one for all: `({ key }) => key ?? ''`. */
+  /**
+   * Applies the limit separately to each returned string, such as `({ key }) => key ?? ''`. Default: one limit for all.
+   */
   readonly by?: (message: Message) => string;
   /**
-   * One limit for all processes that have the handler, on engines that claim `globalRates`; others refuse the handler with
-   * `UNSUPPORTED`. While the engine is away its messages wait. Missing: each process has a limit of its own.
+   * Shares the limit among all processes. Engines without `globalRates` reject the handler with `UNSUPPORTED`. Messages
+   * wait while the engine is unreachable. Default: false; each process has its own limit.
    */
   readonly global?: boolean;
 }
 
-/** What every handler may say. */
+/** Options that every handler accepts. */
 export interface HandlerOptions {
-  /** Handlers of this lane that run at once. Default: `limits.concurrency`. */
+  /** How many messages this handler processes concurrently. Default: `limits.concurrency`. */
   readonly concurrency?: number;
-  /** Around this handler, inside those of the bus. */
+  /** Wrap this handler, inside the interceptors of the bus. */
   readonly interceptors?: readonly Interceptor[];
 }
 
 interface ConsumingOptions extends HandlerOptions {
-  /** Default `key`. */
+  /** Which messages run one at a time. Default: `key`. */
   readonly order?: DeliveryOrder;
   readonly retry?: Partial<RetryPolicy>;
-  /** Messages over it wait; that counts as no attempt. */
+  /** Messages over the limit wait, without using an attempt. */
   readonly rate?: RateLimit;
   readonly idempotent?: IdempotentOptions;
   /**
-   * What the handler sends with `cause: message` is seen if, and only if, the message counts as handled; the order is then
-   * that of the partition. Needs brokers with transactions, and readers that wait for them (`read_committed`), as ours do.
+   * Messages that the handler sends with `cause: message` become visible if and only if that message is acknowledged.
+   * The order is then `partition`. It needs brokers with transactions, and consumers that use `read_committed`, as the
+   * bus does.
    */
   readonly transactional?: boolean;
-  /** Where a group begins that never read this channel. Default `earliest`: nothing is lost. */
+  /** Where a group without a committed offset starts. Default: `earliest`, so that no message is missed. */
   readonly from?: 'earliest' | 'latest';
 }
 
 export interface SubscribeOptions extends ConsumingOptions {
-  /** A group beside the service's own: a second handler of one topic in one service needs it. */
+  /** Subscribes in a separate group. A second handler for the same topic in one service needs this. */
   readonly group?: string;
-  /** Every process gets each message, from now on; nothing is remembered of what was read. */
+  /** Every process receives each new message. No offsets are committed. */
   readonly broadcast?: boolean;
 }
 
 export type WorkOptions = ConsumingOptions;
 /**
- * A handler of batches. In the order `key` a batch holds one message of a key at most, in `partition` one of a partition:
- * with `none` they are full. `concurrency` counts batches.
+ * Turns a handler into a batch handler. In the order `key` a batch holds at most one message per key, and in
+ * `partition` one per partition; use `none` for full batches. `concurrency` counts batches.
  */
 export interface Batched {
   readonly batch: BatchOptions;
 }
-/** What the handler of a schedule may say. */
+/** The options of a schedule's handler. */
 export type ScheduleOptions = Pick<ConsumingOptions, 'retry' | 'interceptors'>;
 export type RespondOptions = HandlerOptions;
 
-/** A handler that was registered. */
+/** Controls a registered handler. */
 export interface RegisteredHandler {
-  /** `subscribe orders.placed`, for log lines and health. */
+  /** The name in logs and health, such as `subscribe orders.placed`. */
   readonly name: string;
-  /** No new deliveries start; those under way finish. Stays so until `resume`, also when the bus starts later. */
+  /** No new deliveries start, and running ones finish. It lasts until `resume`, even if it is called before `start`. */
   pause(): void;
   resume(): void;
-  /** Stops fetching, waits at most `deadlineMs` for what runs, acknowledges, leaves. */
+  /** Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. */
   close(deadlineMs: number): Promise<void>;
-  /** Resolves when it reads: with `start` of the bus, or soon after when it was registered later. Rejects with why not. */
+  /** Resolves when the handler is consuming. Rejects with the reason if it cannot start. */
   ready(): Promise<void>;
   health(): HandlerHealth;
 }
@@ -99,7 +102,7 @@ export type SubscribeHandler<T> = (payload: T, message: Message) => Promise<void
 export type WorkHandler<T> = (payload: T, message: Message) => Promise<void> | void;
 /** One run of a schedule. */
 export interface ScheduledRun {
-  /** When it was due, ms since 1970; after a stand-still that is some time ago. */
+  /** When the run was due, in milliseconds since the epoch. After downtime this is in the past. */
   readonly atMs: number;
 }
 export type ScheduleHandler = (run: ScheduledRun, message: Message) => Promise<void> | void;

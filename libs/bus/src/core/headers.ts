@@ -6,7 +6,7 @@ import type { BusLimits } from './limits.js';
 
 /**
  * The headers that the bus writes: CloudEvents in Kafka's binary binding (`ce_`), W3C trace context, and `tl-` for the
- * rest. Numbers are decimal text, times milliseconds since 1970.
+ * rest. Numbers are decimal strings, and times are milliseconds since the epoch.
  */
 export const HEADER = {
   contentType: 'content-type',
@@ -15,7 +15,7 @@ export const HEADER = {
   ceType: 'ce_type',
   ceSource: 'ce_source',
   ceTime: 'ce_time',
-  /** Where the payload lies when it is not in the message (CloudEvents' extension `dataref`). */
+  /** The payload's key in the claim store (the CloudEvents extension `dataref`). */
   ceDataRef: 'ce_dataref',
   claimBytes: 'tl-claim-bytes',
   claimSha256: 'tl-claim-sha256',
@@ -26,28 +26,30 @@ export const HEADER = {
   isUndefined: 'tl-undefined',
   dedupeId: 'tl-dedupe-id',
   expiresAt: 'tl-expires-at',
-  /** A delayed message: when it is due, where it goes then, when it leaves its rung, how late it may be. */
+  /** For a delayed message: its due time, its destination, when it leaves its tier, and how late it may be. */
   notBefore: 'tl-not-before',
   delayFor: 'tl-delay-for',
   delayReady: 'tl-delay-ready',
   delaySlack: 'tl-delay-slack',
   /** Which request a frame belongs to. */
   correlationId: 'tl-correlation-id',
-  /** Where frames go: `channel:partition` of an inbox. */
+  /** The reply address: `channel:partition` of an inbox. */
   replyTo: 'tl-reply-to',
-  /** A request is dropped unrun after it. */
+  /** A request that has not started by this time is dropped. */
   deadline: 'tl-deadline',
-  /** What an inbox or control message is: missing for a plain reply, else `error item end alive credit cancel`. */
+  /**
+   * The type of an inbox or control message: `error`, `item`, `end`, `alive`, `credit` or `cancel`. Absent for a reply.
+   */
   frame: 'tl-frame',
-  /** A frame's number in its stream, from 0. */
+  /** A frame's sequence number in its stream, starting at 0. */
   sequence: 'tl-sequence',
-  /** The responder's name for a stream: two responders of one request are told apart by it. */
+  /** The responder's id for a stream. It distinguishes two responders that received the same request. */
   streamId: 'tl-stream-id',
-  /** Items that may have been sent so far, counted from the start of the stream. */
+  /** The total number of items that the sender may have sent since the stream started. */
   credit: 'tl-credit',
-  /** The longest silence of a stream. */
+  /** The idle timeout of a stream. */
   silenceMs: 'tl-silence-ms',
-  /** How often the responder of a stream says that it lives while it has nothing to send. */
+  /** The heartbeat interval of a stream's responder. */
   aliveMs: 'tl-alive-ms',
   errorCode: 'tl-error-code',
   errorText: 'tl-error-text',
@@ -64,9 +66,9 @@ export const HEADER = {
   originOffset: 'tl-origin-offset',
   originTimestamp: 'tl-origin-timestamp',
   originGroup: 'tl-origin-group',
-  /** A message that went back for one group: others leave it out. */
+  /** The group that a redriven message is for. Other groups skip it. */
   forGroup: 'tl-for-group',
-  /** How often it came back from the dead letters. */
+  /** How many times the message was redriven. */
   redrives: 'tl-redrives',
 } as const;
 
@@ -88,10 +90,16 @@ export function addUserHeaders(
   if (typeName(given) !== 'Object') throw wrongType('headers', 'a plain object', given);
   for (const [name, value] of Object.entries(given)) {
     if (!/^[A-Za-z0-9_.-]{1,128}$/.test(name)) {
-      throw new TrunklineError('MISUSE', `header "${name.slice(0, 128)}": a name is 1 to 128 of A-Z a-z 0-9 _ . -`);
+      throw new TrunklineError(
+        'MISUSE',
+        `header "${name.slice(0, 128)}": a name must have 1 to 128 characters from A-Z a-z 0-9 _ . -`,
+      );
     }
     if (/^(tl-|ce_|content-type$)/i.test(name)) {
-      throw new TrunklineError('MISUSE', `header "${name}": names that begin with tl- or ce_ are the bus's own`);
+      throw new TrunklineError(
+        'MISUSE',
+        `header "${name}": content-type and names that start with tl- or ce_ are reserved`,
+      );
     }
     if (typeof value === 'string') to.set(name, utf8(value));
     else if (isBytes(value)) to.set(name, value);
@@ -103,11 +111,11 @@ export function addUserHeaders(
 const REDRIVE_HEADERS = [HEADER.forGroup, HEADER.redrives];
 const REDRIVE_HEADER_BYTES_MAX = 256;
 
-/** What is wrong with the headers of a message that came in, in words; undefined when they are within the limits. */
+/** Describes how the headers of a received message exceed the limits. Undefined if they do not. */
 export function headerProblem(headers: MessageHeaders, limits: BusLimits): string | undefined {
   if (headers.areWithin?.(limits.maxHeaders, limits.maxHeaderBytes) === true) return undefined;
   let total = 0;
-  headers.forEach((value, name) => (total += name.length + value.byteLength)); // Makes no pairs, for each message.
+  headers.forEach((value, name) => (total += name.length + value.byteLength)); // forEach allocates no entries.
   let count = headers.size;
   if (count <= limits.maxHeaders && total <= limits.maxHeaderBytes) return undefined;
   for (const name of REDRIVE_HEADERS) {
@@ -124,7 +132,7 @@ export function headerProblem(headers: MessageHeaders, limits: BusLimits): strin
 const DIGITS_MAX = 16;
 const DIGIT_ZERO = 0x30;
 
-/** A header that holds a whole number from 0 up, undefined when it is missing or something else. */
+/** Parses a header that holds a non-negative integer. Undefined if it is absent or malformed. */
 export function headerNumber(headers: MessageHeaders, name: string): number | undefined {
   const bytes = headers.get(name);
   if (bytes === undefined || bytes.byteLength === 0 || bytes.byteLength > DIGITS_MAX) return undefined;
@@ -137,7 +145,7 @@ export function headerNumber(headers: MessageHeaders, name: string): number | un
   return Number.isSafeInteger(value) ? value : undefined;
 }
 
-/** Where a frame goes. */
+/** The inbox partition that a frame is sent to. */
 export interface ReplyAddress {
   readonly channel: string;
   readonly partition: number;
@@ -149,7 +157,8 @@ export function replyTo({ channel, partition }: ReplyAddress): Uint8Array {
 }
 
 /**
- * Reads a reply address. Untrusted: only inboxes are accepted, so that nobody makes a responder write elsewhere.
+ * Parses a reply address. It is untrusted, so only inboxes are accepted: a caller cannot make a responder write
+ * elsewhere.
  */
 export function parseReplyTo(headers: MessageHeaders): ReplyAddress | undefined {
   const bytes = headers.get(HEADER.replyTo);
@@ -169,10 +178,10 @@ export function parseReplyTo(headers: MessageHeaders): ReplyAddress | undefined 
 const ADDRESS_BYTES_MAX = 254;
 const KNOWN_ADDRESSES_MAX = 256;
 
-/** The addresses that asked last, one a place: a caller asks again. */
+/** A direct-mapped cache of parsed addresses, since the same callers send many requests. */
 const knownAddresses: { readonly bytes: Uint8Array; readonly address: ReplyAddress }[] = [];
 
-/** Text of at most `lengthMax` characters, as a header's value. */
+/** Encodes a string as a header value, truncated to `lengthMax` characters. */
 export function boundedText(text: string, lengthMax: number): Uint8Array {
   return utf8(text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text);
 }

@@ -1,38 +1,38 @@
-/** What a handler's lane says of itself. */
+/** The health of one handler. */
 export interface HandlerHealth {
   readonly name: string;
   readonly channel: string;
-  /** Missing for broadcast. */
+  /** Absent for a broadcast handler. */
   readonly group?: string;
-  /** `waiting`: the bus has not started. */
+  /** `waiting` means that the bus has not started it yet. */
   readonly state: 'waiting' | 'starting' | 'running' | 'paused' | 'failed' | 'closed';
   /** Why it is not running. */
   readonly reason?: string;
   readonly inFlight: number;
-  /** For how long a handler that is not through has kept messages waiting, ms: behind it, or for its place. 0: none does. */
+  /** How long an unfinished message has blocked others, by its key or by using up `concurrency`. 0 if none does. */
   readonly stalledMs: number;
-  /** Partitions it reads now, as `channel/partition`. */
+  /** The partitions that it currently reads, as `channel/partition`. */
   readonly assigned: readonly string[];
-  /** Since the start of this process. */
+  /** This count and the following ones start with the process. */
   readonly handled: number;
   readonly retried: number;
   readonly deadLettered: number;
-  /** Dropped unrun: its deadline had passed, or its caller had given up. */
+  /** Messages that were dropped without running, because they had expired or were cancelled. */
   readonly expired: number;
 }
 
-/** Whether the bus does what it is for. */
+/** The health of a bus. */
 export interface BusHealth {
-  /** `up`: started, and every lane and the inbox run or are paused on purpose. Red never looks green. */
+  /** `up` only if the bus has started, and every handler and the inbox are consuming or deliberately paused. */
   readonly status: 'up' | 'down';
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
   readonly lanes: readonly HandlerHealth[];
-  /** The inbox of this process; missing when nothing was asked for yet. */
+  /** The reply inbox of this process. Absent until it is first needed. */
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
-  /** Why a background start has not finished, or what is wrong with the bus's internal channels (pauses, cancellations). */
+  /** Why a background start has not finished, or why an internal channel or an outbox relay is stalled. */
   readonly reason?: string;
   readonly pendingRequests: number;
   readonly openStreams: number;
-  /** Replies whose caller had given up already. */
+  /** Replies that arrived after their request had ended. */
   readonly lateReplies: number;
 }

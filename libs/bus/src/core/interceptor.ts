@@ -3,7 +3,7 @@ import { TrunklineError } from './error.js';
 import type { Message } from './message.js';
 import type { SendOptions } from './send-options.js';
 
-/** Which kind of handler. */
+/** The kind of a handler. */
 export type HandlerKind = 'subscribe' | 'work' | 'respond' | 'respondStream' | 'respondUpload';
 
 /** A decoded and validated message on its way to its handler. */
@@ -11,46 +11,48 @@ export interface Exchange {
   readonly kind: HandlerKind;
   /** The contract's name. */
   readonly channel: string;
-  /** The full name of the handler's group; missing for broadcast. */
+  /** The full name of the handler's group. Absent for a broadcast handler. */
   readonly group?: string | undefined;
   readonly payload: unknown;
   readonly message: Message;
   readonly signal: AbortSignal;
 }
 
-/** What comes next: another interceptor, at last the handler. A stream's handler resolves with its items. */
+/** Calls the next interceptor, or finally the handler. The handler of a stream resolves with its iterable. */
 export type Next = (exchange: Exchange) => Promise<unknown>;
 
-/** Wraps what comes next. It sees decoded payloads only; what cannot be decoded never comes here. */
+/** Wraps a handler. It sees only decoded payloads: a message that cannot be decoded never reaches it. */
 export type Interceptor = (next: Next) => Next;
 
-/** The interceptors around `innermost`, the first one outermost. */
+/** Wraps `innermost` in the interceptors, the first one outermost. */
 export function compose<On>(interceptors: readonly ((next: On) => On)[], innermost: On): On {
   return interceptors.reduceRight<On>((next, wrap) => wrap(next), innermost);
 }
 
-/** Which verb sends. */
+/** The bus method that sends the message. */
 export type SendKind = 'publish' | 'enqueue' | 'request' | 'requestStream' | 'upload';
 
-/** A message on its way out, before it is bytes. */
+/** An outgoing message before it is encoded. */
 export interface SendExchange {
   readonly kind: SendKind;
   readonly channel: string;
   readonly payload: unknown;
-  /** May be added to: `traceparent`, … Names that begin with `tl-` are the bus's own. */
+  /** An interceptor may add headers, such as `traceparent`. Names that start with `tl-` are reserved. */
   readonly headers: Map<string, Uint8Array>;
-  /** As the sender gave them: `EnqueueOptions` of a job, `RequestOptions` of a request. */
+  /** The caller's options: `EnqueueOptions` for a job, `RequestOptions` for a request. */
   readonly options: SendOptions;
 }
 
-/** Sends, and resolves as the verb does (for `request` and `upload` with the reply). An upload is sent once only. */
+/**
+ * Sends the message and resolves as the bus method does, with the reply for `request` and `upload`. An upload cannot be
+ * repeated.
+ */
 export type SendNext = (exchange: SendExchange) => Promise<unknown>;
 export type SendInterceptor = (next: SendNext) => SendNext;
 
 /**
- * Gives a handler at most `limitMs`. Its signal is aborted then, and the attempt fails with `TIMED_OUT`.
- *
- * Not promised: that the handler stops. It must look at `message.signal`.
+ * Limits a handler to `limitMs`. Its signal is then aborted, and the attempt fails with `TIMED_OUT`. The handler itself
+ * keeps running unless it observes `message.signal`.
  */
 export function timeout(limitMs: number, clock: Clock): Interceptor {
   return (next) => async (exchange) => {
@@ -58,7 +60,7 @@ export function timeout(limitMs: number, clock: Clock): Interceptor {
     let expire: (error: TrunklineError) => void = () => {};
     const expired = new Promise<never>((_, reject) => (expire = reject));
     const timer = clock.after(limitMs, () => {
-      const error = new TrunklineError('TIMED_OUT', `${exchange.channel}: the handler took over ${limitMs} ms`);
+      const error = new TrunklineError('TIMED_OUT', `${exchange.channel}: the handler timed out after ${limitMs} ms`);
       limit.abort(error);
       expire(error);
     });

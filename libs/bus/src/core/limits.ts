@@ -1,40 +1,49 @@
 import type { Engine } from './engine.js';
 import { TrunklineError } from './error.js';
 
-/** A limit on everything, with its unit in its name. */
+/** The limits of a bus. Each name includes its unit. */
 export interface BusLimits {
-  /** Bytes of a message's value. Default 1 MiB; the engine's own limit when that is lower. */
+  /** The size of a message value. Default: 1 MiB, or the engine's limit if that is lower. */
   readonly maxMessageBytes: number;
-  /** Headers of a message. One more on the way in is a decoding error. */
+  /** The number of headers in a message. A received message with more fails to decode. Default: 100. */
   readonly maxHeaders: number;
-  /** Bytes of a message's header names and values together. */
+  /** The total size of a message's header names and values. Default: 64 KiB. */
   readonly maxHeaderBytes: number;
-  /** Messages handed to the engine, or waiting to be, that it has not answered. */
+  /** The number of sends that the engine has not yet acknowledged. Default: 100,000. */
   readonly maxPendingSends: number;
-  /** Bytes of the values of those. */
+  /** The total size of the values of those sends. Default: 256 MiB. */
   readonly maxPendingSendBytes: number;
-  /** With `connectInBackground`: how long a send waits for the first connection before it fails with `ENGINE_UNAVAILABLE`. */
+  /**
+   * With `connectInBackground`, how long a send waits for the first connection before it fails with
+   * `ENGINE_UNAVAILABLE`. Default: 5,000.
+   */
   readonly connectWaitMs: number;
-  /** How long an asynchronous validator may take with `validateOnSend` before the send fails with `TIMED_OUT`. */
+  /**
+   * With `validateOnSend`, how long an asynchronous validator may take before the send fails with `TIMED_OUT`. Default:
+   * 10,000.
+   */
   readonly validationTimeoutMs: number;
-  /** Handlers of a lane that run at once, when the handler does not say. */
+  /** The concurrency of a handler that does not set its own. Default: 16. */
   readonly concurrency: number;
-  /** Requests of this process without an answer. */
+  /** The number of requests of this process that are waiting for a reply. Default: 10,000. */
   readonly maxPendingRequests: number;
   /**
-   * How long a call has to be without responders before its callers are told `NO_RESPONDER`, ms. The default is the engine's
-   * `emptyGroupMs`, else the time in which a group misses or finds its members again when a broker dies: 10,000.
+   * How long a call must have no responders before its requests fail with `NO_RESPONDER`. Default: the engine's
+   * `emptyGroupMs`, or 10,000, which lets a group re-form after a broker failure.
    */
   readonly responderAbsenceMs: number;
-  /** A stream or an upload whose other end says nothing for so long ends with `STREAM_BROKEN`, ms. */
+  /** A stream or upload fails with `STREAM_BROKEN` if the other side sends nothing for this long. Default: 10,000. */
   readonly streamSilenceMs: number;
-  /** Streams and uploads that this process began, and as many that it answers. */
+  /**
+   * The number of streams and uploads that this process has open as a caller, and separately as a responder. Default:
+   * 256.
+   */
   readonly maxOpenStreams: number;
-  /** Items of a stream, or parts of an upload, that may be on their way or wait unread. */
+  /** The number of stream items or upload parts that may be in flight or unread. Default: 32. */
   readonly streamCreditItems: number;
-  /** Partitions of the inbox if it is made now. Processes share them when there are more. */
+  /** The partition count of a new reply inbox. Processes share partitions if there are more processes. Default: 16. */
   readonly inboxPartitions: number;
-  /** How long replies are kept in the inbox. */
+  /** How long replies are kept in the inbox. Default: 600,000. */
   readonly inboxRetentionMs: number;
 }
 
@@ -105,7 +114,7 @@ const UPPER_BOUNDS: BusLimits = {
   inboxRetentionMs: 604_800_000,
 };
 
-/** What an engine says of limits. */
+/** The engine properties that affect the limits. */
 type LimitingEngine = Pick<Engine, 'name' | 'messageBytesMax' | 'emptyGroupMs'>;
 
 /** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */

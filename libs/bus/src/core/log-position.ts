@@ -1,6 +1,6 @@
 import type { Delivery } from './engine.js';
 
-/** Where a message is in its partition. */
+/** The position of a message in its partition. */
 export type LogPosition = Pick<Delivery, 'offset' | 'epoch'>;
 
 /** Whether a message was written after a known one of the same partition. Offsets are comparable only within an epoch. */

@@ -2,61 +2,61 @@ import { type Placed, fromUtf8 } from '@trunkline/kernel';
 import type { Delivery, MessageHeaders } from './engine.js';
 import type { TrunklineError } from './error.js';
 
-/** What a handler may know of its message beside the payload. */
+/** The metadata that a handler receives with a payload. */
 export interface Message {
   readonly channel: string;
   readonly partition: number;
   readonly offset: number;
-  /** The key as text, null when there is none. */
+  /** The key as a string, or null if there is none. */
   readonly key: string | null;
   readonly keyBytes: Uint8Array | null;
-  /** The header `ce_id`, else `tl-correlation-id`, else `channel/partition/offset`. Untrusted. */
+  /** The `ce_id` header, or else `tl-correlation-id`, or else `channel/partition/offset`. Untrusted. */
   readonly id: string;
   /**
    * 1 for the first delivery. It can exceed `retry.attempts`, because `RetryLater` and interrupted runs raise it too.
    * After a crash it restarts at 1 on engines that do not store it.
    */
   readonly attempt: number;
-  /** Milliseconds since 1970, when the message was written. */
+  /** When the message was written, in milliseconds since the epoch. */
   readonly timestampMs: number;
-  /** Headers are untrusted input: bounded in number and size, and only bytes. */
+  /** The raw headers. They are untrusted, and bounded in number and size. */
   readonly headers: MessageHeaders;
-  /** A header as text, undefined when it is not there. */
+  /** A header as a string, or undefined if it is absent. */
   header(name: string): string | undefined;
   /**
-   * Aborted when the caller of a request gave up, its deadline passed, the bus stops waiting while it drains, or a job or event
-   * has taken so long that its partition moved and somebody else begins it anew.
+   * Aborted when a request is cancelled or reaches its deadline, when a graceful shutdown reaches its deadline, or when
+   * the partition of a job or event is revoked, so that another process runs the message again.
    */
   readonly signal: AbortSignal;
-  /** The bytes as they came. */
+  /** The undecoded value. */
   readonly raw: Uint8Array | null;
 }
 
-/** The message of an upload: its parts follow it. */
+/** The message of an upload. */
 export interface UploadMessage<Part> extends Message {
   /**
-   * To be read once, in order, as fast as the handler likes: its caller waits. Ends when the caller has no more; throws when
-   * it gave up, died or failed, so what was read until then is no whole.
+   * The uploaded parts, in order. Iterate once, at any pace: the caller waits. The iteration ends after the last part.
+   * It throws if the caller cancelled, crashed or failed, in which case the parts read so far are incomplete.
    */
   readonly parts: AsyncIterable<Part>;
 }
 
-/** A header's text, undefined when it is not there. */
+/** A header as a string, or undefined if it is absent. */
 export function headerText(headers: MessageHeaders, name: string): string | undefined {
   const found = headers.get(name);
   return found === undefined ? undefined : fromUtf8(found);
 }
 
-/** Whether bytes are exactly this ASCII text: without making a text of them. */
+/** Compares bytes with an ASCII string without decoding them. */
 export function equalsAscii(bytes: Uint8Array, text: string): boolean {
   if (bytes.byteLength !== text.length) return false;
   for (let at = 0; at < text.length; at++) if (bytes[at] !== text.charCodeAt(at)) return false;
   return true;
 }
 
-/** A delivery as its handler sees it. Text and signal are made only when somebody asks for them. */
+/** A delivery as its handler sees it. The key string and the signal are created lazily. */
 export class DeliveredMessage implements Message, Placed {
-  /** Of an upload only: see {@link UploadMessage}. */
+  /** For uploads only; see {@link UploadMessage}. */
   parts: AsyncIterable<unknown> | undefined;
   place: number | undefined;
   #key: string | null | undefined;
@@ -134,7 +134,7 @@ export class DeliveredMessage implements Message, Placed {
     this.#controller?.abort(reason);
   }
 
-  /** The same message with another signal. */
+  /** A copy of this message with another signal. */
   withSignal(signal: AbortSignal): DeliveredMessage {
     const copy = new DeliveredMessage(this.delivery);
     copy.#signal = signal;

@@ -4,15 +4,17 @@ import type { BusHealth, HandlerHealth } from './health.js';
 import type { SendKind } from './interceptor.js';
 import { errorName, propertyOf } from './thrown-value.js';
 
-/** Up to how many seconds each place of {@link Durations} counts: what OpenTelemetry's conventions advise for messaging. */
+/**
+ * The upper bounds in seconds of the buckets of {@link Durations}, as OpenTelemetry's messaging conventions recommend.
+ */
 export const DURATION_BOUNDS_S: readonly number[] = [
   0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10,
 ];
 const BOUNDS_MS = DURATION_BOUNDS_S.map((seconds) => seconds * 1_000);
 
-/** How long something took, counted by its length. */
+/** A histogram of durations. */
 export class Durations {
-  /** One for each bound, and a last one for what took longer than all of them. */
+  /** One count for each bound, and a last one for longer durations. */
   readonly counts: number[] = Array.from({ length: BOUNDS_MS.length + 1 }, () => 0);
   sumMs = 0;
 
@@ -24,13 +26,10 @@ export class Durations {
   }
 }
 
-/** Kinds of errors that are told apart; more of them count as `_OTHER`. */
+/** The number of distinct error types. Further ones are counted as `_OTHER`. */
 const ERROR_TYPES_MAX = 20;
 
-/**
- * How long something took, by how it ended. Counts in plain numbers, whether somebody reads them or not: 0.6 µs a message,
- * most of it the clock.
- */
+/** Durations by outcome. They are always recorded, because plain counters cost little more than reading the clock. */
 export class Outcomes {
   readonly well = new Durations();
   /** By {@link errorType}. */
@@ -38,7 +37,7 @@ export class Outcomes {
 
   constructor(readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  /** `reason`: why it failed. `RetryLater` is no failure. */
+  /** Records an operation that ends now. `reason` is its error; `RetryLater` does not count as one. */
   add(startedMs: number, reason?: unknown): void {
     const durations = reason === undefined || reason instanceof RetryLater ? this.well : this.#failed(reason);
     durations.add(this.clock.monotonicMs() - startedMs);
@@ -55,31 +54,31 @@ export class Outcomes {
 
 const OTHER = '_OTHER';
 
-/** OpenTelemetry's `error.type`: the error's code where it has one, else its class. Never what a message says. */
+/** OpenTelemetry's `error.type`: the error's code if it has one, otherwise its class. Never its message. */
 export function errorType(reason: unknown): string {
   if (!(reason instanceof Error)) return OTHER;
   const code = propertyOf(reason, 'code');
   return typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,63}$/.test(code) ? code : errorName(reason).slice(0, 64);
 }
 
-/** What was sent to one contract since the start of this process. */
+/** The sends to one contract since this process started. */
 export interface SendMetrics {
   readonly kind: SendKind;
   readonly channel: string;
-  /** Until the engine was answerable for it; of requests, until the answer. */
+  /** The time until the engine stored the message or, for a request, until the reply arrived. */
   readonly outcomes: Outcomes;
 }
 
-/** What one handler did since the start of this process. */
+/** The activity of one handler since this process started. */
 export interface HandlerMetrics {
   readonly health: HandlerHealth;
-  /** How long it ran, each attempt. Of batches the wait for others is part; of streams the time until the last item. */
+  /** The duration of each attempt. For a batch it includes the wait for other messages; for a stream, all its items. */
   readonly outcomes: Outcomes;
-  /** Messages that its group has not acknowledged, asked of the engine; undefined where nobody can tell. Never rejects. */
+  /** Queries the engine for the group's unacknowledged messages. Undefined if that is unknown. Never rejects. */
   readonly lag: () => Promise<number | undefined>;
 }
 
-/** What metrics are made of. */
+/** The result of `bus.metrics()`. */
 export interface BusMetrics {
   readonly service: string;
   /** The engine's name. */

@@ -2,26 +2,26 @@ import type { Delivery } from './engine.js';
 import type { HandlerKind } from './interceptor.js';
 import type { Message } from './message.js';
 
-/** Whose message it is. */
+/** Identifies the handler of a message. */
 export interface HandledBy {
   readonly kind: HandlerKind;
   /** The contract's name. */
   readonly channel: string;
-  /** The full name of the group; missing for broadcast. */
+  /** The full name of the group. Absent for a broadcast handler. */
   readonly group?: string | undefined;
 }
 
 /**
- * Told of what interceptors do not see: batches, and what becomes of messages behind their handlers. One for traces is in
- * `@trunkline/nest`. Its methods must return soon and must not throw.
+ * Observes what interceptors cannot see: batches, retries, dead letters and late replies. The Nest integration uses one
+ * for tracing. Its methods must return quickly and must not throw.
  */
 export interface BusObserver {
-  /** A handler of batches is about to run. Calls `run` once, and settles as it does. */
+  /** A batch handler is about to run. The observer must call `run` once and settle as it does. */
   batch(by: HandledBy, messages: readonly Message[], run: () => Promise<void>): Promise<void>;
-  /** The message comes again after `delayMs`. */
+  /** The message will be redelivered after `delayMs`. */
   retried(by: HandledBy, delivery: Delivery, reason: unknown, delayMs: number): void;
-  /** Its dead letter is written. */
+  /** The message's dead letter was written. */
   deadLettered(by: HandledBy, delivery: Delivery, reason: unknown): void;
-  /** A reply whose caller had given up. */
+  /** A reply arrived after its request had ended. */
   lateReply(frame: Delivery): void;
 }

@@ -1,13 +1,13 @@
 import type { RemoteError } from './error.js';
 import type { Message } from './message.js';
 
-/** What every send may say. */
+/** Options that every send accepts. */
 export interface SendOptions {
-  /** Messages with one key keep their order. */
+  /** Messages with the same key keep their order. */
   readonly key?: string | Uint8Array;
-  /** Names of `[A-Za-z0-9_.-]`; none that begins with `tl-` or `ce_`. */
+  /** Names consist of `[A-Za-z0-9_.-]`, and must not start with `tl-` or `ce_`. */
   readonly headers?: Readonly<Record<string, string | Uint8Array>>;
-  /** The message that caused this one: its `traceparent`, `tracestate` and `baggage` are passed on. */
+  /** The message that caused this one. Its `traceparent`, `tracestate` and `baggage` are propagated. */
   readonly cause?: Message;
 }
 
@@ -15,46 +15,46 @@ export type PublishOptions = SendOptions;
 
 export interface EnqueueOptions extends SendOptions {
   /**
-   * Travels in the header `tl-dedupe-id`. A worker with the option `idempotent` handles one of several jobs with the same
-   * id within its window; the engine holds one of them with `dedupeMs`.
+   * Identifies duplicates, in the `tl-dedupe-id` header. A worker with `idempotent` runs only one job per id within its
+   * window. With `dedupeMs`, the engine stores only one.
    */
   readonly dedupeId?: string;
   /**
-   * The first of several jobs with one `dedupeId` is taken, and those that follow within so many ms are left out, also when
-   * the first is done, delayed or dead. Up to a year. For jobs of one key and one priority; without a key, for all that have
-   * none. Rejects with `UNSUPPORTED` where the engine lacks `dedupes`.
+   * Drops jobs with the same `dedupeId` for this long after the first one, even if that one is finished, delayed or
+   * dead-lettered. Up to a year. It applies per key and priority; jobs without a key count as one key. Rejects with
+   * `UNSUPPORTED` if the engine lacks `dedupes`.
    */
   readonly dedupeMs?: number;
-  /** A job that is still waiting then is dropped unrun, and counted. */
+  /** A job that has not started by this time is dropped, and counted as expired. */
   readonly expiresAt?: Date;
-  /** Not before so many milliseconds from now; up to a year. Late by at most 100 ms and 1 % of it. */
+  /** Delays the job, by up to a year. It becomes available at most 100 ms plus 1 % late. */
   readonly delayMs?: number;
-  /** Not before that time. One of `delayMs` and `at`. */
+  /** Delays the job until this time. Cannot be combined with `delayMs`. */
   readonly at?: Date;
-  /** `high`: started before others, for queues with `priorities`. Every eighth start is another's. */
+  /** On a queue with `priorities`, `high` jobs start first. Every eighth start goes to a normal job. */
   readonly priority?: 'high' | 'normal';
 }
 
 export interface RequestOptions extends SendOptions {
-  /** Missing: the contract's. */
+  /** Default: the contract's `timeoutMs`. */
   readonly timeoutMs?: number;
-  /** Gives up: the promise rejects with `ABORTED`, and the responder's signal is aborted. */
+  /** Cancels the request: the promise rejects with `ABORTED`, and the responder's signal is aborted. */
   readonly signal?: AbortSignal;
 }
 
 export interface GatherOptions extends RequestOptions {
-  /** So many are enough. Missing: whatever comes within the time. */
+  /** Resolves as soon as this many responders have replied. Default: collects until the timeout. */
   readonly replies?: number;
 }
 
-/** What a gathering brought, in the order in which it came. */
+/** The result of `gather`, in order of arrival. */
 export interface Gathered<Reply> {
   readonly replies: readonly Reply[];
-  /** Who answered with an error. */
+  /** The errors that responders returned. */
   readonly failures: readonly RemoteError[];
 }
 
 export interface StreamOptions extends RequestOptions {
-  /** Items that may be on their way or wait unread, 1 to 1024. Default: `limits.streamCreditItems`. */
+  /** How many items may be in flight or unread: 1 to 1,024. Default: `limits.streamCreditItems`. */
   readonly creditItems?: number;
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
 
-/** Waits for `settled`, at most `deadlineMs`. Resolves with whether it came in time; its failure counts as settled. */
+/** Waits at most `deadlineMs` for `settled` to resolve or reject. Resolves with whether it did so in time. */
 export function waitAtMost(clock: Clock, deadlineMs: number, settled: Promise<unknown>): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = clock.after(deadlineMs, () => resolve(false));
@@ -12,18 +12,18 @@ export function waitAtMost(clock: Clock, deadlineMs: number, settled: Promise<un
   });
 }
 
-/** Lets others wait until something is empty. */
+/** Lets callers wait until a condition, `isEmpty`, holds. */
 export class IdleWaiter {
   #waiting: (() => void)[] = [];
 
   constructor(readonly isEmpty: () => boolean) {}
 
-  /** Resolves when it is empty, at once when it is now. */
+  /** Resolves when `isEmpty` is true, immediately if it already is. */
   async wait(): Promise<void> {
     if (!this.isEmpty()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
-  /** To be called whenever it may have become empty. */
+  /** Call it whenever `isEmpty` may have become true. */
   changed(): void {
     if (this.#waiting.length === 0 || !this.isEmpty()) return;
     const waiting = this.#waiting;

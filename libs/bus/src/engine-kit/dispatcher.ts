@@ -5,87 +5,99 @@ import { IdleWaiter, waitAtMost } from '../core/waiting.js';
 import { type Entry, type Retry, PartitionQueue } from './partition-queue.js';
 import type { Progress } from './progress.js';
 
-/** What the reader of partitions wants to hear. Called inside the dispatcher's own calls: do no more than take a note. */
+/**
+ * Notifications for the engine's partition reader. They are called synchronously by the dispatcher, so only record
+ * them.
+ */
 export interface DispatcherEvents {
-  /** Enough is waiting: stop fetching this partition. What was fetched already may still be offered. */
+  /** The look-ahead is full: stop fetching this partition. Messages that were already fetched may still be offered. */
   full?(partition: AssignedPartition): void;
-  /** Half of it is done: fetch again. */
+  /** The look-ahead is half empty: resume fetching. */
   ready?(partition: AssignedPartition): void;
-  /** The position rose: there is something to commit. */
+  /** The position advanced and can be committed. */
   moved?(partition: AssignedPartition): void;
-  /** The position stays, and `progress` has changed: whoever keeps that has something to commit. */
+  /** The position is unchanged but `progress` has changed. An engine that stores progress can commit it. */
   progressed?(partition: AssignedPartition): void;
-  /** It goes while some of its deliveries still run: what comes of them counts for nothing. */
+  /** The partition was revoked while deliveries were running. Their results are ignored. */
   lost?(partition: AssignedPartition): void;
-  /** A delivery has settled: `inFlight` fell. */
+  /** A delivery has settled, so `inFlight` decreased. */
   settled?(): void;
 }
 
 export interface DispatcherOptions {
   readonly order: DeliveryOrder;
-  /** Deliveries under way at once, over all partitions. 1 and up. */
+  /** Concurrent deliveries over all partitions. At least 1. */
   readonly concurrency: number;
   readonly clock: Clock;
   readonly deliver: Deliver;
   readonly events?: DispatcherEvents;
-  /** Unfinished messages of one partition. Default 1,000. */
+  /** The maximum number of unfinished messages per partition. Default: 1,000. */
   readonly lookAheadMax?: number;
-  /** Messages of one partition from its first unfinished one on, finished ones included. Default 100,000. */
+  /** The maximum number of messages, finished or not, from a partition's first unfinished one on. Default: 100,000. */
   readonly lookAheadSpanMax?: number;
-  /** Bytes of unfinished messages over all partitions, each having an equal share. Default 64 MiB. */
+  /** The maximum bytes of unfinished messages, divided equally among the partitions. Default: 64 MiB. */
   readonly lookAheadBytesMax?: number;
-  /** Channels whose messages start before those of others, but for every eighth: so nobody starves. */
+  /** Channels whose messages start first. Every eighth start goes to another channel, so that none starves. */
   readonly preferred?: readonly string[];
-  /** First pause before a message is delivered again when the rejection names none; doubles with each. Default 100. */
+  /**
+   * The first redelivery delay for a rejection that does not specify one. It doubles with each attempt. Default: 100.
+   */
   readonly redeliverFirstMs?: number;
-  /** The longest such pause. Default 10,000. */
+  /** The upper bound of that delay. Default: 10,000. */
   readonly redeliverMaxMs?: number;
 }
 
-/** A partition that a dispatcher runs. Made by {@link PartitionDispatcher.assign}. */
+/** A partition that a dispatcher runs, as returned by {@link PartitionDispatcher.assign}. */
 export interface AssignedPartition {
   readonly channel: string;
   readonly partition: number;
-  /** The offset up to which, not including it, everything is finished: what may be committed. It never falls. */
+  /** The offset to commit: every message before it is finished. It never decreases. */
   readonly position: number;
-  /** What is known of the messages behind it, for the next `assign`. Made anew for each who asks. */
+  /** The state of the messages after `position`, for the next `assign`. Each access builds a new object. */
   readonly progress: Progress;
   /** Whether fetching should pause. */
   readonly full: boolean;
-  /** Whether a delivery of it is under way. */
+  /** Whether one of its deliveries is running. */
   readonly busy: boolean;
-  /** Hands over the next message. Offsets rise; gaps are allowed. Ignored once the partition is released or revoked. */
+  /**
+   * Adds the next message. Offsets must increase, and may have gaps. Ignored once the partition is released or revoked.
+   */
   offer(delivery: Delivery): void;
-  /** Nothing is to be delivered below `nextOffset`: lets the position pass control records and compacted ones. */
+  /**
+   * Declares that nothing more will be offered before `nextOffset`, so the position can pass control and compacted
+   * records.
+   */
   advance(nextOffset: number): void;
-  /** Drops it at once: nothing more starts, late results are ignored, the position stays where it is. */
+  /** Drops the partition immediately: nothing more starts, late results are ignored, and the position is frozen. */
   revoke(): void;
   /**
-   * Starts nothing more, waits at most `deadlineMs` for what runs, then revokes. Resolves with the position, at once when it
-   * is revoked meanwhile.
+   * Starts nothing more, waits at most `deadlineMs` for running deliveries, then revokes the partition. Resolves with
+   * the position, immediately if the partition is revoked in the meantime.
    */
   release(deadlineMs: number): Promise<number>;
 }
 
 /**
- * Runs the messages of partitions, in order of offset, key or none, with bounded concurrency and bounded look-ahead, and
- * knows what may be committed. Pure: shared by every engine that reads partitioned logs.
+ * Runs the messages of partitions with the requested ordering, bounded concurrency and bounded look-ahead, and tracks
+ * what may be committed. It does no I/O, and every engine that reads partitioned logs uses it.
  *
  * - Deliveries start in the order in which they were offered, as far as `order` and retries allow.
- * - The position of a partition never passes a message that is not acknowledged.
- * - A rejected message is delivered again after its pause with `attempt` one higher; its lane waits, others go on, and it
- *   takes no part of `concurrency` meanwhile.
- * - Whoever takes a partition on with the `progress` of the one before repeats nothing that was finished, and goes on with
- *   the same attempts and pauses.
+ * - The position of a partition never passes an unacknowledged message.
+ * - A rejected message is redelivered after its delay, with `attempt` incremented. Later messages with its key wait,
+ * others
+ *   continue, and it does not count against `concurrency` meanwhile.
+ * - An owner that is assigned a partition with the previous owner's `progress` repeats nothing that was finished, and
+ *   continues with the same attempts and delays.
  *
- * Not promised: that a handler stops when its partition is revoked. It is told (`lost`), and its result is ignored.
+ * A handler is not stopped when its partition is revoked. The `lost` event is emitted, and the handler's result is
+ * ignored.
  */
 export class PartitionDispatcher {
   readonly #options: Required<Omit<DispatcherOptions, 'events'>> & { readonly events: DispatcherEvents };
   readonly #partitions = new Map<PartitionQueue, AssignedPartition>();
   readonly #ready = new ReadyList();
   readonly #preferredReady = new ReadyList();
-  /** Preferred messages that started since another one did. */
+  /** Preferred messages started since the last other message. */
   #preferredStarts = 0;
   #running = 0;
   #paused = false;
@@ -107,15 +119,15 @@ export class PartitionDispatcher {
     };
   }
 
-  /** Deliveries under way, those of revoked partitions included until they settle. */
+  /** Running deliveries, including those of revoked partitions until they settle. */
   get inFlight(): number {
     return this.#running;
   }
 
   /**
-   * For how long a message has kept others waiting, the longest of them, ms: those behind it with its key, all when every
-   * place is taken, or the rest of a partition that is read no further before some wait for another attempt no longer. 0
-   * when nobody waits: a long job that is alone holds up none.
+   * The longest time in milliseconds for which a message has blocked others. It blocks later messages with its key; all
+   * messages if `concurrency` is exhausted; and the rest of its partition if retries have filled the look-ahead. 0 if
+   * nothing is waiting: a long job on its own is not a stall.
    */
   get stalledMs(): number {
     const isFull = this.#running >= this.#options.concurrency && !(this.#ready.isEmpty && this.#preferredReady.isEmpty);
@@ -128,7 +140,7 @@ export class PartitionDispatcher {
     return this.#partitions.values();
   }
 
-  /** Takes a partition on, to be read from `nextOffset`. `known`: what the one before knew of the messages from there on. */
+  /** Adds a partition that is read from `nextOffset`. `known` is the previous owner's progress from that offset on. */
   assign(channel: string, partition: number, nextOffset: number, known?: Progress): AssignedPartition {
     const queue = new PartitionQueue(channel, partition, this.#options.order, nextOffset, known);
     const assigned: AssignedPartition = {
@@ -155,7 +167,7 @@ export class PartitionDispatcher {
     return assigned;
   }
 
-  /** Nothing starts until `resume`; what runs goes on. */
+  /** Nothing starts until `resume`. Running deliveries continue. */
   pause(): void {
     this.#paused = true;
   }
@@ -166,8 +178,8 @@ export class PartitionDispatcher {
   }
 
   /**
-   * Starts nothing more, for good, and waits at most `deadlineMs` for what runs. Resolves with whether all of it settled.
-   * Positions may be committed afterwards; then `close`.
+   * Permanently stops starting deliveries, and waits at most `deadlineMs` for running ones. Resolves with whether all
+   * of them settled. Commit the positions afterwards, then call `close`.
    */
   async drain(deadlineMs: number): Promise<boolean> {
     this.#stopped = true;
@@ -176,7 +188,7 @@ export class PartitionDispatcher {
     return await waitAtMost(this.#options.clock, deadlineMs, this.#idle.wait());
   }
 
-  /** Revokes every partition: results that come later are ignored. */
+  /** Revokes every partition. Later results are ignored. */
   close(): void {
     this.#stopped = true;
     for (const queue of this.#partitions.keys()) this.#revoke(queue);
@@ -200,7 +212,7 @@ export class PartitionDispatcher {
   }
 
   #advance(queue: PartitionQueue, nextOffset: number): void {
-    // What was offered below it since was not taken.
+    // A released or stopped partition has ignored the offers before this offset, so its position must not pass them.
     if (queue.state !== 'assigned' || this.#stopped) return;
     const before = queue.position;
     queue.advance(nextOffset);
@@ -211,18 +223,18 @@ export class PartitionDispatcher {
     const { events } = this.#options;
     if (events[event] === undefined) return;
     const partition = this.#partitions.get(queue);
-    invariant(partition !== undefined, 'only an assigned partition has something to tell');
+    invariant(partition !== undefined, 'only an assigned partition emits events');
     events[event](partition);
   }
 
-  /** Whether a partition holds more than its share, or than a part of it. */
+  /** Whether a partition holds at least `fraction` of its look-ahead. */
   #exceedsLookAhead(queue: PartitionQueue, fraction: number): boolean {
     const { lookAheadMax, lookAheadSpanMax, lookAheadBytesMax } = this.#options;
     if (queue.count >= lookAheadMax * fraction || queue.span >= lookAheadSpanMax * fraction) return true;
     return queue.bytes >= (lookAheadBytesMax * fraction) / this.#partitions.size;
   }
 
-  /** It is its turn; it may have to wait for an attempt that was put off before its partition came here. */
+  /** Makes a message ready, or waits for a retry that the partition's previous owner scheduled. */
   #admit(entry: Entry): void {
     const { retry } = entry;
     const delayMs = retry === undefined ? 0 : retry.dueMs - this.#options.clock.nowMs();
@@ -301,7 +313,7 @@ export class PartitionDispatcher {
     entry.startedMs = undefined;
     const requested = reason instanceof RedeliverAfter ? reason : undefined;
     const isActive = queue.state === 'assigned' && !this.#stopped;
-    // What fails while its partition is let go counts as well; what had to stop for that does not.
+    // A handler failure counts as an attempt even while its partition is being released. An interruption does not.
     if (isActive || (requested !== undefined && queue.state !== 'revoked')) {
       const delayMs = requested?.delayMs ?? this.#backoffMs(entry);
       const retry = this.#retryAfter(entry, requested, delayMs);
@@ -367,7 +379,7 @@ function redeliveryOf(first: Delivery, { attempt, failures, memory }: Retry): De
   return { ...first, attempt, memory, ...(failures !== undefined && { failures }) };
 }
 
-/** Messages that may start, the first to come first. */
+/** A FIFO list of the messages that may start. */
 class ReadyList {
   #first: Entry | undefined;
   #last: Entry | undefined;

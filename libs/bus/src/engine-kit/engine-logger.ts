@@ -1,8 +1,8 @@
 import type { Logger } from '@trunkline/kernel';
 
 /**
- * An application's logger as an engine gets it: without debug lines. Engines log every connection attempt at that level,
- * and Nest prints it by default.
+ * Wraps an application's logger for an engine, dropping debug lines. Engines log every connection attempt at that
+ * level, and Nest prints it by default.
  */
 export function engineLogger(logger: Logger): Logger {
   return {

@@ -1,18 +1,18 @@
 import type { HistoryPoint } from '../core/engine.js';
 
-/** Knows when all that a subscription of mode `history` was to deliver is finished. Shared by engines with partitions. */
+/** Detects when a `history` subscription has finished all its messages. For engines with partitions. */
 export class HistoryWatch {
   readonly #ends = new Map<string, number>();
 
   /** `finished` is called once, inside `moved` or `begin`. */
   constructor(readonly finished: () => void) {}
 
-  /** A partition is over when its position is at `endOffset`. All of them are named before `begin`. */
+  /** Adds a partition, which is finished when its position reaches `endOffset`. Add all partitions before `begin`. */
   expect(channel: string, partition: number, endOffset: number): void {
     this.#ends.set(`${channel}/${partition}`, endOffset);
   }
 
-  /** The offset before which a partition ends; undefined when it is over, or no part of this. */
+  /** The exclusive end offset of a partition. Undefined if it is finished or was never added. */
   endOf(channel: string, partition: number): number | undefined {
     return this.#ends.get(`${channel}/${partition}`);
   }
@@ -21,7 +21,7 @@ export class HistoryWatch {
     if (this.#ends.size === 0) this.finished();
   }
 
-  /** Everything below `position` is finished. */
+  /** Reports that every message before `position` is finished. */
   moved(channel: string, partition: number, position: number): void {
     const end = this.endOf(channel, partition);
     if (end === undefined || position < end) return;
@@ -30,7 +30,7 @@ export class HistoryWatch {
   }
 }
 
-/** A point as an offset between the two ends of a partition; `offsetAt` finds the first message at or after a time. */
+/** Converts a point to an offset within the partition. `offsetAt` finds the first message at or after a time. */
 export function historyOffset(
   point: HistoryPoint | undefined,
   missing: number,

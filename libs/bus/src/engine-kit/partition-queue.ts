@@ -3,11 +3,11 @@ import type { Delivery, DeliveryOrder, Failures } from '../core/engine.js';
 import { IdleWaiter } from '../core/waiting.js';
 import { type Progress, ProgressBuilder, ProgressCursor } from './progress.js';
 
-/** A message of a partition that was offered and is not finished. */
+/** An unfinished message of a partition. */
 export interface Entry {
   readonly queue: PartitionQueue;
   readonly offset: number;
-  /** How many were offered before it. */
+  /** The number of messages offered before it. */
   readonly ordinal: number;
   readonly bytes: number;
   readonly orderKey: number;
@@ -15,56 +15,56 @@ export interface Entry {
   delivery: Delivery | undefined;
   /** Undefined until it is rejected for the first time. */
   retry: Retry | undefined;
-  /** When it started, ms of the monotonic clock; undefined while it does not run. */
+  /** When it started, on the monotonic clock. Undefined while it is not running. */
   startedMs: number | undefined;
-  /** Its neighbours in the order of offsets. */
+  /** Its neighbors in offset order. */
   previous: Entry | undefined;
   next: Entry | undefined;
-  /** The next in the lane of its key, in the queue of those that may start. */
+  /** The next message with its key, and the next one in the ready list. */
   nextWithKey: Entry | undefined;
   nextReady: Entry | undefined;
 }
 
-/** What a message that was rejected waits for, and what its next delivery says. */
+/** The pending redelivery of a rejected message. */
 export interface Retry {
   readonly attempt: number;
   readonly failures: Failures | undefined;
   /** See `Delivery.memory`. */
   readonly memory: unknown;
-  /** Ms since 1970. */
+  /** Milliseconds since the epoch. */
   readonly dueMs: number;
-  /** It waits for its turn, and not for a time. */
+  /** It waits in a rate limiter's queue, not for a time. */
   readonly isQueued: boolean;
   timer: Timer | undefined;
 }
 
-/** Lane of messages that wait for nobody. */
+/** The order key of messages that wait for no other. */
 const UNORDERED = -1;
 
 /**
- * The unfinished messages of one partition, and the lanes in which they run. What lies between them is finished: it takes
- * no memory. Knows nothing of time or of concurrency.
+ * The unfinished messages of one partition, linked by offset and by key. Finished messages between them take no memory.
+ * Timing and concurrency are the dispatcher's concern.
  */
 export class PartitionQueue {
-  /** Messages that are not finished, and their bytes. */
+  /** The number and size of unfinished messages. */
   count = 0;
   bytes = 0;
   running = 0;
-  /** Those that could start if there were a place for them. */
+  /** The number of messages that wait only for a concurrency slot. */
   ready = 0;
-  /** Whether its reader was told to stop fetching. */
+  /** Whether the reader was asked to stop fetching. */
   full = false;
-  /** When it was last seen to get on, ms of the monotonic clock: a message began for the first time, or was finished. */
+  /** When a message last started its first attempt or finished, on the monotonic clock. */
   progressedMs = 0;
   state: 'assigned' | 'releasing' | 'revoked' = 'assigned';
-  /** Nothing runs that counts. */
+  /** Idle when nothing is running, or when the results no longer matter. */
   readonly idle = new IdleWaiter(() => this.running === 0 || this.state === 'revoked');
   #first: Entry | undefined;
   #last: Entry | undefined;
   #next: number;
   #offered = 0;
   #inherited: ProgressCursor | undefined;
-  /** What was known when it was dropped. */
+  /** The progress at the time it was dropped. */
   #lastKnown: Progress | undefined;
   readonly #lastByKey = new InFlightMap<number, Entry>();
 
@@ -79,17 +79,17 @@ export class PartitionQueue {
     if (known !== undefined) this.#inherited = new ProgressCursor(known);
   }
 
-  /** The offset up to which, not including it, everything is finished. */
+  /** The offset before which every message is finished. */
   get position(): number {
     return this.#first === undefined ? this.#next : this.#first.offset;
   }
 
-  /** Messages offered from the first unfinished one on, that one included. */
+  /** The number of messages offered since the first unfinished one, including it. */
   get span(): number {
     return this.#first === undefined ? 0 : this.#offered - this.#first.ordinal;
   }
 
-  /** What is known behind the position. */
+  /** The state of the messages after the position. */
   get progress(): Progress {
     if (this.#lastKnown !== undefined) return this.#lastKnown;
     const progress = new ProgressBuilder();
@@ -107,7 +107,7 @@ export class PartitionQueue {
     return progress;
   }
 
-  /** Whether a message that is offered was finished before this partition was taken on. Then it is passed over. */
+  /** Skips an offered message if the partition's previous owner finished it, and returns whether it did. */
   skipIfFinished({ offset }: Delivery): boolean {
     if (this.#inherited === undefined) return false;
     if (offset >= this.#inherited.end) this.#inherited = undefined;
@@ -117,12 +117,12 @@ export class PartitionQueue {
     return true;
   }
 
-  /** Says that there is nothing to deliver below `nextOffset`. */
+  /** Declares that nothing more will be offered before `nextOffset`. */
   advance(nextOffset: number): void {
     if (nextOffset > this.#next) this.#next = nextOffset;
   }
 
-  /** Takes a message in; answers it when it may start at once. */
+  /** Adds a message. Returns its entry if it may start immediately. */
   push(delivery: Delivery): Entry | undefined {
     invariant(delivery.offset >= this.#next, 'deliveries of a partition come in the order of their offsets');
     const entry: Entry = {
@@ -154,7 +154,7 @@ export class PartitionQueue {
     return undefined;
   }
 
-  /** Marks a message as finished; answers the next one of its lane. */
+  /** Marks a message as finished. Returns the next message with its key. */
   finish(entry: Entry): Entry | undefined {
     invariant(entry.delivery !== undefined, 'a message is finished once');
     const { previous, next } = entry;
@@ -162,7 +162,7 @@ export class PartitionQueue {
     else previous.next = next;
     if (next === undefined) this.#last = previous;
     else next.previous = previous;
-    // A dead entry that has grown old must not keep its payload, nor all that came behind it, alive.
+    // A finished entry in the old generation must not keep its payload or later entries alive.
     entry.delivery = undefined;
     entry.previous = undefined;
     entry.next = undefined;
@@ -176,8 +176,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Since when others wait for messages of this partition: behind them with their key, or because no more is read before
-   * they are finished. Undefined when none waits. `isWaitedFor`: others wait for any that runs.
+   * Since when this partition's messages have blocked others, either later messages with their key or fetching.
+   * Undefined if nothing is blocked. With `isWaitedFor`, every running message blocks others.
    */
   blockedSinceMs(isWaitedFor: boolean): number | undefined {
     const isHeld = this.full && this.ready === 0;
@@ -189,11 +189,11 @@ export class PartitionQueue {
       if (startedMs === undefined || startedMs >= (sinceMs ?? Infinity)) continue;
       if (isWaitedFor || isHeld || nextWithKey !== undefined) sinceMs = startedMs;
     }
-    // Who waits for a turn has one in time; who waits for another attempt may wait in vain.
+    // A rate-limited message starts eventually, whereas retries may never succeed.
     return isHeld && !isQueued ? Math.min(this.progressedMs, sinceMs ?? Infinity) : sinceMs;
   }
 
-  /** Forgets everything but what is known of it; no timer of it runs any more. */
+  /** Cancels its timers and discards everything but its progress. */
   drop(): void {
     this.cancelTimers();
     this.#lastKnown = this.progress;
@@ -216,7 +216,7 @@ export class PartitionQueue {
     return { attempt, dueMs, failures, memory: undefined, isQueued: false, timer: undefined };
   }
 
-  /** Two keys may share a lane (their hashes are equal): that costs some concurrency, never the order. */
+  /** Two keys with the same hash run one at a time. That reduces concurrency, but never breaks ordering. */
   #orderKeyOf(key: Uint8Array | null): number {
     switch (this.order) {
       case 'none':
@@ -229,7 +229,7 @@ export class PartitionQueue {
   }
 }
 
-/** FNV-1a, 32 bits: which lane, or which partition, a key belongs to. */
+/** The 32-bit FNV-1a hash, which maps a key to a partition or an order key. */
 export function fnv1a(bytes: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);

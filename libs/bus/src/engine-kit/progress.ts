@@ -1,36 +1,38 @@
 import type { Failures } from '../core/engine.js';
 
-/** What is known of a partition's messages behind its position: with that, whoever reads it next goes on where it was. */
+/** The state of a partition's messages after its position. It lets the next owner continue where this one stopped. */
 export interface Progress {
-  /** Offsets that are not delivered again: ranges that rise and do not overlap. */
+  /** Offsets that are not redelivered, as ascending, non-overlapping ranges. */
   readonly finished: readonly OffsetRange[];
-  /** Messages that were rejected and are to come again, by rising offset. */
+  /** Rejected messages that will be redelivered, in offset order. */
   readonly retries: readonly PendingRetry[];
 }
 
-/** From one offset up to another, which is not part of it. */
+/** The offsets from `from` up to, but not including, `until`. */
 export interface OffsetRange {
   readonly from: number;
   readonly until: number;
 }
 
-/** A message that waits for another attempt, or has it now. */
+/** A message that is waiting for a retry, or is being retried. */
 export interface PendingRetry {
   readonly offset: number;
-  /** `Delivery.attempt` of the next one: 2 and up. */
+  /** The `Delivery.attempt` of the retry: 2 or more. */
   readonly attempt: number;
-  /** When it is due, ms since 1970; in the past: at once. */
+  /** When it is due, in milliseconds since the epoch. A time in the past means immediately. */
   readonly dueMs: number;
   /** See `Delivery.failures`. */
   readonly failures?: Failures;
 }
 
-/** What is known of messages that have not been read yet. They are asked for in the order of their offsets. */
+/**
+ * Looks up the inherited progress of messages that have not been read yet. Offsets must be queried in ascending order.
+ */
 export class ProgressCursor {
   #range = 0;
   #retry = 0;
 
-  /** Nothing is known from there on. */
+  /** The progress says nothing about this offset and later ones. */
   readonly end: number;
 
   constructor(readonly known: Progress) {
@@ -51,19 +53,19 @@ export class ProgressCursor {
     return retry?.offset === offset ? retry : undefined;
   }
 
-  /** Adds what is known from `offset` on. */
+  /** Copies the progress from `offset` on. */
   addTo(progress: ProgressBuilder, offset: number): void {
     for (const { from, until } of this.known.finished) progress.finish(Math.max(from, offset), until);
     for (const retry of this.known.retries) if (retry.offset >= offset) progress.retries.push(retry);
   }
 }
 
-/** Puts a {@link Progress} together, in the order of the offsets. */
+/** Builds a {@link Progress} in offset order. */
 export class ProgressBuilder implements Progress {
   readonly finished: { from: number; until: number }[] = [];
   readonly retries: PendingRetry[] = [];
 
-  /** An empty range, or one that ends before it begins, adds nothing. */
+  /** An empty or inverted range is ignored. */
   finish(from: number, until: number): void {
     if (from >= until) return;
     const last = this.finished.at(-1);

@@ -1,7 +1,7 @@
 import { PublishFailed } from '../core/engine-errors.js';
 import type { TrunklineError } from '../core/error.js';
 
-/** One call of an engine's `publish`: settles when each of its messages has. */
+/** Tracks one call of an engine's `publish`. It settles when all its messages have. */
 export class PublishCall {
   readonly settled: Promise<void>;
   #resolve: () => void = () => {};

@@ -2,20 +2,20 @@ import type { Clock } from '@trunkline/kernel';
 import type { Delivery, Engine, HistoryMode } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 
-/** Taken from the engine and not yet by the reader. */
+/** The number of messages fetched ahead of the reader. */
 const READ_AHEAD = 64;
-/** An engine that is out of reach for longer than this ends the reading. */
+/** Reading fails if the engine is unreachable for this long. */
 const UNAVAILABLE_TIMEOUT_MS = 30_000;
 
-/** A delivery that its reader has not taken. */
+/** A delivery that the reader has not consumed yet. */
 interface Offered {
   readonly delivery: Delivery;
   readonly taken: () => void;
 }
 
 /**
- * What a channel holds, one message after the other, in the order of each partition; as fast as it is read. Leaving the
- * loop early ends the reading. Throws `ENGINE_UNAVAILABLE` when the engine is silent and out of reach for 30 seconds.
+ * Iterates over the stored messages of a channel in partition order, at the reader's pace. Leaving the loop closes the
+ * subscription. Throws `ENGINE_UNAVAILABLE` if the engine is unreachable and delivers nothing for 30 seconds.
  */
 export async function* readHistory(
   { engine, clock }: { readonly engine: Engine; readonly clock: Clock },
@@ -46,7 +46,7 @@ export async function* readHistory(
       }
       if (hasEnded) return;
       const isAwake = await woken(clock, (awake) => (wake = awake));
-      const { state, reason = 'the engine is out of reach' } = subscription.status();
+      const { state, reason = 'the engine is unreachable' } = subscription.status();
       if (!isAwake && state === 'failed') throw new TrunklineError('ENGINE_UNAVAILABLE', `${channel}: ${reason}`);
     }
   } finally {
@@ -55,7 +55,7 @@ export async function* readHistory(
   }
 }
 
-/** Resolves with whether somebody called `awake` before the silence was too long. */
+/** Resolves with whether `awake` was called before the timeout. */
 function woken(clock: Clock, give: (awake: () => void) => void): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = clock.after(UNAVAILABLE_TIMEOUT_MS, () => resolve(false));

@@ -1,19 +1,19 @@
 import type { GlobalRate, RatePlace } from '../core/engine.js';
 
-/** Texts whose rate is remembered; beyond it the one that was quiet longest begins anew. */
+/** The number of tracked names. Past it, the window of the least recently used name is reset. */
 const NAMES_MAX = 10_000;
 
-/** The times of the newest `count` places; the next one overwrites the oldest. */
+/** A ring buffer of the times of the latest `count` permits. */
 interface Window {
   readonly timesMs: number[];
   at: number;
 }
 
-/** Which places of rates were taken, in the memory of this process. */
+/** Sliding-window rate limits in the memory of this process. */
 export class SlidingWindowRates {
   readonly #windows = new Map<string, Window>();
 
-  /** Takes a place when fewer than `count` were taken in the last `perMs`. `nowMs` must never go back. */
+  /** Acquires a permit if fewer than `count` were acquired in the last `perMs`. `nowMs` must never decrease. */
   take({ group, name, count, perMs }: GlobalRate, nowMs: number): RatePlace {
     const id = `${group}/${count}/${perMs}/${name}`;
     const window = this.#windows.get(id) ?? { timesMs: [], at: 0 };

@@ -3,7 +3,7 @@ import { TrunklineError } from '../core/error.js';
 import { type RetrierDependencies, StartRetrier } from '../core/start-retrier.js';
 import { SendGate } from './send-gate.js';
 
-/** The start of a bus with `connectInBackground`: its retries, the sends that wait for it, and what health says meanwhile. */
+/** The start of a bus with `connectInBackground`: its retries, the sends that wait for it, and its health meanwhile. */
 export class BackgroundStart {
   readonly retrier: StartRetrier;
   readonly sends: SendGate;

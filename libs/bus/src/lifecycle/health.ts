@@ -4,7 +4,7 @@ import type { BusHealth, HandlerHealth } from '../core/health.js';
 
 type Counts = Pick<BusHealth, 'pendingRequests' | 'openStreams' | 'lateReplies'>;
 
-/** A bus is up when it runs, and every part of it reads or was paused on purpose. */
+/** The bus is `up` when it is running and each of its components is either consuming or deliberately paused. */
 export function healthOf(
   state: BusHealth['state'],
   handlers: readonly { health(): HandlerHealth }[],
@@ -18,7 +18,7 @@ export function healthOf(
   const inactive = internal.map((component) => component.status()).find(isInactive);
   const [stalled] = stalledRelays.values();
   const reason = inactive
-    ? `the bus's own channels are ${inactive.state}: ${inactive.reason ?? 'no reason known'}`
+    ? `the bus's internal subscriptions are ${inactive.state}: ${inactive.reason ?? 'no reason known'}`
     : stalled;
   const isStuck = reason !== undefined || lanes.some(isInactive) || (inbox !== undefined && isInactive(inbox));
   const details = { ...(inbox !== undefined && { inbox }), ...(reason !== undefined && { reason }) };

@@ -26,7 +26,7 @@ interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 's
   readonly validator: SendValidator | undefined;
 }
 
-/** The components that start and close with a bus. The bus keeps adding to `lanes` and `declared`. */
+/** The components that start and close with a bus. The bus keeps adding to `consumers` and `declared`. */
 export interface ManagedComponents {
   readonly consumers: ReadonlyMap<string, HandlerConsumer>;
   readonly declared: readonly Contract[];
@@ -50,7 +50,7 @@ export interface HandlerControl {
   stop(deadlineMs: number): Promise<void>;
 }
 
-/** The state of a bus. Connects its engine, starts its handlers, and closes them again. */
+/** The state of a bus. It connects the engine, starts the handlers, and closes both. */
 export class Lifecycle implements HandlerControl {
   readonly #deps: LifecycleDependencies;
   readonly #components: ManagedComponents;
@@ -105,14 +105,14 @@ export class Lifecycle implements HandlerControl {
     await Promise.allSettled(handlers.map((consumer) => consumer.close(deadlineMs)));
   }
 
-  /** Takes on a new handler, and starts it if `start` has already begun. */
+  /** Adds a handler, and starts it if `start` has already been called. */
   add(consumer: HandlerConsumer): void {
     if (this.#held !== undefined) consumer.hold();
     if (this.#state === 'new') return;
     this.#startConsumers([consumer], []).catch((reason: unknown) => {
       consumer.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
       if (this.#closed !== undefined) return;
-      this.#deps.logger.error(`${consumer.name}: does not read`, { error: String(reason) });
+      this.#deps.logger.error(`${consumer.name}: failed to start consuming`, { error: String(reason) });
     });
   }
 
@@ -223,6 +223,7 @@ export class Lifecycle implements HandlerControl {
     this.#background?.stop();
     await this.#started.catch(() => {});
     await this.#background?.settled;
+    this.#deps.engine.shutdownStarted?.();
     try {
       await this.#drain(deadlineMs);
     } finally {

@@ -6,7 +6,7 @@ export class SendGate {
   readonly #waiting = new Set<(error?: TrunklineError) => void>();
   #isOpen = false;
 
-  /** `reason` tells why the engine is not connected. */
+  /** `reason` returns why the engine is not connected. */
   constructor(
     private readonly deps: Pick<BusContext, 'clock' | 'limits'>,
     private readonly reason: () => string,

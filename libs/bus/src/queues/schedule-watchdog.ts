@@ -10,7 +10,7 @@ const CHECK_INTERVAL_MS_MAX = 86_400_000;
 const TIMER_SLACK_MS = 2_000;
 const RETRY_MS = 5_000;
 
-/** What the watchdog needs of its schedule. */
+/** The view of a schedule that its watchdog needs. */
 export interface WatchedSchedule {
   next(afterMs: number): number | undefined;
   /** Whether this process consumes the ticks now. Only that process knows which ticks were sent and received. */

@@ -11,9 +11,9 @@ import type { Recurrence } from './recurrence.js';
 import { type WatchedSchedule, ScheduleWatchdog } from './schedule-watchdog.js';
 import { type WorkerDependencies, createWorker } from './worker.js';
 
-/** Runs under way and ticks that are left out beside them. */
+/** Above 1, so that ticks can be received and skipped while a run is in progress. */
 const TICK_CONCURRENCY = 8;
-/** A tick that has to wait does so for this much longer each time: its thousand deliveries last for days. */
+/** A postponed tick waits this much longer each time, so that its 1,000 deliveries last for days. */
 const RETRY_STEP_MS = 500;
 const BLOCKER_ID = 'next tick';
 
@@ -22,9 +22,9 @@ interface ScheduleDependencies extends WorkerDependencies {
 }
 
 /**
- * A schedule is a queue of ticks, each of which sends the next one, delayed: so it outlives every process, and each tick is
- * with one worker of the service. A process that starts sends the next tick too, since it cannot know whether there is one;
- * a worker skips a duplicate tick. A {@link ScheduleWatchdog} replaces ticks that are lost.
+ * A schedule is a queue of ticks, each of which enqueues the next one with a delay. It therefore outlives every
+ * process, and each tick goes to one worker of the service. A starting process also sends the next tick, because it
+ * cannot know whether one exists; workers skip duplicates. A {@link ScheduleWatchdog} replaces lost ticks.
  */
 export class Schedule {
   readonly #ticks: Queue<ScheduledRun>;
@@ -34,7 +34,7 @@ export class Schedule {
   #sentMs = 0;
   #consumer: HandlerConsumer | undefined;
   #isRunning = false;
-  /** Offsets of ticks that come again because their successor could not be sent: they have not run. */
+  /** The offsets of ticks that have not run, and will be redelivered, because their successor could not be sent. */
   readonly #withoutSuccessor = new Set<number>();
 
   constructor(
@@ -94,7 +94,7 @@ export class Schedule {
     this.#consumer?.blockers.clear(BLOCKER_ID);
   }
 
-  /** Known before its successor is sent: the same tick, sent by another process, may come in the same moment. */
+  /** Records the tick before sending its successor, because a duplicate from another process may arrive meanwhile. */
   async #sendSuccessor(atMs: number, message: Message): Promise<void> {
     const lastMs = this.#lastMs;
     this.#lastMs = atMs;
@@ -103,7 +103,7 @@ export class Schedule {
     } catch (reason) {
       if (this.#lastMs === atMs) this.#lastMs = lastMs;
       this.#withoutSuccessor.add(message.offset);
-      // No attempt of the handler: as a dead letter it would be the end of the schedule.
+      // This must not count as an attempt: dead-lettering the tick would end the schedule.
       throw this.#postpone(message, this.#reportBlocked(reason), { cause: reason });
     }
   }
@@ -118,10 +118,10 @@ export class Schedule {
     const hasFailed = mayHaveRun && message instanceof DeliveredMessage && message.delivery.failures !== undefined;
     const isRetry = hasFailed ? atMs <= this.#lastMs : mayHaveRun && atMs === this.#lastMs;
     if (!isRetry) {
-      if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // Known, or of a former recurrence.
+      if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // A duplicate, or from an earlier recurrence.
       await this.#sendSuccessor(atMs, message);
     }
-    if (this.#isRunning && hasFailed) throw this.#postpone(message, 'another run is under way');
+    if (this.#isRunning && hasFailed) throw this.#postpone(message, 'another run is still in progress');
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {

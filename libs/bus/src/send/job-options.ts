@@ -26,26 +26,26 @@ export function checkJobOptions(queue: string, options: EnqueueOptions): void {
   }
 }
 
-/** Where a job goes by its priority. Throws `MISUSE` when the queue has none. */
+/** The channel for a job's priority. Throws `MISUSE` if the queue has no priorities. */
 export function channelFor({ name, priorities }: Queue<unknown, never>, { priority }: EnqueueOptions): string {
   if (priority !== 'high') return name;
   if (!priorities)
-    throw new TrunklineError('MISUSE', `${name}: has no priorities; make the queue with priorities: true`);
+    throw new TrunklineError('MISUSE', `${name}: priority 'high' needs a queue defined with priorities: true`);
   return highChannel(name);
 }
 
-/** When a job is due; undefined for now. Throws `MISUSE` for what is no time. */
+/** The due time of a delayed job, or undefined. Throws `MISUSE` for an invalid time. */
 export function dueAt(name: string, { delayMs, at }: EnqueueOptions, clock: Clock): number | undefined {
   if (delayMs === undefined && at === undefined) return undefined;
   if (delayMs !== undefined && at !== undefined)
-    throw new TrunklineError('MISUSE', `${name}: give delayMs or at, not both`);
+    throw new TrunklineError('MISUSE', `${name}: delayMs and at cannot be combined`);
   const nowMs = clock.nowMs();
   const dueAtMs = at === undefined ? nowMs + (delayMs ?? 0) : at.getTime();
   if (!(dueAtMs - nowMs <= DELAY_MS_MAX) || (delayMs ?? 0) < 0) {
     const given = at === undefined ? `delayMs is ${delayMs}` : `at is ${String(at)}`;
     throw new TrunklineError(
       'MISUSE',
-      `${name}: ${given}; give a time from now up to ${DELAY_MS_MAX} ms (366 days) ahead`,
+      `${name}: ${given}; it must be a valid time at most ${DELAY_MS_MAX} ms (366 days) ahead, and delayMs must not be negative`,
     );
   }
   return Math.ceil(dueAtMs);
@@ -60,27 +60,28 @@ export function addJobHeaders(
     if (dedupeId.length === 0 || dedupeId.length > DEDUPE_ID_LENGTH_MAX) {
       throw new TrunklineError(
         'MISUSE',
-        `${name}: dedupeId has ${dedupeId.length} characters; give 1 to ${DEDUPE_ID_LENGTH_MAX}`,
+        `${name}: dedupeId must have 1 to ${DEDUPE_ID_LENGTH_MAX} characters, got ${dedupeId.length}`,
       );
     }
     headers.set(HEADER.dedupeId, utf8(dedupeId));
   }
   if (expiresAt === undefined) return;
   const atMs = expiresAt.getTime();
-  if (!Number.isSafeInteger(atMs) || atMs < 0) throw new TrunklineError('MISUSE', `${name}: expiresAt is not a time`);
+  if (!Number.isSafeInteger(atMs) || atMs < 0)
+    throw new TrunklineError('MISUSE', `${name}: expiresAt is not a valid date`);
   headers.set(HEADER.expiresAt, utf8(String(atMs)));
 }
 
-/** Throws `MISUSE` for a window that is none, and `UNSUPPORTED` where the engine takes every job. */
+/** Throws `MISUSE` for an invalid window, and `UNSUPPORTED` if the engine cannot deduplicate. */
 export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, engine: Engine): Dedupe | undefined {
   if (dedupeMs === undefined) return undefined;
   if (dedupeId === undefined) throw new TrunklineError('MISUSE', `${name}: dedupeMs needs a dedupeId`);
   if (!(Number.isInteger(dedupeMs) && dedupeMs >= 1 && dedupeMs <= DELAY_MS_MAX)) {
-    const detail = `${name}: dedupeMs is ${dedupeMs}; give whole milliseconds from 1 to ${DELAY_MS_MAX} (366 days)`;
+    const detail = `${name}: dedupeMs must be an integer from 1 to ${DELAY_MS_MAX} (366 days), got ${dedupeMs}`;
     throw new TrunklineError('MISUSE', detail);
   }
   if (!engine.features.dedupes) {
-    const detail = `${name}: the engine ${engine.name} lacks dedupes, which dedupeMs needs; leave it out, and let workers say idempotent`;
+    const detail = `${name}: dedupeMs needs the dedupes feature, which the ${engine.name} engine lacks; use the worker option idempotent instead`;
     throw new TrunklineError('UNSUPPORTED', detail);
   }
   return { id: `${name} ${dedupeId}`, windowMs: dedupeMs };

@@ -16,14 +16,17 @@ interface PreparedDependencies extends Pick<BusContext, 'limits'> {
   readonly delays: Delays;
 }
 
-/** Messages that are made now and sent later, perhaps by another process: what an outbox in a database is made of. */
+/** Builds messages now and sends them later, possibly from another process. A database outbox is built on this. */
 export class PreparedMessages {
   /** Why a relay cannot send its messages, by relay. The bus's health is `down` while there is an entry. */
   readonly stalled = new Map<object, string>();
 
   constructor(private readonly deps: PreparedDependencies) {}
 
-  /** What `publish` or `enqueue` would send, interceptors and claims included. Needs neither the engine nor a started bus. */
+  /**
+   * Builds the message that `publish` or `enqueue` would send, applying interceptors and claims. The bus need not be
+   * started.
+   */
   async make<T, In>(
     contract: Topic<T, In> | Queue<T, In>,
     value: NoInfer<In>,
@@ -35,13 +38,13 @@ export class PreparedMessages {
     if (built !== undefined) return built;
     throw new TrunklineError(
       'MISUSE',
-      `${contract.name}: an interceptor kept the message back; there is nothing to send`,
+      `${contract.name}: a send interceptor did not call next, so there is no message to prepare`,
     );
   }
 
   /**
-   * Sends them in their order and tells of each how it went: undefined once the engine is answerable for it. Rejects when
-   * their channels cannot be made.
+   * Sends the messages in order and returns each one's error, or undefined if the engine stored it. Rejects if their
+   * channels cannot be created.
    */
   async send(prepared: readonly PreparedMessage[]): Promise<readonly (TrunklineError | undefined)[]> {
     const { channels, batcher, delays, limits } = this.deps;
@@ -58,7 +61,7 @@ export class PreparedMessages {
   }
 }
 
-/** As its contract says, where this process knows it; else as the engine makes channels. */
+/** Uses the contract's settings if this process knows it, and otherwise the engine's defaults. */
 function specsOf(channels: Channels, name: string): ReturnType<typeof channelsOf> {
   const contract = channels.contractOf(name);
   return contract === undefined ? [{ channel: name }] : channelsOf(contract);

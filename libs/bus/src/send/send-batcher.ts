@@ -5,7 +5,7 @@ import { TrunklineError, releaseStackFrames, tooLarge } from '../core/error.js';
 import type { BusLimits } from '../core/limits.js';
 import { IdleWaiter } from '../core/waiting.js';
 
-/** Told once: without an error when the engine is answerable for the message. */
+/** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
 
 type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
@@ -16,8 +16,8 @@ interface QueuedSend {
 }
 
 /**
- * Gathers the sends of one turn of the event loop into one `engine.publish`; each caller's promise settles by itself.
- * A single send through a Kafka client costs 47 times what one in a batch does.
+ * Collects the sends of one event-loop tick into one `engine.publish`, because a batch is far cheaper per message than
+ * single sends. Each caller's promise settles individually.
  */
 export class SendBatcher {
   #waiting: QueuedSend[] = [];
@@ -33,19 +33,22 @@ export class SendBatcher {
     this.#limits = limits;
   }
 
-  /** Messages that the engine has not answered. */
+  /** The number of messages that the engine has not yet acknowledged. */
   get pending(): number {
     return this.#pending;
   }
 
-  /** Resolves once the engine is answerable for the message. Rejects at once when it is too large or too many wait. */
+  /**
+   * Resolves once the engine has stored the message. Rejects immediately if it is too large or too many sends are
+   * pending.
+   */
   send(message: OutgoingMessage): Promise<void> {
     return new Promise<void>((resolve, reject) => {
       this.post(message, (error) => (error === undefined ? resolve() : reject(error)));
     });
   }
 
-  /** The same without a promise. `sent` is called before this returns when the message is refused at once. */
+  /** Like `send`, without a promise. If the message is rejected immediately, `callback` is called synchronously. */
   post(message: OutgoingMessage, callback: SendCallback): void {
     const bytes = message.value?.byteLength ?? 0;
     const rejection = this.#rejection(message, bytes);
@@ -71,9 +74,9 @@ export class SendBatcher {
     const neededBytes = message.isCopy === true ? 1 : bytes;
     const full =
       this.#pending >= maxPendingSends
-        ? `${maxPendingSends} sends wait for the engine (limits.maxPendingSends)`
+        ? `${maxPendingSends} sends are already pending (limits.maxPendingSends)`
         : this.#pendingBytes + neededBytes > maxPendingSendBytes
-          ? `${maxPendingSendBytes} bytes wait for the engine (limits.maxPendingSendBytes)`
+          ? `${maxPendingSendBytes} bytes of sends are already pending (limits.maxPendingSendBytes)`
           : undefined;
     if (full === undefined) return undefined;
     return new TrunklineError('OVERLOADED', `${message.channel}: ${full}; await earlier sends first`);

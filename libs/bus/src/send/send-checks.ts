@@ -48,7 +48,7 @@ export function checkKeySize({ channel, key }: OutgoingMessage, limits: BusLimit
   }
 }
 
-/** The same for a message that the application stored or built, so that none of its fields can be trusted. */
+/** Like {@link checkMessage}, for a message that the application stored or built, so that no field can be trusted. */
 export function checkPrepared(message: OutgoingMessage, dueAtMs: number | undefined, limits: BusLimits): void {
   const { channel, key, value } = message;
   if (key !== undefined && !isBytes(key)) throw wrongType(`${channel}: key`, 'a Uint8Array', key);

@@ -1,32 +1,32 @@
 import type { StreamFrame } from './stream-frames.js';
 
 /**
- * What the reading end of a stream knows of it: which frame comes next, and how many items the other end may have sent since
- * the beginning.
+ * The receiving side's flow control for a stream: the next expected frame, and how many items the sender may have sent
+ * in total.
  */
 export class CreditWindow {
   granted: number;
   #expected = 0;
   #consumed = 0;
 
-  /** `size`: items that may be on their way or wait unread. */
+  /** `size` is the number of items that may be in flight or unread. */
   constructor(readonly size: number) {
     this.granted = size;
   }
 
-  /** Whether the frame came before: it was delivered twice. */
+  /** Whether the frame was already received. */
   isDuplicate({ sequence }: Pick<StreamFrame, 'sequence'>): boolean {
     return sequence < this.#expected;
   }
 
-  /** Takes note of the next frame. Answers what is wrong with it, in words. */
+  /** Records the next frame. Returns a description of the problem if the frame violates the protocol. */
   receive({ kind, sequence }: Pick<StreamFrame, 'kind' | 'sequence'>): string | undefined {
     if (sequence > this.#expected) return `frame ${this.#expected} is missing`;
     this.#expected += 1;
-    return kind === 'item' && sequence >= this.granted ? 'more was sent than was allowed' : undefined;
+    return kind === 'item' && sequence >= this.granted ? 'the sender exceeded its credit' : undefined;
   }
 
-  /** An item was read. Answers whether the other end should hear of it: half a window is worth a message. */
+  /** Records that an item was read. Returns true if new credit should be sent, which happens every half window. */
   consume(): boolean {
     this.#consumed += 1;
     if (this.#consumed + this.size - this.granted < Math.max(1, this.size / 2)) return false;
@@ -34,7 +34,7 @@ export class CreditWindow {
     return true;
   }
 
-  /** Allows all that there is room for. */
+  /** Grants credit for all free buffer space. */
   replenish(): void {
     this.granted = this.#consumed + this.size;
   }

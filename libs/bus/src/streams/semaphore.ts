@@ -1,4 +1,4 @@
-/** A bounded number of places; who finds none waits in line. Who waits is bounded by the concurrency of the lanes. */
+/** A counting semaphore with a FIFO wait queue. The handlers' concurrency bounds the length of that queue. */
 export class Semaphore {
   #inUse = 0;
   readonly #waiting: (() => void)[] = [];
@@ -9,7 +9,7 @@ export class Semaphore {
     return this.#inUse;
   }
 
-  /** Resolves with how to give the place back, or with undefined when `signal` is aborted first. */
+  /** Resolves with a function that releases the permit, or with undefined if `signal` is aborted first. */
   async acquire(signal: AbortSignal): Promise<(() => void) | undefined> {
     while (this.#inUse >= this.max) {
       if (signal.aborted) return undefined;
@@ -23,7 +23,7 @@ export class Semaphore {
       });
     }
     if (signal.aborted) {
-      this.#waiting.shift()?.(); // The place that woke this one is for the next.
+      this.#waiting.shift()?.(); // Pass the permit on to the next waiter.
       return undefined;
     }
     this.#inUse += 1;

@@ -4,25 +4,25 @@ import type { Delivery, MessageHeaders, OutgoingMessage } from '../core/engine.j
 import { type ReplyAddress, HEADER, headerNumber, parseReplyTo } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 
-/** Items that a caller may allow to be under way. */
+/** The maximum number of items that a caller may allow in flight. */
 export const CREDIT_MAX = 1_024;
 
-/** How often a responder that has nothing else to send says that it lives. */
+/** The heartbeat interval of a responder that has nothing else to send. */
 export const HEARTBEAT_MS = 2_000;
 
-/** What a frame of a stream says, read from untrusted headers. */
+/** A stream frame, parsed from untrusted headers. */
 export interface StreamFrame {
   readonly kind: 'item' | 'end' | 'error';
   readonly streamId: string;
   readonly sequence: number;
-  /** Where the responder listens; in its first frame. */
+  /** The responder's inbox. Set in its first frame. */
   readonly responder: ReplyAddress | undefined;
-  /** How often the responder says at least something, ms; in its first frame. */
+  /** The responder's heartbeat interval. Set in its first frame. */
   readonly aliveMs: number | undefined;
   readonly delivery: Delivery;
 }
 
-/** A frame of a stream, undefined when it is none. */
+/** Parses a stream frame. Undefined if the delivery is not one. */
 export function streamFrame(delivery: Delivery): StreamFrame | undefined {
   const { headers } = delivery;
   const streamId = streamIdOf(delivery);
@@ -32,14 +32,14 @@ export function streamFrame(delivery: Delivery): StreamFrame | undefined {
   return { ...position, streamId, responder: parseReplyTo(headers), aliveMs, delivery };
 }
 
-/** Which stream a frame belongs to, whatever it says. */
+/** The stream id of a frame of any type. */
 export function streamIdOf({ headers }: Delivery): string | undefined {
   return headerText(headers, HEADER.streamId);
 }
 
 export const STREAM_ID_LENGTH_MAX = 128;
 
-/** What a frame is, and its number; undefined when it has none. */
+/** The type and sequence number of a frame. Undefined if it has none. */
 export function frameSequence(headers: MessageHeaders): Pick<StreamFrame, 'kind' | 'sequence'> | undefined {
   const kind = headerText(headers, HEADER.frame);
   const sequence = headerNumber(headers, HEADER.sequence);
@@ -47,7 +47,7 @@ export function frameSequence(headers: MessageHeaders): Pick<StreamFrame, 'kind'
   return { kind, sequence };
 }
 
-/** Allows the other end to have sent so many items since the stream began. Sent again it does no harm. */
+/** Allows the other side to have sent `credit` items in total. The frame is idempotent. */
 export function creditFrame(to: ReplyAddress, streamId: string, credit: number): OutgoingMessage {
   const headers = new Map([
     [HEADER.correlationId as string, utf8(streamId)],

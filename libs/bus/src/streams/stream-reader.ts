@@ -14,14 +14,14 @@ import type { SendValidator } from '../send/send-validator.js';
 import { CreditWindow } from './credit-window.js';
 import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
 
-/** How often a responder may say that it will be heard, ms: that comes from outside. */
+/** Bounds for the heartbeat interval that a responder announces, which is untrusted. */
 const HEARTBEAT_BOUNDS_MS = { least: 100, most: 60_000 };
 
 export interface StreamCallerDependencies extends CallerDependencies {
   readonly validator: SendValidator | undefined;
 }
 
-/** How a reader was asked to read. */
+/** The request and options of a stream. */
 export interface ReaderSpec<ReqIn> {
   readonly value: ReqIn;
   readonly options: StreamOptions;
@@ -31,18 +31,18 @@ export interface ReaderSpec<ReqIn> {
   readonly connecting: Promise<void> | undefined;
 }
 
-/** What the caller's side of a stream or an upload tells the one who made it. */
+/** Notifications from the caller's side of a stream or upload to its owner. */
 export interface StreamEvents {
-  /** It is about to ask. Throws when too many streams are open. */
+  /** The request is about to be sent. Throws if too many streams are open. */
   opening(): void;
-  /** A responder has it. */
+  /** A responder has sent its first frame. */
   responded(): void;
   closed(): void;
 }
 
 /**
- * The caller's side of one stream. Nothing is sent before the first `next`; leaving a `for await` early stops the
- * responder. At most `creditItems` frames are held here.
+ * The caller's side of one stream. Nothing is sent before the first `next`, and leaving a `for await` loop early
+ * cancels the responder. At most `creditItems` frames are buffered.
  */
 export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIterator<Item> {
   readonly #id: string;
@@ -84,7 +84,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Ends it from outside: what waits is dropped, `next` rejects with the error. */
+  /** Fails the stream: buffered items are dropped, and `next` rejects with the error. */
   fail(error: TrunklineError): void {
     this.#frames = [];
     this.#stop(error);
@@ -149,11 +149,11 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
 
   readonly #onAbort = (): void => this.fail(abortedError(this.call.name, this.spec.options.signal));
 
-  /** Waits for a frame. Silence counts only while the caller waits. */
+  /** Waits for a frame. The timeout runs only while the caller is waiting. */
   async #wait(): Promise<void> {
     const { timeoutMs } = this.spec;
     const timer = this.deps.clock.after(timeoutMs, () => {
-      const what = this.#streamId === undefined ? 'no answer' : 'nothing more';
+      const what = this.#streamId === undefined ? 'no response' : 'no further item';
       const detail = `${this.call.name}: ${what} within ${timeoutMs} ms; is a responder running?`;
       this.fail(new TrunklineError('TIMED_OUT', detail));
     });
@@ -189,7 +189,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     }
   }
 
-  /** The first responder that is heard is the one; its first frame says where it listens. */
+  /** Binds the stream to the first responder that sends a frame. That frame carries its inbox address. */
   #bind(frame: StreamFrame): void {
     this.#streamId = frame.streamId;
     this.#responder = frame.responder;
@@ -200,8 +200,8 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   }
 
   /**
-   * A responder that says nothing at all died, or cannot be reached. Looks are counted, and not the time: after this process
-   * was busy itself, what came meanwhile is read before the next look.
+   * Detects a responder that crashed or is unreachable. It counts checks instead of elapsed time, so that after this
+   * process was blocked, the frames that arrived meanwhile are read before the next check.
    */
   #checkLiveness(intervalMs: number, silentMs: number): void {
     const { clock, limits } = this.deps;
@@ -209,21 +209,21 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     this.#livenessTimer = clock.after(intervalMs, () => {
       const sinceMs = this.#hasReceivedFrame ? 0 : silentMs + intervalMs;
       if (sinceMs < Math.max(limits.streamSilenceMs, 2 * intervalMs)) return this.#checkLiveness(intervalMs, sinceMs);
-      const detail = `${this.call.name}: its responder has been silent for ${sinceMs} ms, in the middle; ask again`;
+      const detail = `${this.call.name}: the responder sent nothing for ${sinceMs} ms in the middle of the stream; retry the request`;
       return this.#stop(new TrunklineError('STREAM_BROKEN', detail));
     });
   }
 
-  /** A second responder got the request as well. */
+  /** A second responder also received the request. */
   #cancelOtherResponder({ streamId, responder }: StreamFrame): void {
     if (responder !== undefined) this.#sendFrame(cancelFrame(responder, streamId));
   }
 
   #break(what: string): void {
-    this.fail(new TrunklineError('STREAM_BROKEN', `${this.call.name}: ${what}; ask again`));
+    this.fail(new TrunklineError('STREAM_BROKEN', `${this.call.name}: ${what}; retry the request`));
   }
 
-  /** Says now and then that this caller still reads, however slowly. */
+  /** Repeats the credit periodically, to show the responder that this caller is still reading, however slowly. */
   #scheduleHeartbeat(): void {
     this.#keepAlive = this.deps.clock.after(this.spec.timeoutMs / 3, () => {
       this.#sendCredit();
@@ -237,7 +237,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     }
   }
 
-  /** The caller stops: the responder hears of it. */
+  /** Ends the stream and cancels the responder. */
   #stop(failure: Error | undefined): void {
     const wasOpen = this.#state === 'open';
     this.#end(failure);
@@ -263,7 +263,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   #sendFrame(frame: OutgoingMessage): void {
     this.deps.batcher.send(frame).catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug(`${this.call.name}: a responder could not be told of its caller`, { error });
+      this.deps.logger.debug(`${this.call.name}: failed to send a control frame to the responder`, { error });
     });
   }
 }

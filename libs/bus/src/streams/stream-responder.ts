@@ -14,7 +14,7 @@ interface StreamResponderDependencies extends ResponderDependencies, StreamRespo
   readonly streamSlots: Semaphore;
 }
 
-/** Answers a request to its end. `opened` is told when the first frame is written. */
+/** Responds to one request. `onOpened` is called when the first frame is written. */
 type Respond = (
   consumer: HandlerConsumer,
   handle: Handle,
@@ -22,7 +22,7 @@ type Respond = (
   onOpened: () => void,
 ) => Promise<void>;
 
-/** Answers calls with a stream. */
+/** Creates the consumer of a streaming call. */
 export function createStreamConsumer<Req, Item, ReqIn, ItemIn>(
   deps: StreamResponderDependencies,
   call: StreamCall<Req, Item, ReqIn, ItemIn>,
@@ -34,7 +34,7 @@ export function createStreamConsumer<Req, Item, ReqIn, ItemIn>(
   return new StreamResponder(deps, call, 'respondStream', handler, options, respond).consumer;
 }
 
-/** Answers calls with an upload. */
+/** Creates the consumer of an upload call. */
 export function createUploadConsumer<Req, Part, Rep, ReqIn, PartIn, RepIn>(
   deps: StreamResponderDependencies,
   call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
@@ -47,8 +47,8 @@ export function createUploadConsumer<Req, Part, Rep, ReqIn, PartIn, RepIn>(
 }
 
 /**
- * The responder's side of calls with a stream, in either direction. A request is acknowledged once the first frame is
- * written: nobody else could go on in the middle, so a stream whose responder dies is an error to its caller.
+ * The responder's side of streams and uploads. A request is acknowledged once the first frame is written. No other
+ * responder could resume in the middle, so the caller gets an error if this one crashes.
  */
 class StreamResponder {
   readonly consumer: HandlerConsumer;
@@ -116,7 +116,7 @@ class StreamResponder {
     else this.consumer.counters.expired += 1;
   }
 
-  /** Ends when every open stream has; those that are aborted end at once. */
+  /** Resolves when every open stream has ended. Aborted streams end immediately. */
   async #settle(): Promise<void> {
     await Promise.all(this.#running);
   }

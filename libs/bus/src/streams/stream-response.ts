@@ -29,7 +29,7 @@ export interface StreamResponseDependencies extends Pick<
   readonly inbox: Inbox;
 }
 
-/** One stream that this process answers: items out as far as the caller's credit goes. */
+/** The responder's side of one stream. It sends items as far as the caller's credit allows. */
 export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   readonly #id: string;
   readonly #silenceMs: number;
@@ -56,8 +56,9 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   }
 
   /**
-   * Runs the handler to its end. Resolves when its last frame is with the engine, rejects when not even the first one got
-   * there. A caller that went away ends it; what the handler does then is its own affair.
+   * Runs the handler to completion. Resolves once the last frame is handed to the engine, and rejects if the first
+   * frame could not be written. A caller that cancels or goes silent ends the stream; the handler's result is then
+   * ignored.
    */
   async run(): Promise<void> {
     const { message } = this.request;
@@ -90,7 +91,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     const result = await this.#orAbort((async () => await this.handle(payload, message))());
     const items = iteratorOf<ItemIn>(result);
     if (items === undefined) {
-      const detail = `${call.name}: a handler of a stream returns an iterable: write async *name() { yield … }`;
+      const detail = `${call.name}: a stream handler must return an iterable, for example from async *name() { yield … }`;
       throw new TrunklineError('MISUSE', detail);
     }
     let isDone = false;
@@ -110,7 +111,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     }
   }
 
-  /** Waits until the caller allows one more item. A caller that says nothing for too long is gone. */
+  /** Waits until the caller allows one more item. A caller that is silent for too long is treated as dead. */
   async #awaitCredit(): Promise<void> {
     while (this.#sequence >= this.#credit) {
       this.#throwIfFailed();
@@ -134,7 +135,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     if (failed !== undefined) throw failed;
   }
 
-  /** The result, or the reason of an abort that comes first. */
+  /** Settles as `result` does, or rejects with the abort reason if that comes first. */
   #orAbort<T>(result: Promise<T>): Promise<T> {
     const { message } = this.request;
     const { signal } = message;
@@ -146,7 +147,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     });
   }
 
-  /** Whether nobody reads an answer any more. */
+  /** Whether the caller cancelled, so that it would not read an error frame. */
   #isCancelled(): boolean {
     return this.request.message.aborted?.code === 'ABORTED';
   }
@@ -166,7 +167,10 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     return headers;
   }
 
-  /** Now and then, while there is nothing else to say: a caller can tell a slow responder from one that died. */
+  /**
+   * Sends a heartbeat whenever no other frame was sent, so that the caller can distinguish a slow responder from a dead
+   * one.
+   */
   #scheduleHeartbeat(): void {
     this.#heartbeatTimer = this.deps.clock.after(HEARTBEAT_MS, () => {
       if (this.#sequence > 0 && !this.#hasSentFrame) {
@@ -176,7 +180,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
           [HEADER.streamId as string, utf8(this.#id)],
         ]);
         const { channel, partition } = this.request.to;
-        this.deps.batcher.send({ channel, partition, value: NOTHING, headers }).catch(() => {}); // Items tell.
+        this.deps.batcher.send({ channel, partition, value: NOTHING, headers }).catch(() => {}); // A failing engine is reported by the next item.
       }
       this.#hasSentFrame = false;
       this.#scheduleHeartbeat();
@@ -188,7 +192,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     this.#publish({ channel: this.request.to.channel, partition: this.request.to.partition, value, headers });
   }
 
-  /** Not awaited one by one: as many are under way as the credit allows. */
+  /** Frames are not awaited individually: the credit bounds how many are in flight. */
   #publish(frame: OutgoingMessage): void {
     this.#sequence += 1;
     this.#hasSentFrame = true;
@@ -213,7 +217,9 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
         this.#onCredit?.();
         break;
       case 'cancel':
-        this.request.message.abort(new TrunklineError('ABORTED', `${this.call.name}: the caller gave up`));
+        this.request.message.abort(
+          new TrunklineError('ABORTED', `${this.call.name}: the caller cancelled the request`),
+        );
         break;
       default:
     }

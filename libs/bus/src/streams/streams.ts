@@ -8,7 +8,7 @@ import { CREDIT_MAX } from './stream-frames.js';
 import { type StreamCallerDependencies, type StreamEvents, StreamReader } from './stream-reader.js';
 import { Upload } from './upload.js';
 
-/** A stream that is read, or an upload. */
+/** A stream or upload that this process started. */
 interface OpenStream {
   fail(error: TrunklineError): void;
 }
@@ -17,10 +17,10 @@ interface AwaitingStream extends AwaitingResponse {
   readonly reader: OpenStream;
 }
 
-/** The streams that this process reads, and its uploads. */
+/** The caller's side of all streams and uploads of this process. */
 export class Streams {
   readonly #open = new Set<OpenStream>();
-  /** Those that no responder has sent anything for. */
+  /** Those for which no responder has sent a frame yet. */
   readonly #awaitingResponse = new Map<OpenStream, AwaitingStream>();
   readonly #monitor: ResponderMonitor<AwaitingStream>;
   readonly #empty = new IdleWaiter(() => this.#open.size === 0);
@@ -44,7 +44,10 @@ export class Streams {
     const timeoutMs = checkedTimeout(`requestStream ${call.name}`, options.timeoutMs ?? call.timeoutMs);
     const creditItems = options.creditItems ?? limits.streamCreditItems;
     if (!Number.isInteger(creditItems) || creditItems < 1 || creditItems > CREDIT_MAX) {
-      throw new TrunklineError('MISUSE', `${call.name}: creditItems is ${creditItems}; give 1 to ${CREDIT_MAX}`);
+      throw new TrunklineError(
+        'MISUSE',
+        `${call.name}: creditItems must be an integer from 1 to ${CREDIT_MAX}, got ${creditItems}`,
+      );
     }
     const reader: StreamReader<Req, Item, ReqIn, ItemIn> = new StreamReader(
       this.deps,
@@ -55,7 +58,7 @@ export class Streams {
     return reader;
   }
 
-  /** Sends parts until they end or the responder answers. */
+  /** Sends parts until they end or the responder replies. */
   async upload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
     call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
     value: ReqIn,
@@ -74,7 +77,7 @@ export class Streams {
     return this.#empty.wait();
   }
 
-  /** Ends all that is open: the bus closes. */
+  /** Fails every open stream and upload. */
   close(): void {
     this.#monitor.close();
     for (const reader of this.#open)

@@ -14,14 +14,14 @@ import { HEARTBEAT_MS } from './stream-frames.js';
 import type { StreamResponseDependencies } from './stream-response.js';
 import { UploadedParts } from './uploaded-parts.js';
 
-/** One upload that this process takes: parts in as far as the handler reads, then one answer out. */
+/** The responder's side of one upload. It accepts parts as fast as the handler reads them, then sends one reply. */
 export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   readonly #id: string;
   readonly #silenceMs: number;
   readonly #parts: UploadedParts<Part>;
   #lastFrameMs: number;
   #heartbeatTimer: Timer | undefined;
-  /** The caller's source failed: it does not wait for the answer. */
+  /** Set when the caller's source failed. The caller no longer waits for a reply. */
   #hasSourceFailed = false;
 
   constructor(
@@ -38,7 +38,10 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     this.#lastFrameMs = deps.clock.monotonicMs();
   }
 
-  /** Runs the handler to its end. Rejects when not even the first word to the caller got out: somebody else may take it. */
+  /**
+   * Runs the handler to completion. Rejects if the first frame could not be written, so that another responder gets the
+   * request.
+   */
   async run(): Promise<void> {
     const { message } = this.request;
     message.parts = this.#parts;
@@ -61,7 +64,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     }
   }
 
-  /** The answer, or the error that there is none. Never rejects. */
+  /** The reply, or an error frame. Never rejects. */
   async #reply(): Promise<OutgoingMessage> {
     const { call, request, consumer } = this;
     const { message, to } = request;
@@ -70,7 +73,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     try {
       const payload = await decodePayload(call.request, message.delivery, this.deps);
       const result = await this.handle(payload, message);
-      if (message.aborted !== undefined) throw message.aborted; // It answers for half of the parts.
+      if (message.aborted !== undefined) throw message.aborted; // The result covers only some of the parts.
       const checked = this.deps.validator && (await this.deps.validator.check(call.reply, call.name, result));
       const value = await this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
       consumer.outcomes.add(startedMs);
@@ -88,13 +91,13 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       await this.deps.batcher.send(reply);
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.error(`${this.consumer.name}: a reply cannot be written`, { to: reply.channel, error });
+      this.deps.logger.error(`${this.consumer.name}: failed to send a reply`, { to: reply.channel, error });
     }
   }
 
   /**
-   * Repeats now and then what the caller may send: so a lost word does no harm, and it sees each part that is taken, and that
-   * this process lives. Ends the upload of a caller that says nothing any more.
+   * Repeats the current credit periodically. This replaces a lost credit frame, shows the caller each part that was
+   * consumed, and proves that this process is alive. It also aborts the upload if the caller has gone silent.
    */
   #scheduleHeartbeat(): void {
     const { clock } = this.deps;
@@ -120,11 +123,11 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   #refreshCredit(): void {
     this.#sendCredit().catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug(`${this.consumer.name}: a caller could not be told to go on`, { error });
+      this.deps.logger.debug(`${this.consumer.name}: failed to send credit to the caller`, { error });
     });
   }
 
-  /** Each frame says who answers, and where it listens. */
+  /** Every frame identifies the responder and its inbox. */
   #headers(): Map<string, Uint8Array> {
     const headers = replyHeaders(this.request.message, this.request.idBytes);
     headers.set(HEADER.streamId, utf8(this.#id));
@@ -136,7 +139,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     this.#lastFrameMs = this.deps.clock.monotonicMs();
     const kind = headerText(delivery.headers, HEADER.frame);
     if (kind === 'cancel') {
-      this.request.message.abort(new TrunklineError('ABORTED', `${this.call.name}: the caller gave up`));
+      this.request.message.abort(new TrunklineError('ABORTED', `${this.call.name}: the caller cancelled the request`));
     } else if (kind !== 'credit') {
       this.#hasSourceFailed ||= kind === 'error';
       this.#parts.receive(delivery);

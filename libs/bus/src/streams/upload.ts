@@ -15,7 +15,7 @@ import { checkMessage } from '../send/send-checks.js';
 import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
 import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
 
-/** What is uploaded, and how. */
+/** The request, source and options of an upload. */
 export interface UploadSpec<ReqIn, PartIn> {
   readonly value: ReqIn;
   readonly parts: Items<PartIn>;
@@ -23,15 +23,12 @@ export interface UploadSpec<ReqIn, PartIn> {
   readonly timeoutMs: number;
 }
 
-/** Who takes the parts. */
+/** The responder that receives the parts. */
 interface UploadResponder extends ReplyAddress {
   readonly streamId: string;
 }
 
-/**
- * The caller's side of one upload. The source is read as far as the responder's credit goes: a part that has no room there
- * is not even asked for.
- */
+/** The caller's side of one upload. The source is read only as far as the responder's credit allows. */
 export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   readonly #id: string;
   #isFinished = false;
@@ -60,7 +57,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     const { signal } = spec.options;
     const source = iteratorOf<PartIn>(spec.parts);
     if (source === undefined)
-      throw new TrunklineError('MISUSE', `${call.name}: the parts of an upload are an iterable`);
+      throw new TrunklineError('MISUSE', `${call.name}: the parts of an upload must be an iterable`);
     try {
       if (signal?.aborted === true) throw abortedError(call.name, signal);
       this.events.opening();
@@ -82,7 +79,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       );
       return reply as Rep;
     } finally {
-      this.fail(abortedError(call.name, signal)); // An interceptor did not wait for the answer.
+      this.fail(abortedError(call.name, signal)); // In case an interceptor did not wait for the reply.
       closeIterator(source);
       this.#livenessTimer?.cancel();
       inbox.forget(this.#id);
@@ -91,7 +88,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     }
   }
 
-  /** Ends it from outside; the responder hears that nobody waits any more. */
+  /** Fails the upload and cancels the responder. */
   fail(error: Error): void {
     if (this.#isFinished) return;
     this.#failure = error;
@@ -120,7 +117,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     await batcher.send(message);
   }
 
-  /** Sends the parts and waits for the answer, which may come before the last of them. */
+  /** Sends the parts and waits for the reply, which may arrive before the last part is sent. */
   async #exchange(source: AsyncIterator<PartIn> | Iterator<PartIn>): Promise<Delivery> {
     let hasMore = true;
     while (!this.#isFinished) {
@@ -131,7 +128,9 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     return this.#reply;
   }
 
-  /** Sends one part. Resolves with whether there may be more. What the source throws is told to the responder, too. */
+  /**
+   * Sends one part, and resolves with whether more may follow. An error from the source is also sent to the responder.
+   */
   async #sendNext(source: AsyncIterator<PartIn> | Iterator<PartIn>): Promise<boolean> {
     const { call } = this;
     try {
@@ -161,7 +160,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     ]);
   }
 
-  /** Not awaited one by one: as many are under way as the credit allows. */
+  /** Frames are not awaited individually: the credit bounds how many are in flight. */
   #send(kind: Uint8Array, value: Uint8Array, headers: Map<string, Uint8Array>): void {
     if (this.#responder === undefined) return;
     this.#sequence += 1;
@@ -174,12 +173,14 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     if (error !== undefined) this.fail(error);
   };
 
-  /** Waits until the responder took another part, or answered. */
+  /** Waits until the responder consumes another part or replies. */
   async #waitForResponder(): Promise<void> {
     const { timeoutMs } = this.spec;
     const timer = this.deps.clock.after(timeoutMs, () => {
       const isAccepted = this.#responder !== undefined;
-      const what = isAccepted ? 'its responder neither took a part nor answered' : 'nobody took it';
+      const what = isAccepted
+        ? 'the responder neither consumed a part nor replied'
+        : 'no responder accepted the upload';
       const advice = isAccepted ? 'is it running, or does it need a longer timeoutMs?' : 'is a responder running?';
       const detail = `${this.call.name}: ${what} within ${timeoutMs} ms; ${advice}`;
       this.fail(new TrunklineError('TIMED_OUT', detail));
@@ -188,7 +189,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     timer.cancel();
   }
 
-  /** The result, or undefined when the upload is over first. */
+  /** Resolves with the result, or with undefined if the upload finishes first. */
   #unlessFinished<T>(result: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       this.#wake = () => {
@@ -206,7 +207,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       return;
     if (streamId === this.#responder?.streamId) this.#hasReceivedFrame = true;
     this.#responder ??= this.#bind({ ...address, streamId });
-    // A second responder got the request as well: the parts go to the first.
+    // A second responder also received the request. The parts go to the first one.
     if (streamId !== this.#responder.streamId) return this.#sendFrame(cancelFrame(address, streamId));
     if (headerText(headers, HEADER.frame) !== 'credit') {
       this.#reply = frame;
@@ -225,8 +226,9 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   }
 
   /**
-   * Says now and then that this caller is still there, however slowly its parts come, and notices a responder that died. Looks
-   * are counted, and not the time: after this process was busy itself, what came meanwhile is read before the next one.
+   * Sends heartbeats, however slow the source is, and detects a responder that crashed. It counts checks instead of
+   * elapsed time, so that after this process was blocked, the frames that arrived meanwhile are read before the next
+   * check.
    */
   #checkLiveness(responder: UploadResponder, silentMs: number): void {
     const { clock, limits } = this.deps;
@@ -235,7 +237,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     this.#livenessTimer = clock.after(intervalMs, () => {
       const sinceMs = this.#hasReceivedFrame ? 0 : silentMs + intervalMs;
       if (sinceMs >= Math.max(limits.streamSilenceMs, 2 * intervalMs)) {
-        const detail = `${this.call.name}: its responder has been silent for ${sinceMs} ms, in the middle; upload it again`;
+        const detail = `${this.call.name}: the responder sent nothing for ${sinceMs} ms in the middle of the upload; retry the upload`;
         return this.fail(new TrunklineError('STREAM_BROKEN', detail));
       }
       this.#sendFrame(creditFrame(responder, responder.streamId, 1));
@@ -251,7 +253,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   #sendFrame(frame: OutgoingMessage): void {
     this.deps.batcher.send(frame).catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug(`${this.call.name}: a responder could not be told of its caller`, { error });
+      this.deps.logger.debug(`${this.call.name}: failed to send a control frame to the responder`, { error });
     });
   }
 }

@@ -7,8 +7,8 @@ import { CreditWindow } from './credit-window.js';
 import { frameSequence } from './stream-frames.js';
 
 /**
- * The parts of one upload, as its handler reads them; at most a window of them waits here. What went wrong is thrown each
- * time it is asked for more: an upload that broke off never looks like one that ended.
+ * The parts of one upload, as its handler reads them. At most one window of parts is buffered. After a failure every
+ * `next` throws, so an interrupted upload never looks complete.
  */
 export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
   readonly window: CreditWindow;
@@ -21,7 +21,7 @@ export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
   constructor(
     readonly call: Pick<UploadCall<unknown, Part, unknown, never, never, never>, 'name' | 'part'>,
     private readonly deps: DecoderSettings,
-    /** Told when the caller should hear that it may send more. */
+    /** Called when new credit should be sent to the caller. */
     readonly onCredit: () => void,
   ) {
     this.window = new CreditWindow(deps.limits.streamCreditItems);
@@ -37,14 +37,14 @@ export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
     return result;
   }
 
-  /** The handler wants no more; its caller waits for the answer then. */
+  /** The handler stops reading. The caller then waits for the reply. */
   return(): Promise<IteratorResult<Part>> {
     this.#frames = [];
     this.#isFinished = true;
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Ends it now: what waits is dropped. */
+  /** Fails the upload immediately, dropping buffered parts. */
   fail(error: Error): void {
     this.#frames = [];
     this.#end(error);
@@ -55,7 +55,7 @@ export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
     if (frame === undefined || this.#isFinished || this.window.isDuplicate(frame)) return;
     const problem = this.window.receive(frame);
     if (problem !== undefined) {
-      return this.fail(new TrunklineError('STREAM_BROKEN', `${this.call.name}: ${problem}; upload it again`));
+      return this.fail(new TrunklineError('STREAM_BROKEN', `${this.call.name}: ${problem}; retry the upload`));
     }
     if (frame.kind !== 'item') {
       const from = `the caller of ${this.call.name}`;

@@ -10,23 +10,23 @@ import { type LogPosition, isNewer } from '../core/log-position.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
 export interface TableOptions {
-  /** Beyond it the table fails: it forgets nobody in silence. Default 1,000,000. */
+  /** With more keys the table fails, instead of silently dropping some. Default: 1,000,000. */
   readonly maxKeys?: number;
   /** @deprecated Use `maxKeys`. */
   readonly keysMax?: number;
 }
 
 interface Row<T> extends LogPosition, Pick<Delivery, 'partition' | 'timestampMs'> {
-  /** null: deleted. Remembered until the past is read, or an older value would come back. */
+  /** null for a deleted key. It is kept until loading ends, so that an older value cannot reappear. */
   readonly value: T | null;
 }
 
 type TableDependencies = ConsumerDependencies & DecoderSettings;
 
 /**
- * The newest value of each key of a topic, in the memory of this process. Every process has all of it.
+ * The latest value of each key of a topic, in memory. Every process holds the entire table.
  *
- * Not promised: that a process sees at once what it has published; it comes back by the engine, as for everybody.
+ * A process does not see its own writes immediately: they arrive through the engine, like those of other processes.
  */
 export class Table<T> {
   /** @internal */
@@ -71,14 +71,17 @@ export class Table<T> {
     return this.deps;
   }
 
-  /** Resolves when it holds what was published before. Who calls it again waits for nothing. */
+  /** Resolves once the table holds everything that was published earlier. Later calls resolve immediately. */
   async ready(): Promise<void> {
     this.#loading ??= this.#load();
     await this.#loading;
     this.#check();
   }
 
-  /** Throws `MISUSE` before {@link ready} has resolved: half a table would say no where the answer is yes. */
+  /**
+   * Throws `MISUSE` before {@link ready} has resolved, because a partly loaded table would report existing keys as
+   * absent.
+   */
   get(key: string): T | undefined {
     this.#check();
     return this.#rows.get(key)?.value ?? undefined;
@@ -99,7 +102,7 @@ export class Table<T> {
     return this.#rows.size;
   }
 
-  /** Those that changed last come last. */
+  /** Iterates in the order of last change. */
   *[Symbol.iterator](): Generator<readonly [key: string, value: T], void, undefined> {
     this.#check();
     for (const [key, { value }] of this.#rows) if (value !== null) yield [key, value];
@@ -107,12 +110,12 @@ export class Table<T> {
 
   async #load(): Promise<void> {
     try {
-      await this.consumer.ready(); // What is published from now on is heard; what was before is read.
+      await this.consumer.ready(); // New records arrive from here on; stored ones are read next.
       for await (const delivery of readHistory(this.deps, this.topic.name)) await this.#apply(delivery);
       this.#isLoaded = true;
       for (const [key, { value }] of this.#rows) if (value === null) this.#rows.delete(key);
     } catch (reason) {
-      this.#loading = undefined; // Whoever asks next tries again.
+      this.#loading = undefined; // The next call of `ready` tries again.
       throw reason;
     }
   }
@@ -132,7 +135,10 @@ export class Table<T> {
     } catch (reason) {
       const { channel, partition, offset } = delivery;
       const error = TrunklineError.from(reason, 'DECODE_FAILED').message;
-      this.deps.logger.warn(`${this.consumer.name}: left out`, { place: `${channel}/${partition}/${offset}`, error });
+      this.deps.logger.warn(`${this.consumer.name}: skipped a record that cannot be decoded`, {
+        place: `${channel}/${partition}/${offset}`,
+        error,
+      });
       return;
     }
     const row = this.#rows.get(key);
@@ -142,14 +148,14 @@ export class Table<T> {
     if (value !== null || !this.#isLoaded) this.#rows.set(key, { partition, offset, epoch, timestampMs, value });
     if (this.#rows.size <= this.#maxKeys) return;
     this.#rows.clear();
-    const detail = `${this.consumer.name}: more than ${this.#maxKeys} keys; raise maxKeys if the memory is there`;
+    const detail = `${this.consumer.name}: more than ${this.#maxKeys} keys; raise maxKeys if there is enough memory`;
     this.#failure ??= new TrunklineError('OVERLOADED', detail);
   }
 
   #check(): void {
     if (this.#failure !== undefined) throw this.#failure;
     if (!this.#isLoaded)
-      throw new TrunklineError('MISUSE', `${this.consumer.name}: is not read yet; await ready() first`);
+      throw new TrunklineError('MISUSE', `${this.consumer.name}: not loaded yet; await ready() first`);
   }
 }
 

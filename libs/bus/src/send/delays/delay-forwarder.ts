@@ -18,7 +18,9 @@ export interface ForwarderDependencies extends Pick<BusContext, 'clock' | 'rando
   readonly batcher: SendBatcher;
 }
 
-/** Moves the messages of one delay log to their next rung, or to their queue. It acknowledges only what it has written. */
+/**
+ * Moves the messages of one delay log to their next tier, or to their queue. It acknowledges only what it has written.
+ */
 export class DelayForwarder {
   /** Why messages are held, by `log/partition` and then by offset. */
   readonly #held = new Map<string, Map<number, string>>();

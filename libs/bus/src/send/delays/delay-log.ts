@@ -6,7 +6,7 @@ import { TIERS, nextTier } from './delay-tiers.js';
 /** The delay log that all services share. Engines without `partitionCount` use no other. */
 export const DELAY_CHANNEL = 'trunkline.delays';
 
-/** Longer than the last rung, and than all services may be down at once. */
+/** Longer than the last tier, and longer than any expected outage of all services. */
 const RETENTION_MS = 14 * 86_400_000;
 
 /** The delay log of one queue. Its name starts with the queue's, so that a prefixed ACL covers both. */
@@ -29,7 +29,7 @@ export function waitingIn(log: string, message: OutgoingMessage, index: number, 
   return { ...message, channel: log, partition: index, headers };
 }
 
-/** A copy of `message` for its next rung in a delay log. */
+/** A copy of `message` for its next tier in a delay log. */
 export function inNextTier(
   log: string,
   message: OutgoingMessage,
