@@ -56,7 +56,7 @@ describeUnless(whyUnavailable(), 'a rolling upgrade of a three-node cluster', ()
 
     const sent = await expectNothingLost(deployment, senders, workers);
     const stored = await senders[1].run('storedEvents');
-    const isLoadEvent = (id) => /^load-\w+-event-/.test(id);
-    expect(stored.filter(isLoadEvent).sort()).toEqual(sent.filter(isLoadEvent).sort());
+    const loadEvents = (ids) => ids.filter((id) => /^load-\w+-event-/.test(id)).sort((a, b) => a.localeCompare(b));
+    expect(loadEvents(stored)).toEqual(loadEvents(sent));
   });
 });

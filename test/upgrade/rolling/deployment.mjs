@@ -69,7 +69,9 @@ export class Deployment {
     const all = { 'http.listener': 'off', 'offsets.topic.num.partitions': 4, 'group.initial.rebalance.delay.ms': 0 };
     const { child, exited } = this.#spawn(name, [
       this.#versions[version].broker,
-      ...['start', '--listeners', `PLAINTEXT://127.0.0.1:${port}`, '--data-dir', `node-${nodeId}`],
+      'start',
+      `--listeners=PLAINTEXT://127.0.0.1:${port}`,
+      `--data-dir=node-${nodeId}`,
       ...Object.entries({ ...all, ...settings }).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
     ]);
     let output = '';
