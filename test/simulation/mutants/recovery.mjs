@@ -72,4 +72,16 @@ export const RECOVERY = [
       { file: 'libs/log/src/segment-read.ts', find: 'error = this.#contentError(bytes, at, looksAhead);', replace: '' },
     ],
   },
+  {
+    name: 'a replica in which a read finds damage is not repaired',
+    source: 'a damaged replica is repaired from a healthy one',
+    foundBy: 'cluster',
+    changes: [
+      {
+        file: 'libs/broker/src/replica/recovery/replica-recovery.ts',
+        find: 'replicas.approveRepair(partition);',
+        replace: 'continue;',
+      },
+    ],
+  },
 ];

@@ -42,7 +42,7 @@ export class History {
   }[] = [];
 
   /**
-   * Records that a client was told of a record at an offset, with its identity (`entry`) if known. It must be
+   * Records that a client learned of a record at an offset, with its identity (`entry`) if known. It must be
    * committed.
    */
   claim(key: string, at: number, entry: string | undefined, context: string): void {

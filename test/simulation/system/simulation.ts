@@ -51,7 +51,7 @@ export async function simulateSystem(options: SystemOptions): Promise<SystemResu
 function createWorkloads(env: SystemEnvironment): readonly Workload[] {
   const { random, seed } = env.sim;
   if (seed % 5 === 0) return [new TopicChangeWorkload(env)];
-  if (seed % 10 === 9) return [new BlockingJobWorkload(env)];
+  if (seed % 11 === 7) return [new BlockingJobWorkload(env)];
   const topics = random.below(3);
   return [
     ...Array.from({ length: topics }, (_, index) => new TopicWorkload(env, `t${index}`)),
