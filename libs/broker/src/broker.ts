@@ -299,8 +299,7 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
     opened.close().catch((error: unknown) => logger.error(`closing failed: ${String(error)}`));
   };
   const limits = resourceLimits(config, options.resources);
-  const limited = { ...options, limits };
-  const dataPath = await DataPath.open({ ...limited, metadata, peers, controllerChannel, found, onAllLost });
+  const dataPath = await DataPath.open({ ...options, limits, metadata, peers, controllerChannel, found, onAllLost });
   opened.add(() => dataPath.close());
   const { replicas, directories, delayed, fetches, flows, producerIds } = dataPath;
   const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);

@@ -1,12 +1,11 @@
 import type { BrokerConfig } from '../config.js';
+import { PARKED_PARTITION_BYTES } from '../fetch/parked-fetches.js';
 
 const MIB = 1024 * 1024;
 /** A remembered producer takes 400 to 750 bytes, so producers take at most a quarter of the heap. */
 const HEAP_BYTES_PER_PRODUCER = 3_000;
 /** A partition in a fetch session takes about 300 bytes, so sessions take at most an eighth of the heap. */
 const HEAP_BYTES_PER_SESSION_PARTITION = 2_400;
-/** A partition in a parked fetch takes about 700 bytes, so parked fetches take at most an eighth of the heap. */
-const HEAP_BYTES_PER_PARKED_PARTITION = 5_600;
 
 /** What the hosting process can give to a broker. */
 export interface HostResources {
@@ -41,6 +40,6 @@ export function resourceLimits(config: BrokerConfig, { heapBytes = 2048 * MIB }:
     ),
     groupStateBytesMax: configured(config.integer('trunkline.group.state.max.bytes'), heapBytes / 8),
     sessionPartitionsMax: Math.min(500_000, Math.floor(heapBytes / HEAP_BYTES_PER_SESSION_PARTITION)),
-    parkedPartitionsMax: Math.floor(heapBytes / HEAP_BYTES_PER_PARKED_PARTITION),
+    parkedPartitionsMax: Math.floor(heapBytes / 8 / PARKED_PARTITION_BYTES),
   };
 }

@@ -1,8 +1,9 @@
 import { soon } from '@trunkline/kernel';
 import { type Delayed, Waiting, type WaitingConnection } from '../replica/delayed.js';
 import type { MemoryBudget } from '../server/memory-budget.js';
+import type { RequestContext } from '../server/request-context.js';
 import type { FetchPartition } from './fetch-partition.js';
-import type { ParkedFetches } from './parked-fetches.js';
+import { PARKED_PARTITION_BYTES, type ParkedFetches } from './parked-fetches.js';
 import { type FindPartition, type Reader, Reading } from './reading.js';
 
 /** What a fetch wants of all its partitions together. */
@@ -41,7 +42,7 @@ export class FetchRun extends Waiting {
     partitions: readonly FetchPartition[],
     private readonly wishes: FetchWishes,
     private readonly services: FetchServices,
-    private readonly connection: WaitingConnection,
+    private readonly connection: WaitingConnection & Pick<RequestContext, 'heapBytes'>,
   ) {
     super();
     this.#readings = partitions.map((of) => new Reading(of, wishes.reader, this.#moved));
@@ -53,8 +54,9 @@ export class FetchRun extends Waiting {
     return waits === undefined ? this.#decide() : waits.then(() => this.#decide());
   }
 
+  /** A request that repeats or forgets partitions holds more than it watches, and counts by its size. */
   get partitionCount(): number {
-    return this.#readings.length;
+    return Math.max(this.#readings.length, Math.floor((this.connection.heapBytes ?? 0) / PARKED_PARTITION_BYTES));
   }
 
   expire(): void {

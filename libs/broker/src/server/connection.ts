@@ -227,7 +227,7 @@ export class Connection {
     const { answers, limits, router } = this.#host;
     if (this.#link.pendingBytes > (answers.isSpent ? 0 : limits.outboundBytesMax)) return false;
     if (this.#begun.length > 0) {
-      if (this.#begun.length >= limits.overlappingRequestsMax || router.heap.isSpent) return false;
+      if (this.#begun.length >= limits.overlappingRequestsMax || router.isFull) return false;
       if (!this.#begun.at(-1)!.overlaps || !router.overlaps(frame)) return false;
     }
     return this.#hasTimeFor(frame);
@@ -245,7 +245,7 @@ export class Connection {
     const expectedMs = apiKey === this.#latestApiKey ? this.#latestMs : router.latestMs(apiKey);
     if (this.#usedOfSliceMs + expectedMs < CHEAP_MS) return true;
     this.#waitsFor = 'time-slice';
-    scheduler.enqueue(this.#retry);
+    scheduler.enqueue(this.#retry, expectedMs);
     return false;
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { concatBytes } from '@trunkline/kernel';
-import { encodeRequest, Metadata } from '@trunkline/protocol';
+import { encodeRequest, FindCoordinator, Metadata } from '@trunkline/protocol';
 import { SECOND, ServerWorld } from '../../test/server-world.js';
 import { IN_PROCESS_HOST } from './in-process-link.js';
 
@@ -74,6 +74,21 @@ describe('the heap of requests', () => {
   });
 });
 
+describe('a wide request that holds the heap', () => {
+  it('makes other wide requests wait, but not ordinary ones', () => {
+    const world = new ServerWorld({ heapBytesMax: 1_000_000 });
+    const [holder, wide, ordinary] = [world.connect(), world.connect(), world.connect()];
+    const coordinatorKeys = Array.from({ length: 10_000 }, () => 'k');
+    holder.send(
+      concatBytes(encodeRequest(FindCoordinator, 4, { correlationId: 1, clientId: '' }, { coordinatorKeys })),
+    );
+    world.deferred.shift()!();
+    wide.send(metadataFrame(10_000));
+    ordinary.send(metadataFrame(100));
+    expect([wide.answers(), ordinary.answers()]).toEqual([[], [7]]);
+  });
+});
+
 describe('the event loop', () => {
   function worldWithSlowHeartbeats(): ServerWorld {
     const world = new ServerWorld();
@@ -96,6 +111,20 @@ describe('the event loop', () => {
       return [...first.answers(), ...second.answers()];
     });
     expect(iterations).toEqual([[1], [3], [2]]);
+  });
+
+  it('does not keep a short task behind many long ones', () => {
+    const world = new ServerWorld();
+    const { scheduler } = world.server;
+    const order: string[] = [];
+    const task = (name: string, ms: number) => () => {
+      order.push(name);
+      world.clock.advance(ms);
+    };
+    for (let n = 0; n < 4; n++) scheduler.enqueue(task('long', 100), 100);
+    scheduler.enqueue(task('short', 5), 5);
+    while (world.deferred.length > 0) world.deferred.shift()!();
+    expect(order).toEqual(['long', 'short', 'long', 'long', 'long']);
   });
 
   it('still runs the produces that wait for a time slice when their connection closes', () => {

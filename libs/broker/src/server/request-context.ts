@@ -12,4 +12,6 @@ export interface RequestContext {
   readonly connectionId: number;
   /** Aborted when the connection has gone: a parked request may be let go. */
   readonly closed: AbortSignal;
+  /** The estimated heap that the request holds until it is answered. Absent if it did not come over a connection. */
+  readonly heapBytes?: number;
 }

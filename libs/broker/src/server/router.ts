@@ -60,6 +60,9 @@ function answered(chunks: readonly Uint8Array[]): Outcome {
 /** A request of up to about ten partitions starts even if the heap budget is spent, unless it overlaps another. */
 const SMALL_REQUEST_HEAP_BYTES = 8 * 1024;
 
+/** Requests of up to about 3,000 partitions have a share of their own, so that wider ones cannot hold them up. */
+const ORDINARY_REQUEST_HEAP_BYTES = 2 * 1024 * 1024;
+
 const NONE: Outcome = { kind: 'none' };
 
 /**
@@ -73,6 +76,7 @@ export class Router {
   readonly heap: MemoryBudget;
   readonly #routes = new Map<number, Route>();
   readonly #options: RouterOptions;
+  #ordinaryHeapBytes = 0;
 
   constructor(options: RouterOptions) {
     this.#options = options;
@@ -97,6 +101,11 @@ export class Router {
     return handler?.early === true || handler?.between === 'nodes';
   }
 
+  /** Whether the heap budget is spent even for requests of ordinary size. */
+  get isFull(): boolean {
+    return this.heap.isSpent && this.#ordinaryHeapBytes >= this.heap.bytesMax / 2;
+  }
+
   /** How long the latest request of an API occupied the event loop, as an estimate for the next one. */
   latestMs(apiKey: number): number {
     return this.#routes.get(apiKey)?.latestMs ?? 0;
@@ -119,7 +128,8 @@ export class Router {
       done(call);
       return 0;
     }
-    if (call.heapBytes > SMALL_REQUEST_HEAP_BYTES && this.heap.isSpent) return undefined;
+    const mustWait = call.heapBytes > ORDINARY_REQUEST_HEAP_BYTES ? this.heap.isSpent : this.isFull;
+    if (mustWait && call.heapBytes > SMALL_REQUEST_HEAP_BYTES) return undefined;
     this.#run(call, done);
     return call.heapBytes;
   }
@@ -147,6 +157,8 @@ export class Router {
     route.metrics.requests += 1;
     route.metrics.requestBytes += call.frameBytes;
     metrics.requestsInFlight += 1;
+    const ordinaryBytes = call.heapBytes > ORDINARY_REQUEST_HEAP_BYTES ? 0 : call.heapBytes;
+    this.#ordinaryHeapBytes += ordinaryBytes;
     this.heap.take(call.heapBytes);
     // Named one by one: a spread costs more than the rest of this method.
     const context: RequestContext = {
@@ -157,11 +169,13 @@ export class Router {
       listenerName: connection.listenerName,
       connectionId: connection.connectionId,
       closed: connection.closed,
+      heapBytes: call.heapBytes,
     };
     const finish = (outcome: Outcome): void => {
       metrics.requestsInFlight -= 1;
       const bytes = outcome.kind === 'answer' ? outcome.bytes : 0;
       countRequest(route.metrics, parts.clock.monotonicMs() - beganMs, bytes);
+      this.#ordinaryHeapBytes -= ordinaryBytes;
       this.heap.give(call.heapBytes);
       done(outcome);
     };

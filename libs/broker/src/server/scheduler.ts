@@ -14,8 +14,9 @@ export function estimatedAsyncMs(heapBytes: number): number {
 }
 
 /**
- * Shares the event loop between requests. Once a time slice is used up, expensive work waits in one FIFO queue, of
- * which each iteration of the event loop runs one slice. Cheap requests go on without waiting.
+ * Shares the event loop between requests. Once a time slice is used up, further work is queued, and each iteration
+ * of the event loop runs one slice of it. Short and long tasks have a FIFO queue each, which take turns to go first, so
+ * that a short task never waits behind many long ones. Cheap requests go on without waiting.
  */
 export class Scheduler {
   /** Increases with each time slice, so that a connection can tell how much of the current one it has used. */
@@ -25,7 +26,8 @@ export class Scheduler {
   #isRunning = false;
   #limitedRunning = 0;
   readonly #limitedWaiting: (() => void)[] = [];
-  readonly #queue = new Set<() => void>();
+  readonly #short = new Set<() => void>();
+  readonly #long = new Set<() => void>();
 
   constructor(
     private readonly clock: Clock,
@@ -44,8 +46,8 @@ export class Scheduler {
   }
 
   /** Runs `task` in a later time slice. A task that is already queued keeps its position. */
-  enqueue(task: () => void): void {
-    this.#queue.add(task);
+  enqueue(task: () => void, expectedMs = Infinity): void {
+    (expectedMs < TIME_SLICE_MS ? this.#short : this.#long).add(task);
     this.#schedule();
   }
 
@@ -71,7 +73,7 @@ export class Scheduler {
     } finally {
       const next = this.#limitedWaiting.shift();
       if (next === undefined) this.#limitedRunning -= 1;
-      else this.enqueue(next);
+      else this.enqueue(next, 0);
     }
   }
 
@@ -88,15 +90,17 @@ export class Scheduler {
     this.slice += 1;
     const startedMs = this.clock.monotonicMs();
     try {
-      for (const task of this.#queue) {
-        this.#queue.delete(task);
-        task();
-        this.#usedMs = Math.max(this.#usedMs, this.clock.monotonicMs() - startedMs);
-        if (this.isBusy) break;
+      for (const queue of this.slice % 2 === 0 ? [this.#short, this.#long] : [this.#long, this.#short]) {
+        for (const task of queue) {
+          queue.delete(task);
+          task();
+          this.#usedMs = Math.max(this.#usedMs, this.clock.monotonicMs() - startedMs);
+          if (this.isBusy) return;
+        }
       }
     } finally {
       this.#isRunning = false;
-      if (this.isBusy || this.#queue.size > 0) this.#schedule();
+      if (this.isBusy || this.#short.size + this.#long.size > 0) this.#schedule();
     }
   }
 }

@@ -1,1 +1,0 @@
-export { checkedFrameSize } from './frame-size.js';
