@@ -7,5 +7,5 @@ export default {
   reporters: [],
   testTimeout: 30_000,
   testMatch: ['<rootDir>/libs/*/src/**/*.spec.ts'],
-  transform: { [files]: ['<rootDir>/test/simulation/play/transform.mjs', options] },
+  transform: { [files]: ['<rootDir>/test/simulation/runner/transform.mjs', options] },
 };
