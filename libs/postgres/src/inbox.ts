@@ -140,7 +140,9 @@ export class PostgresInbox<S extends Sql = Sql> {
     const error = driverError(cause).message;
     this.#logger.error('the inbox is unavailable; the message will be retried', { handler, error });
     const delayMs = backoffDelayMs(BACKOFF, attempt || 1);
-    return new RetryLater(delayMs, `inbox ${this.#table.name} is unavailable: ${error}`, { cause });
+    const detail = `inbox ${this.#table.name} is unavailable: ${error}`;
+    // This cause makes the bus report an outage in its health, and redeliver without a limit.
+    return new RetryLater(delayMs, detail, { cause: new TrunklineError('STORE_UNAVAILABLE', detail, { cause }) });
   }
 }
 

@@ -138,6 +138,14 @@ describeUnless(whyLeftOut('postgresql'), 'failed PostgreSQL transactions', () =>
       },
     );
 
+    it('reports a rejected login as a store outage', async () => {
+      await admin.query('ALTER ROLE shop NOLOGIN');
+      await dropConnections();
+      const reason: unknown = await inbox.once('books', message, async () => {}).catch((error: unknown) => error);
+      expect(reason).toBeInstanceOf(RetryLater);
+      expect(reason).toMatchObject({ cause: { code: 'STORE_UNAVAILABLE', cause: expect.anything() } });
+    });
+
     it('a rejected login costs the job no attempt', async () => {
       await admin.query('ALTER ROLE shop NOLOGIN');
       await dropConnections();
