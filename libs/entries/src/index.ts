@@ -1,1 +1,2 @@
-export * from '@trunkline/nest';
+export * from '@trunkline/bus/api';
+export * from '@trunkline/nest/api';

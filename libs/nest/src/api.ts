@@ -1,4 +1,4 @@
-// The names that this library adds to those of the bus. `index.ts` adds the bus and the deprecated aliases.
+// The names that this library adds to those of the bus. The `trunkline` package re-exports exactly this list.
 export { type HealthOptions, type HealthResult, type HealthSource, TrunklineHealthIndicator } from './health.js';
 export { CONTEXT_TYPE, type TrunklineRequest } from './pipeline/handler-runner.js';
 export { type CronOptions, cron } from './decorators/cron.js';

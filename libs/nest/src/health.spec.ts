@@ -4,7 +4,7 @@ import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fa
 import { HealthCheck, type HealthCheckResult, HealthCheckService, TerminusModule } from '@nestjs/terminus';
 import { Test } from '@nestjs/testing';
 import { afterEach, expect, it } from '@jest/globals';
-import type { Deliver, Subscription, SubscriptionOptions } from '@trunkline/bus';
+import type { Deliver, Subscription, SubscriptionOptions } from '@trunkline/bus/engine';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld, until } from '@trunkline/testing';
 import { Bus, Subscribe, TrunklineHealthIndicator, TrunklineModule, Work, json, queue, topic } from './index.js';

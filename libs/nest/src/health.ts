@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { DiscoveryService } from '@nestjs/core';
-import { Bus, type BusHealth, type LaneHealth } from '@trunkline/bus';
+import { Bus, type BusHealth, type HandlerHealth } from '@trunkline/bus';
 
 /** The result of a health check in Terminus's format, with one entry per bus. */
 export type HealthResult = Record<string, BusHealth & { readonly message?: string }>;
@@ -14,7 +14,7 @@ export interface HealthOptions {
    * @example
    * { stalledAfterMs: (handler) => (handler.name === 'work reports.make' ? 3_600_000 : 60_000) }
    */
-  readonly stalledAfterMs?: number | ((handler: LaneHealth) => number);
+  readonly stalledAfterMs?: number | ((handler: HandlerHealth) => number);
 }
 
 /**
@@ -22,7 +22,7 @@ export interface HealthOptions {
  * may take.
  */
 const STALLED_AFTER_MS = 300_000;
-const defaultLimitMs = ({ name }: LaneHealth): number => (name.startsWith('work ') ? Infinity : STALLED_AFTER_MS);
+const defaultLimitMs = ({ name }: HandlerHealth): number => (name.startsWith('work ') ? Infinity : STALLED_AFTER_MS);
 
 /** An object that reports its health, such as a bus or a `TrunklineServer`. */
 export interface HealthSource {

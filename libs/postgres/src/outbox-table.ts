@@ -1,4 +1,5 @@
-import { type Dedupe, type PreparedMessage, TrunklineError } from '@trunkline/bus';
+import { type PreparedMessage, TrunklineError } from '@trunkline/bus';
+import type { Dedupe } from '@trunkline/bus/engine';
 import { type Sql, rowsOf, tryLock } from './sql.js';
 
 /** An unsent message with its position in the table. */

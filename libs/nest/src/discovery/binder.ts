@@ -4,7 +4,7 @@ import {
   type Call,
   type Codec,
   type Contract,
-  type HandlerLane,
+  type RegisteredHandler,
   type Queue,
   type StreamCall,
   type Topic,
@@ -29,7 +29,7 @@ const DEFAULT_DRAIN_MS = 10_000;
 /** Registers decorated methods with one bus. `AppLifecycle` decides when. */
 export class HandlerBinder {
   readonly #handlers: DiscoveredHandler[] = [];
-  readonly #registered: HandlerLane[] = [];
+  readonly #registered: RegisteredHandler[] = [];
   /** The steps that `finish` has yet to run. */
   readonly #pending: (() => void)[] = [];
 
@@ -88,7 +88,7 @@ export class HandlerBinder {
       await Promise.all(this.#registered.slice(first).map((registered) => registered.ready()));
   }
 
-  #bind(handler: DiscoveredHandler): HandlerLane {
+  #bind(handler: DiscoveredHandler): RegisteredHandler {
     const { metadata } = handler;
     return withHandlerLabel(handler, () => {
       switch (metadata.kind) {
@@ -121,7 +121,7 @@ export class HandlerBinder {
   #respond(
     handler: DiscoveredHandler,
     { contract, options }: Extract<DiscoveredHandler['metadata'], { kind: 'respond' }>,
-  ): HandlerLane {
+  ): RegisteredHandler {
     const given: Contract | string = contract; // Untyped code may pass a name.
     if (typeof given === 'string')
       throw misuse(

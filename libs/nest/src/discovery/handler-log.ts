@@ -1,9 +1,9 @@
-import type { HandlerLane } from '@trunkline/bus';
+import type { RegisteredHandler } from '@trunkline/bus';
 import type { Logger } from '@trunkline/kernel';
 import type { DiscoveredHandler } from './explorer.js';
 
 /** Logs `Bound Billing.send: work email.send (group=email.send.workers)` once the handler is consuming. */
-export function logWhenBound(logger: Logger, handler: DiscoveredHandler, registered: HandlerLane): void {
+export function logWhenBound(logger: Logger, handler: DiscoveredHandler, registered: RegisteredHandler): void {
   const log = (): void => {
     const { state, group } = registered.health();
     if (state === 'closed') return;

@@ -208,8 +208,8 @@ describe('a start-up hook', () => {
     });
 
     it('can pause a handler, which then stays paused', async () => {
-      const bus = await inHook(hook, async (own) => own.lane('work jobs')?.pause());
-      expect(bus.lane('work jobs')?.health().state).toBe('paused');
+      const bus = await inHook(hook, async (own) => own.handler('work jobs')?.pause());
+      expect(bus.handler('work jobs')?.health().state).toBe('paused');
     });
   });
 

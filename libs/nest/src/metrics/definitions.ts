@@ -1,4 +1,4 @@
-import { type BusFigures, DURATION_BOUNDS_S, type HandlerFigures, type Outcomes } from '@trunkline/bus';
+import { type BusMetrics, DURATION_BOUNDS_S, type HandlerMetrics, type Outcomes } from '@trunkline/bus';
 import { OPERATIONS, systemOf } from '../traces/attributes.js';
 
 /** Label values are names of contracts, groups and errors, never the content of a message. */
@@ -16,10 +16,10 @@ export interface MetricDefinition {
   readonly name: string;
   readonly help: string;
   readonly type: 'counter' | 'gauge' | 'histogram';
-  readonly read: (metrics: BusFigures) => readonly Sample[] | Promise<readonly Sample[]>;
+  readonly read: (metrics: BusMetrics) => readonly Sample[] | Promise<readonly Sample[]>;
 }
 
-type ReadTimings = (metrics: BusFigures) => readonly (readonly [labels: Labels, outcomes: Outcomes])[];
+type ReadTimings = (metrics: BusMetrics) => readonly (readonly [labels: Labels, outcomes: Outcomes])[];
 
 const sending: ReadTimings = ({ sends }) =>
   sends.map(({ kind, channel, outcomes }) => [labelsOf(OPERATIONS[kind], channel), outcomes]);
@@ -97,7 +97,7 @@ export const METRICS: readonly MetricDefinition[] = [
 ];
 
 /** The labels of every sample. */
-export function commonLabels({ service, engine }: BusFigures): Labels {
+export function commonLabels({ service, engine }: BusMetrics): Labels {
   return { service_name: service, messaging_system_name: systemOf(engine) };
 }
 
@@ -105,7 +105,7 @@ function labelsOf(operation: string, channel: string): Labels {
   return { messaging_operation_name: operation, messaging_destination_name: channel };
 }
 
-function labelsOfHandler({ health: { name, channel, group } }: HandlerFigures): Labels {
+function labelsOfHandler({ health: { name, channel, group } }: HandlerMetrics): Labels {
   const operation = name.startsWith('respond') ? 'respond' : 'process';
   return { ...labelsOf(operation, channel), ...(group !== undefined && { messaging_consumer_group_name: group }) };
 }
@@ -114,7 +114,7 @@ function handlerMetric(
   type: MetricDefinition['type'],
   name: string,
   help: string,
-  value: (health: HandlerFigures['health']) => number,
+  value: (health: HandlerMetrics['health']) => number,
 ): MetricDefinition {
   const read: MetricDefinition['read'] = ({ handlers }) =>
     handlers.map((handler) => ({ labels: labelsOfHandler(handler), value: value(handler.health) }));
@@ -125,13 +125,13 @@ function busMetric(
   type: MetricDefinition['type'],
   name: string,
   help: string,
-  value: (health: BusFigures['health']) => number,
+  value: (health: BusMetrics['health']) => number,
 ): MetricDefinition {
   return { name, help, type, read: ({ health }) => [{ labels: {}, value: value(health) }] };
 }
 
 /** Pairs each histogram with its labels. Failures get the additional label `error_type`. */
-function byOutcome(read: ReadTimings, metrics: BusFigures): readonly (readonly [Labels, Outcomes['well']])[] {
+function byOutcome(read: ReadTimings, metrics: BusMetrics): readonly (readonly [Labels, Outcomes['well']])[] {
   return read(metrics).flatMap(([labels, { well, failed }]) => [
     [labels, well] as const,
     ...[...failed].map(([type, durations]) => [{ ...labels, error_type: type }, durations] as const),

@@ -67,7 +67,7 @@ class ExposedMetric {
   reset(): void {}
 
   async #valuesOf(bus: Bus): Promise<object[]> {
-    const metrics = bus.figures();
+    const metrics = bus.metrics();
     const common = commonLabels(metrics);
     const samples = await this.definition.read(metrics);
     return samples.map(({ labels, value, suffix }) => ({

@@ -1,5 +1,6 @@
-import { type Engine, TrunklineError, engineLogger } from '@trunkline/bus';
-import { isolated } from './async-context.js';
+import { type Engine, TrunklineError } from '@trunkline/bus';
+import { engineLogger } from '@trunkline/bus/engine';
+import { withIsolatedContext } from '@trunkline/platform';
 import { nestLogger } from './nest-logger.js';
 
 /** The number of users that have started each engine and not yet closed it. */
@@ -43,7 +44,8 @@ export function sharedEngine(engine: Engine): Engine {
       closed.add(engine);
       await engine.close();
     },
-    subscribe: (options, deliver) => engine.subscribe(options, isolated(deliver)),
+    subscribe: (options, deliver) =>
+      engine.subscribe(options, engine.isolatesDeliveries === true ? deliver : withIsolatedContext(deliver)),
   };
   return new Proxy(engine, {
     get(target, name) {

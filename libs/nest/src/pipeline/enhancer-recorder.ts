@@ -1,5 +1,6 @@
 import type { ExternalContextCreator } from '@nestjs/core';
-import { type Message, isPromise } from '@trunkline/bus';
+import type { Message } from '@trunkline/bus';
+import { isPromise } from '@trunkline/bus/engine';
 import { type NestInternals, withOverrides } from './nest-internals.js';
 import { type NestParameter, needNoPipes, resultOf } from './fast-path.js';
 import type { RunHandler } from '../module/test-hooks.js';

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import type { Delivery, OutgoingMessage, SubscriptionOptions } from '@trunkline/bus';
+import type { Delivery, OutgoingMessage } from '@trunkline/bus';
+import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import { ConsumerTracker } from './consumer-tracker.js';
 

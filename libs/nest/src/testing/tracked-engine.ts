@@ -1,17 +1,15 @@
+import type { Delivery, Engine, OutgoingMessage } from '@trunkline/bus';
 import {
   type ChannelSpec,
   type Deliver,
-  type Delivery,
-  type Engine,
   type EngineStartOptions,
   type GlobalRate,
-  type OutgoingMessage,
   PublishFailed,
   type RatePlace,
   RedeliverAfter,
   type Subscription,
   type SubscriptionOptions,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import type { ConsumerTracker } from './consumer-tracker.js';
 import type { Chaos } from './chaos.js';
 import type { ActivityTracker } from './activity-tracker.js';

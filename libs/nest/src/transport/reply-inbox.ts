@@ -1,4 +1,5 @@
-import type { Delivery, Engine, Subscription } from '@trunkline/bus';
+import type { Delivery, Engine } from '@trunkline/bus';
+import type { Subscription } from '@trunkline/bus/engine';
 
 /** The partition count of a new reply channel. If there are more clients, they share partitions. */
 const PARTITIONS = 16;

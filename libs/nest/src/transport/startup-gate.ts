@@ -1,4 +1,4 @@
-import type { Bus, HandlerLane } from '@trunkline/bus';
+import type { Bus, RegisteredHandler } from '@trunkline/bus';
 import { type Timer, asError } from '@trunkline/kernel';
 import { clearTimeout, setTimeout } from 'node:timers';
 
@@ -16,7 +16,7 @@ const holding = new Set<StartupGate>();
  */
 export class StartupGate {
   readonly #bus: Bus;
-  readonly #handlers = new Map<string, HandlerLane>();
+  readonly #handlers = new Map<string, RegisteredHandler>();
   #phase: 'before-init' | 'initializing' | 'open' = 'open';
   #grace: Timer | undefined;
 
@@ -50,7 +50,7 @@ export class StartupGate {
   }
 
   /** Starts the bus. Resolves when the handlers, given by topic, are consuming or held. */
-  async start(handlers: ReadonlyMap<string, HandlerLane>): Promise<void> {
+  async start(handlers: ReadonlyMap<string, RegisteredHandler>): Promise<void> {
     if (this.#phase === 'open') return await this.#bus.start();
     for (const [topic, handler] of handlers) this.#handlers.set(topic, handler);
     this.#bus.handlerControl.hold();

@@ -1,16 +1,8 @@
 import { ClientProxy, KafkaHeaders, KafkaParser, type ReadPacket, type WritePacket } from '@nestjs/microservices';
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import {
-  type Delivery,
-  type Engine,
-  HEADER,
-  type LimitOptions,
-  type Limits,
-  Outbox,
-  TrunklineError,
-  limitsOf,
-} from '@trunkline/bus';
+import { type Delivery, type Engine, HEADER, type LimitOptions, type BusLimits, TrunklineError } from '@trunkline/bus';
+import { SendBatcher, resolveLimits } from '@trunkline/bus/engine';
 import { type Clock, type Random, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type Observable, from } from 'rxjs';
@@ -63,8 +55,8 @@ export class TrunklineClient extends ClientProxy {
   readonly #options: TrunklineClientOptions;
   readonly #engine: Engine;
   readonly #clock: Clock;
-  readonly #limits: Limits;
-  readonly #batcher: Outbox;
+  readonly #limits: BusLimits;
+  readonly #batcher: SendBatcher;
   readonly #inbox: ReplyInbox;
   readonly #parser: KafkaParser;
   readonly #pending = new Map<string, Pending>();
@@ -79,8 +71,8 @@ export class TrunklineClient extends ClientProxy {
     this.#options = options;
     this.#engine = sharedEngine(engine);
     this.#clock = clock;
-    this.#limits = limitsOf(limits, engine);
-    this.#batcher = new Outbox(engine, this.#limits);
+    this.#limits = resolveLimits(limits, engine);
+    this.#batcher = new SendBatcher(engine, this.#limits);
     this.#inbox = new ReplyInbox(service, randomPartition(random), engine, (response) => this.#receive(response));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
@@ -139,7 +131,7 @@ export class TrunklineClient extends ClientProxy {
 
   protected publish(partial: ReadPacket, callback: (packet: WritePacket) => void): () => void {
     const { id, ...packet } = this.assignPacketId(partial);
-    if (this.#pending.size >= this.#limits.requestsPendingMax) {
+    if (this.#pending.size >= this.#limits.maxPendingRequests) {
       const text = `${this.#pending.size} requests are waiting for responses (limits.maxPendingRequests); await earlier ones first`;
       callback({ err: new TrunklineError('OVERLOADED', text) });
       return () => {};

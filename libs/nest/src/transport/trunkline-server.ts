@@ -12,17 +12,8 @@ import {
 import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import {
-  type Bus,
-  type BusHealth,
-  HEADER,
-  type HandlerLane,
-  type Message,
-  Outbox,
-  bytes,
-  limitsOf,
-  topic,
-} from '@trunkline/bus';
+import { type Bus, type BusHealth, HEADER, type RegisteredHandler, type Message, bytes, topic } from '@trunkline/bus';
+import { SendBatcher, resolveLimits } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type Observable, lastValueFrom } from 'rxjs';
@@ -62,7 +53,7 @@ export class TrunklineServer
   readonly startupGate: StartupGate;
   readonly #options: TrunklineServerOptions;
   readonly #parser: KafkaParser;
-  readonly #batcher: Outbox;
+  readonly #batcher: SendBatcher;
 
   /** @throws {TrunklineError} `MISUSE` for an invalid name, limit or retry policy. */
   constructor(options: TrunklineServerOptions) {
@@ -73,7 +64,7 @@ export class TrunklineServer
     this.transportId = transportId;
     this.bus = createBus(options);
     this.startupGate = new StartupGate(this.bus);
-    this.#batcher = new Outbox(engine, limitsOf(limits, engine));
+    this.#batcher = new SendBatcher(engine, resolveLimits(limits, engine));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaRequestDeserializer();
@@ -85,7 +76,7 @@ export class TrunklineServer
    */
   async listen(callback: (error?: unknown) => void): Promise<void> {
     try {
-      const handlers = new Map<string, HandlerLane>();
+      const handlers = new Map<string, RegisteredHandler>();
       for (const [route, handler] of this.messageHandlers)
         handlers.set(topicOf(route), this.#subscribe(route, handler));
       await this.startupGate.start(handlers);
@@ -131,7 +122,7 @@ export class TrunklineServer
     super.addHandler(pattern, callback, isEvent, extras);
   }
 
-  #subscribe(route: string, handler: MessageHandler): HandlerLane {
+  #subscribe(route: string, handler: MessageHandler): RegisteredHandler {
     const { concurrency, order } = this.#options;
     const isEvent = handler.isEventHandler === true;
     const from = this.#options.from ?? (isEvent ? 'earliest' : 'latest');
