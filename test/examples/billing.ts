@@ -21,30 +21,30 @@ export class Billing {
   readonly log: string[] = [];
   constructor(private readonly bus: Bus) {}
 
-  @Subscribe(OrderPlaced) // each service gets each event once
+  @Subscribe(OrderPlaced) // one instance of each service, at least once
   async onOrder(order: Order, message: Message) {
     this.log.push(`${message.channel} ${order.id}, attempt ${message.attempt}`);
     await this.bus.enqueue(SendInvoice, { to: order.customer }, { key: order.customer });
   }
 
-  @Subscribe('orders.placed', { broadcast: true }) // each process; by name: the class is read from the parameter
+  @Subscribe('orders.placed', { broadcast: true }) // every instance
   refreshCache(order: Order) {
     this.log.push(`refresh ${order.id}`);
   }
 
-  @Work(SendInvoice, { concurrency: 20, order: 'key' }) // one worker does each job
+  @Work(SendInvoice, { concurrency: 20, order: 'key' }) // one worker per job
   send(@Payload() job: Invoice, @Key() customer: string) {
     this.log.push(`invoice to ${job.to} for ${customer}`);
+  }
+
+  @Respond(LinesOf) // streamed at the caller's pace
+  async *lines(order: string, @Ctx() message: Message) {
+    for (const product of ['anvil', 'bell']) if (!message.signal.aborted) yield `${order}: ${product}`;
   }
 
   @Respond(TotalOf)
   total(order: string): number {
     return order.length;
-  }
-
-  @Respond(LinesOf) // streamed, as fast as the caller reads
-  async *lines(order: string, @Ctx() message: Message) {
-    for (const product of ['anvil', 'bell']) if (!message.signal.aborted) yield `${order}: ${product}`;
   }
 }
 

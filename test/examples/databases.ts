@@ -1,5 +1,4 @@
-// What the page of @trunkline/postgres shows, with each library that it names: `test/conformance/engines/databases.spec.ts`
-// runs it on a PostgreSQL.
+// The examples of docs/postgres.md. test/conformance/engines/databases.spec.ts runs them on PostgreSQL.
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';
 import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';
@@ -38,16 +37,16 @@ export const OrderPlaced = topic('orders.placed', json<Order>());
 export const StockTaken = topic('stock.taken', json<Order>());
 
 export function onTypeOrm(dataSource: DataSource, bus: Bus) {
-  const transaction: Transaction<EntityManager> = (run) => dataSource.transaction(run); // TypeORM; others below
+  const transaction: Transaction<EntityManager> = (run) => dataSource.transaction(run); // TypeORM
   const outbox = new PostgresOutbox({ bus, transaction });
   const inbox = new PostgresInbox({ transaction });
-  // once, in a migration: outbox.definition, inbox.definition
-  outbox.start(); // relays in this process; Nest calls it by itself
+  // Run outbox.definition and inbox.definition once, in a migration.
+  outbox.start(); // starts the relay in this process
 
   const place = async (order: Order): Promise<void> => {
     await dataSource.transaction(async (sql) => {
       await sql.save(order);
-      await outbox.publish(sql, OrderPlaced, order, { key: order.customer }); // topics and queues, with their options
+      await outbox.publish(sql, OrderPlaced, order, { key: order.customer });
     });
   };
   return { outbox, inbox, place };
@@ -63,13 +62,13 @@ export class Stock {
   async onOrder(order: Order, message: Message) {
     await this.inbox.once('stock', message, async (sql) => {
       await sql.decrement(Product, { id: order.product }, 'stock', 1);
-      await this.outbox.publish(sql, StockTaken, order); // exactly once from there to here, and on
+      await this.outbox.publish(sql, StockTaken, order);
     });
   }
 }
 
 export function onPg(pool: Pool) {
-  const transaction = pgTransactions(pool); // `publish` takes its clients, handlers get them
+  const transaction = pgTransactions(pool); // sql is a pg client
   return transaction;
 }
 
@@ -101,8 +100,8 @@ type Tx = Parameters<Parameters<NodePgDatabase['transaction']>[0]>[0];
 const ofDrizzle = (tx: Tx) => ({
   tx,
   query: (text: string, parameters: unknown[]) => {
-    const parts = text.split(/\$\d+/).flatMap((part, at) => {
-      return at < parameters.length ? [sql.raw(part), sql.param(parameters[at])] : [sql.raw(part)];
+    const parts = text.split(/\$\d+/).flatMap((part, index) => {
+      return index < parameters.length ? [sql.raw(part), sql.param(parameters[index])] : [sql.raw(part)];
     });
     return tx.execute(sql.join(parts));
   },

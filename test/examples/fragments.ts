@@ -1,8 +1,8 @@
-// What the pages show of larger applications: each piece stands here as it stands there, and is compiled.
+// Fragments of larger applications that the docs show. They are kept here so that they are compiled.
 import { Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
-import { claimCheck, folder } from 'trunkline/claims'; // or s3({ endpoint, bucket, credentials })
+import { claimCheck, folder } from 'trunkline/claims';
 import { kafka } from 'trunkline/kafka';
 import { Bus, type Engine, type Message, Subscribe, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
 import { json, topic } from 'trunkline';
@@ -23,7 +23,7 @@ export class Books {
 
   @Subscribe(OrderPlaced, { transactional: true })
   async book(order: Order, message: Message) {
-    await this.bus.publish(OrderBooked, order, { cause: message }); // seen if, and only if, the message counts as handled
+    await this.bus.publish(OrderBooked, order, { cause: message }); // commits together with the acknowledgement
   }
 }
 
@@ -36,7 +36,7 @@ export const withPage = (engine: Engine) =>
 export const withoutGlobalGuards = (engine: Engine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: { guards: false } });
 
-/** Of `@nestjs/config`, which is not installed here. */
+/** Stands in for the class of `@nestjs/config`, which is not installed here. */
 abstract class ConfigService {
   abstract get<T = string>(name: string): T | undefined;
   abstract getOrThrow<T = string>(name: string): T;
@@ -48,8 +48,8 @@ export const configured = TrunklineModule.forRootAsync({
     service: 'billing',
     engine: kafka({ brokers: config.getOrThrow('BROKERS').split(',') }),
     handlers: {
-      'invoices.send': { concurrency: config.get<number>('INVOICES_AT_ONCE'), retry: { attempts: 8 } },
-      'orders.placed': { rate: { count: config.get<number>('ORDERS_A_SECOND'), perMs: 1_000 } },
+      'invoices.send': { concurrency: config.get<number>('INVOICE_CONCURRENCY'), retry: { attempts: 8 } },
+      'orders.placed': { rate: { count: config.get<number>('ORDERS_PER_SECOND'), perMs: 1_000 } },
     },
   }),
 });

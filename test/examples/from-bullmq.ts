@@ -16,7 +16,7 @@ export class Mails {
 
   @Work(SendMail, { concurrency: 10, order: 'none', idempotent: { ttlMs: 3_600_000 } })
   send({ to }: { to: string }, message: Message) {
-    if (!to.includes('@')) throw new Reject(`${to} is no address`); // BullMQ: UnrecoverableError
+    if (!to.includes('@')) throw new Reject(`${to} is not an address`); // BullMQ: UnrecoverableError
     this.sent.push(`${to}, attempt ${message.attempt}`);
   }
 }

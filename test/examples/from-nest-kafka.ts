@@ -5,7 +5,7 @@ import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
 
 const engine = kafka({ brokers: ['localhost:9092'] });
 
-@Controller() // as it was
+@Controller() // unchanged
 export class Prices {
   @MessagePattern('price.of')
   price(@Payload() { product }: { product: string }) {

@@ -8,7 +8,7 @@ const ada = 'ada@example.com';
 let bus: TestBus;
 let app: TestingModule;
 beforeAll(async () => {
-  bus = await createTestBus(); // in memory; with { engine: embedded({ memory: true }) } on a real broker in this process
+  bus = await createTestBus(); // in memory, with virtual time
   app = await bus.override(Test.createTestingModule({ imports: [AppModule] })).compile();
   await app.init();
 });
@@ -17,17 +17,17 @@ afterAll(() => app.close());
 it('sends an invoice for an order', async () => {
   const invoices = bus.spy.on(SendInvoice);
   await app.get(Bus).publish(OrderPlaced, { id: '7', customer: ada });
-  await bus.quiet(); // all that it caused is done
+  await bus.idle(); // all resulting work is done
   expect(bus.sent(SendInvoice)).toMatchObject([{ payload: { to: ada }, options: { key: ada } }]);
   expect(invoices.calls).toMatchObject([{ payload: { to: ada }, outcome: 'done', attempt: 1 }]);
   expect(await bus.deadLetters(SendInvoice)).toEqual([]);
 });
 
-it('reminds after a day, which takes no time', async () => {
+it('runs a job that is delayed by a day, without waiting', async () => {
   const invoices = bus.spy.on(SendInvoice);
   await app.get(Bus).enqueue(SendInvoice, { to: ada }, { key: ada, delayMs: 86_400_000 });
-  await bus.time.pass(86_000_000);
+  await bus.time.advance(86_000_000);
   expect(invoices.calls).toEqual([]);
-  await bus.time.pass(500_000);
+  await bus.time.advance(500_000);
   expect((await invoices.next()).payload).toEqual({ to: ada });
 });

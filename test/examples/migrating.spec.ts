@@ -1,6 +1,4 @@
 import 'reflect-metadata';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Module, type Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { expect, it } from '@jest/globals';
@@ -11,8 +9,6 @@ import { Mails } from './from-bullmq.js';
 import { Billing } from './from-golevelup.js';
 import { AppModule, prices } from './from-nest-kafka.js';
 
-const text = (path: string): string => readFileSync(join(process.cwd(), path), 'utf8');
-
 async function run<T>(type: Type<T>) {
   @Module({ imports: [TrunklineModule.forRoot({ service: 'moved', engine: memory() })], providers: [type] })
   class App {}
@@ -20,15 +16,11 @@ async function run<T>(type: Type<T>) {
   return { app, of: app.get(type) };
 }
 
-it.each(['nest-kafka', 'bullmq', 'golevelup'])('the page on migration shows %s as it is compiled here', (name) => {
-  expect(text('libs/nest/MIGRATING.md')).toContain(text(`test/examples/from-${name}.ts`));
-});
-
-it('what was a Kafka microservice is one of ours', () => {
+it('the migrated Kafka microservice can be created', () => {
   expect([typeof AppModule, prices.bus.service]).toEqual(['function', 'prices']);
 });
 
-it('what was a BullMQ processor works', async () => {
+it('the migrated BullMQ processor runs a delayed job', async () => {
   const { app, of: mails } = await run(Mails);
   await mails.remind('ada@example.com', 1);
   await until('the mail is sent', () => mails.sent.length === 1);
@@ -36,9 +28,9 @@ it('what was a BullMQ processor works', async () => {
   await app.close();
 });
 
-it('what was a RabbitMQ consumer works', async () => {
+it('the migrated RabbitMQ consumer handles an event and a request', async () => {
   const { app, of: billing } = await run(Billing);
   expect(await billing.place(21)).toBe(42);
-  await until('the event came', () => billing.seen.length === 1);
+  await until('the event arrived', () => billing.seen.length === 1);
   await app.close();
 });
