@@ -1,5 +1,9 @@
 import { ApiError, type Disk, type Logger } from '@trunkline/kernel';
-import type { LogIdentity } from './log-options.js';
+
+/** The part of a log's identity that decides whether it may use the reserve. */
+interface OfTopic {
+  readonly topic: string;
+}
 
 export interface DiskRoomOptions {
   readonly disk: Pick<Disk, 'space'>;
@@ -54,12 +58,12 @@ export class DiskRoom {
   }
 
   /** Refuses what a producer brings when there is no room for it. Throws ApiError KAFKA_STORAGE_ERROR. */
-  mustTakeProduced(identity: LogIdentity): void {
+  mustTakeProduced(identity: OfTopic): void {
     if (this.isFull && !isInternal(identity)) throw full('records are taken again');
   }
 
   /** Refuses what a leader has, or another directory. Throws ApiError KAFKA_STORAGE_ERROR. */
-  mustTakeCopied(identity: LogIdentity): void {
+  mustTakeCopied(identity: OfTopic): void {
     if (this.#hasLessThan(this.options.reserveBytes / 2) && !isInternal(identity)) throw full('it is copied further');
   }
 
@@ -100,7 +104,7 @@ export class DiskRoom {
 }
 
 /** Offsets and transactions go on while a producer's records wait for room. */
-function isInternal({ topic }: LogIdentity): boolean {
+function isInternal({ topic }: OfTopic): boolean {
   return topic.startsWith('__');
 }
 

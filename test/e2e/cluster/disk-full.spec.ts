@@ -13,11 +13,13 @@ const CROWDED_BYTES = 32 * 1024 * 1024;
 const LIMIT_MS = 60_000;
 
 describeUnless(whyNoVolumes(), 'a cluster of three whose disks run full', () => {
+  /** Read whenever a node starts. */
+  const settings: Record<string, string> = {};
   let nodes: Nodes;
   let client: KafkaClient;
   let producer: Producer;
   beforeAll(async () => {
-    nodes = await startTrunklineNodes({ port: PORT, volumes: true });
+    nodes = await startTrunklineNodes({ port: PORT, volumes: true, settings });
     client = newClient(nodes.bootstrap, 'full');
     producer = client.producer({ deliveryTimeoutMs: 3_000, requestTimeoutMs: 1_000 });
     const wanted = { name: TOPIC, assignments: [[1, 3, 2]], configs: { 'min.insync.replicas': '2' } };
@@ -50,6 +52,10 @@ describeUnless(whyNoVolumes(), 'a cluster of three whose disks run full', () => 
   }, 200_000); // prettier-ignore
 
   it('goes on without a follower whose disk takes nothing more, and has it back when there is room', async () => {
+    // With a reserve, the follower may notice the full volume before it writes, and wait instead of failing.
+    settings['trunkline.disk.reserve.bytes'] = '0';
+    await nodes.stop(3);
+    await nodes.start(3);
     await until('it is in sync', () => isInSync(3), LIMIT_MS);
     const value = 'x'.repeat(10_000);
     nodes.volume!(3).fill(0);
