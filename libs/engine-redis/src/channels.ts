@@ -1,18 +1,18 @@
-import { type ChannelSpec, TrunklineError } from '@trunkline/bus';
+import { type ChannelSpec, TrunklineError } from '@trunkline/bus/engine';
 import type { Logger, Timer } from '@trunkline/kernel';
-import type { Connection } from './connection.js';
+import type { Connection } from './connection/connection.js';
 import type { Keys } from './keys.js';
 import type { RedisSettings } from './options.js';
-import { ABOUT_FIELDS, MAKE, RESTORE } from './scripts.js';
+import { CONFIG_FIELDS, CREATE_CHANNEL, RESTORE } from './scripts.js';
 
 /** What a channel was made with. It may later turn out to be a queue, or gain partitions by being re-created. */
-export interface ChannelAbout {
+export interface ChannelConfig {
   readonly partitions: number;
   readonly retentionMs: number;
-  /** Jobs: what is not acknowledged stays, whatever `retentionMs` says. */
+  /** The messages are jobs. Unacknowledged jobs are kept regardless of `retentionMs`. */
   readonly isWork: boolean;
-  /** Requests and replies: read within moments or never. */
-  readonly isBrief: boolean;
+  /** The messages are requests or replies, which are read within moments or never. */
+  readonly isEphemeral: boolean;
   /** The source of a table: no message is ever trimmed. */
   readonly isCompact: boolean;
   /** Dead letters, and pause and resume commands: a queue cannot drain without them, so a full Redis accepts them. */
@@ -20,20 +20,20 @@ export interface ChannelAbout {
 }
 
 /** Called with the new settings of a channel that now has more partitions. */
-export type GrowthListener = (channel: string, about: ChannelAbout) => void;
+export type GrowthListener = (channel: string, config: ChannelConfig) => void;
 
-const CHANNELS_MAX = 100_000;
-/** A hundred years: nothing is compacted here, so all of it is kept. */
-const FOR_EVER_MS = 36_525 * 86_400_000;
+const MAX_CACHED_CHANNELS = 100_000;
+/** A hundred years. Redis streams are not compacted, so a compacted channel keeps everything. */
+const FOREVER_MS = 36_525 * 86_400_000;
 
-/** How long a log lives after its last message, ms; 0: until what is in it is done. */
-export function logLifeMs({ isWork, retentionMs }: ChannelAbout): number {
+/** How long a stream lives after its last message, in ms. 0 means until all its jobs are done. */
+export function streamTtlMs({ isWork, retentionMs }: ChannelConfig): number {
   return isWork ? 0 : retentionMs;
 }
 
-/** Makes channels, and knows what those that exist were made with. */
+/** Creates channels and caches their settings. */
 export class Channels {
-  readonly #known = new Map<string, ChannelAbout>();
+  readonly #known = new Map<string, ChannelConfig>();
   readonly #growthListeners = new Set<GrowthListener>();
   #timer: Timer | undefined;
   #isClosed = false;
@@ -63,24 +63,24 @@ export class Channels {
     return () => void this.#growthListeners.delete(listener);
   }
 
-  /** What this process has seen of it; undefined when it has to be looked up. */
-  known(channel: string): ChannelAbout | undefined {
+  /** The cached settings of a channel, if any. */
+  known(channel: string): ChannelConfig | undefined {
     return this.#known.get(channel);
   }
 
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
-    await Promise.all(specs.map((spec) => this.#make(spec)));
+    await Promise.all(specs.map((spec) => this.#create(spec)));
   }
 
-  /** Throws `ENGINE_REFUSED` when there is no such channel. */
-  async find(channel: string): Promise<ChannelAbout> {
+  /** Throws `ENGINE_REFUSED` if the channel does not exist. */
+  async find(channel: string): Promise<ChannelConfig> {
     const known = this.#known.get(channel);
     if (known !== undefined) return known;
-    const found = await this.connection.ask('hmget', [this.keys.about(channel), ...ABOUT_FIELDS]);
+    const found = await this.connection.command('hmget', [this.keys.config(channel), ...CONFIG_FIELDS]);
     if (!Array.isArray(found) || found[0] === null) {
-      throw new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist; make it before (ensure)`);
+      throw new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist; create it first with ensure()`);
     }
-    return this.#learn(channel, found);
+    return this.#cache(channel, found);
   }
 
   /**
@@ -90,10 +90,10 @@ export class Channels {
    */
   async restore(channels: readonly string[] = [...this.#known.keys()]): Promise<void> {
     for (const channel of channels) {
-      const about = this.#known.get(channel);
-      if (about === undefined) continue;
-      const args = [about.partitions, about.retentionMs, Number(about.isBrief), Number(about.isWork)];
-      const partitions = await this.connection.run(RESTORE, [this.keys.about(channel)], args).catch(() => 0);
+      const config = this.#known.get(channel);
+      if (config === undefined) continue;
+      const args = [config.partitions, config.retentionMs, Number(config.isEphemeral), Number(config.isWork)];
+      const partitions = await this.connection.run(RESTORE, [this.keys.config(channel)], args).catch(() => 0);
       this.#grow(channel, Number(partitions));
     }
   }
@@ -101,39 +101,42 @@ export class Channels {
   #grow(channel: string, partitions: number): void {
     const known = this.#known.get(channel);
     if (known === undefined || partitions <= known.partitions) return;
-    const about = { ...known, partitions };
-    this.#known.set(channel, about);
+    const config = { ...known, partitions };
+    this.#known.set(channel, config);
     this.logger.warn(
       `channel ${channel} was re-created; using ${partitions} partitions instead of ${known.partitions}`,
     );
-    for (const listener of this.#growthListeners) listener(channel, about);
+    for (const listener of this.#growthListeners) listener(channel, config);
   }
 
-  async #make({ channel, partitions, retentionMs, flush, compact, isWork }: ChannelSpec): Promise<void> {
+  async #create({ channel, partitions, retentionMs, flush, compact, isWork }: ChannelSpec): Promise<void> {
     const known = this.#known.get(channel);
     if (known !== undefined && (known.isWork || isWork !== true)) return;
     if (!/^[a-zA-Z0-9._-]{1,249}$/.test(channel)) {
-      throw new TrunklineError('ENGINE_REFUSED', `channel "${channel}": a name is 1 to 249 of a-z A-Z 0-9 . _ -`);
+      throw new TrunklineError(
+        'ENGINE_REFUSED',
+        `invalid channel name "${channel}": use 1 to 249 characters of a-z A-Z 0-9 . _ -`,
+      );
     }
     const { settings } = this;
-    const keptMs = compact === true ? FOR_EVER_MS : (retentionMs ?? settings.retentionMs);
-    const args = [partitions ?? settings.partitions, keptMs, flush === 'os' ? 1 : 0, isWork === true ? 1 : 0];
-    this.#learn(channel, await this.connection.run(MAKE, [this.keys.about(channel)], args));
+    const effectiveMs = compact === true ? FOREVER_MS : (retentionMs ?? settings.retentionMs);
+    const args = [partitions ?? settings.partitions, effectiveMs, flush === 'os' ? 1 : 0, isWork === true ? 1 : 0];
+    this.#cache(channel, await this.connection.run(CREATE_CHANNEL, [this.keys.config(channel)], args));
   }
 
-  #learn(channel: string, answer: unknown): ChannelAbout {
-    const [partitions, retentionMs, brief, work] = answer as readonly string[];
+  #cache(channel: string, reply: unknown): ChannelConfig {
+    const [partitions, retentionMs, brief, work] = reply as readonly string[];
     this.#grow(channel, Number(partitions));
-    const about = {
+    const config = {
       partitions: Math.max(Number(partitions), this.#known.get(channel)?.partitions ?? 0),
       retentionMs: Number(retentionMs),
-      isBrief: brief === '1',
+      isEphemeral: brief === '1',
       isWork: work === '1',
-      isCompact: Number(retentionMs) === FOR_EVER_MS,
+      isCompact: Number(retentionMs) === FOREVER_MS,
       isEssential: channel.endsWith('.dead') || channel === 'trunkline.pauses',
     };
-    if (this.#known.size >= CHANNELS_MAX) this.#known.clear();
-    this.#known.set(channel, about);
-    return about;
+    if (this.#known.size >= MAX_CACHED_CHANNELS) this.#known.clear();
+    this.#known.set(channel, config);
+    return config;
   }
 }

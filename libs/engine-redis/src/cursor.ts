@@ -1,4 +1,4 @@
-import type { RedisParts } from './parts.js';
+import type { RedisContext } from './context.js';
 
 /**
  * How far a reader has read. Redis reuses offsets after it loses data, so an offset alone does not identify a point in a
@@ -13,7 +13,7 @@ export interface Cursor {
 
 /** Logs a truncation, and restores the channel's settings, which Redis may have lost too. */
 export function reportTruncation(
-  { channels, logger, settings }: Pick<RedisParts, 'channels' | 'logger' | 'settings'>,
+  { channels, logger, settings }: Pick<RedisContext, 'channels' | 'logger' | 'settings'>,
   { channel, partition }: { readonly channel: string; readonly partition: number },
   { offset }: Cursor,
 ): void {

@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { type Claim, type DedupeStore, TrunklineError } from '@trunkline/bus';
 import type { Timer } from '@trunkline/kernel';
-import { Connection } from './connection.js';
+import { Connection } from './connection/connection.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { CLAIM, MARK_DONE, UNCLAIM } from './scripts.js';
 
-/** `leaseMs`: a process not heard of for so long has died, and what it was handling is handled by others. */
+/** Connection options as for `redis()`. A process that does not renew a claim within `leaseMs` loses it. */
 export type DedupeStoreOptions = Pick<
   RedisOptions,
   | 'url'
@@ -21,28 +21,27 @@ export type DedupeStoreOptions = Pick<
   | 'leaseMs'
 >;
 
-/** So often in the time of a lease it is renewed. */
-const BEATS = 3;
+const RENEWALS_PER_LEASE = 3;
 
-/** A key that is handled here, or was while Redis could not be told. */
-interface Held {
+/** A key that this process is handling, or has handled but could not yet mark as done in Redis. */
+interface HeldKey {
   readonly ttlMs: number;
-  /** Monotonic ms. */
+  /** When the entry expires, on the monotonic clock. */
   readonly untilMs: number;
   isDone: boolean;
 }
 
 /**
- * What was handled, for all processes of a service: `idempotent: { ttlMs, store: redisDedupeStore({ url }) }`, whatever the
- * engine is. Connects when it is first asked; `close` it when the application has closed.
+ * Remembers handled messages in Redis, for all processes of a service and with any engine. It connects on first use.
+ * Call `close` after the application has closed.
  *
- * Not promised: exactly once. A process that dies or stands still for `leaseMs` leaves its keys to others.
+ * This is not exactly-once: a process that crashes or stalls for `leaseMs` loses its claims to others.
  */
 export class RedisDedupeStore implements DedupeStore {
   readonly #settings: RedisSettings;
-  /** Who holds a key that is not done. */
-  readonly #holder = randomUUID();
-  readonly #held = new Map<string, Held>();
+  /** Identifies this store as the owner of its claims. */
+  readonly #ownerId = randomUUID();
+  readonly #held = new Map<string, HeldKey>();
   #connection: Promise<Connection> | undefined;
   #timer: Timer | undefined;
   #isClosed = false;
@@ -51,39 +50,39 @@ export class RedisDedupeStore implements DedupeStore {
     this.#settings = redisSettings(options);
   }
 
-  /** Rejects with a `TrunklineError` when Redis cannot be asked. */
+  /** Rejects with a `TrunklineError` if Redis is unavailable. */
   async claim(key: string, ttlMs: number): Promise<Claim> {
     const known = this.#held.get(key);
     if (known !== undefined) return known.isDone ? 'done' : 'running';
     const held = { ttlMs, untilMs: this.#settings.clock.monotonicMs() + ttlMs, isDone: false };
-    this.#held.set(key, held); // Before Redis has answered: it may come again meanwhile.
+    this.#held.set(key, held); // Set first: a duplicate may arrive before Redis responds.
     let claim: unknown;
     try {
       const connection = await this.#connect();
       claim = await connection.run(
         CLAIM,
         [this.#name(key)],
-        [this.#holder, Math.min(Math.ceil(ttlMs), this.#settings.leaseMs)],
+        [this.#ownerId, Math.min(Math.ceil(ttlMs), this.#settings.leaseMs)],
       );
     } finally {
       if (claim !== 'new') this.#held.delete(key);
     }
-    if (claim === 'new') this.#beat();
+    if (claim === 'new') this.#scheduleRenewal();
     return claim as Claim;
   }
 
-  /** Never rejects: while Redis is away it is remembered here, and told as soon as it is back. */
+  /** Never rejects. During an outage the key is remembered locally, and stored once Redis is back. */
   async done(key: string, ttlMs: number): Promise<void> {
     const held = { ttlMs, untilMs: this.#settings.clock.monotonicMs() + ttlMs, isDone: true };
     this.#held.set(key, held);
-    await this.#tell(key, held);
+    await this.#store(key, held);
   }
 
-  /** Never rejects: what Redis was not told is free within `leaseMs`. */
+  /** Never rejects. If Redis is unreachable, the claim expires within `leaseMs`. */
   async release(key: string): Promise<void> {
     this.#held.delete(key);
-    const freeing = this.#connect().then((connection) => connection.run(UNCLAIM, [this.#name(key)], [this.#holder]));
-    await freeing.catch(() => {});
+    const releasing = this.#connect().then((connection) => connection.run(UNCLAIM, [this.#name(key)], [this.#ownerId]));
+    await releasing.catch(() => {});
   }
 
   async close(): Promise<void> {
@@ -100,7 +99,7 @@ export class RedisDedupeStore implements DedupeStore {
   }
 
   #connect(): Promise<Connection> {
-    if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the store of handled keys is closed'));
+    if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the dedupe store is closed'));
     this.#connection ??= this.#open();
     return this.#connection;
   }
@@ -110,42 +109,49 @@ export class RedisDedupeStore implements DedupeStore {
     try {
       await connection.open();
     } catch (reason) {
-      this.#connection = undefined; // Whoever asks next tries again.
+      this.#connection = undefined; // The next call tries again.
       throw reason;
     }
     return connection;
   }
 
-  /** Renews what is held, and says again what Redis has not heard. */
-  #beat(): void {
+  /** Periodically renews claims, and retries marking keys as done. */
+  #scheduleRenewal(): void {
     if (this.#timer !== undefined || this.#isClosed) return;
     const { clock, leaseMs } = this.#settings;
-    this.#timer = clock.after(leaseMs / BEATS, () => {
+    this.#timer = clock.after(leaseMs / RENEWALS_PER_LEASE, () => {
       this.#timer = undefined;
       for (const [key, held] of this.#held) {
-        if (held.untilMs > clock.monotonicMs()) void this.#tell(key, held);
+        if (held.untilMs > clock.monotonicMs()) void this.#store(key, held);
         else this.#held.delete(key);
       }
-      if (this.#held.size > 0) this.#beat();
+      if (this.#held.size > 0) this.#scheduleRenewal();
     });
   }
 
-  async #tell(key: string, held: Held): Promise<void> {
+  async #store(key: string, held: HeldKey): Promise<void> {
     try {
       const connection = await this.#connect();
       const name = this.#name(key);
-      if (!held.isDone) await connection.run(CLAIM, [name], [this.#holder, this.#settings.leaseMs]);
+      if (!held.isDone) await connection.run(CLAIM, [name], [this.#ownerId, this.#settings.leaseMs]);
       else {
         await connection.run(MARK_DONE, [name], [Math.ceil(held.ttlMs)]);
         if (this.#held.get(key) === held) this.#held.delete(key);
       }
     } catch {
-      this.#beat();
+      this.#scheduleRenewal();
     }
   }
 }
 
-/** Remembers in Redis what was handled: see {@link RedisDedupeStore}. Throws `MISUSE` for wrong options. */
+/**
+ * Creates a {@link RedisDedupeStore}.
+ *
+ * @throws {TrunklineError} `MISUSE` if an option is invalid.
+ * @example
+ * const store = redisDedupeStore({ url: 'redis://localhost:6379' });
+ * bus.work(SendEmail, send, { idempotent: { ttlMs: 86_400_000, store } });
+ */
 export function redisDedupeStore(options: DedupeStoreOptions): RedisDedupeStore {
   return new RedisDedupeStore(options);
 }

@@ -1,10 +1,10 @@
-import type { Delivery, MessageHeaders, OutgoingMessage } from '@trunkline/bus';
+import type { Delivery, MessageHeaders, OutgoingMessage } from '@trunkline/bus/engine';
 import { invariant } from '@trunkline/kernel';
-import type { Argument } from './connection.js';
+import type { Argument } from './connection/connection.js';
 
 /**
- * An entry's fields: `value` (or `no-value`: a tombstone), `key` (or `no-key`), then each header by its name. The first two
- * are told by their place, so that a header may have any name.
+ * The fields of a stream entry: `value` (or `no-value` for a tombstone), `key` (or `no-key`), then the headers by name.
+ * The first two are identified by position, so a header may have any name.
  */
 export function fieldsOf({ key, value, headers }: OutgoingMessage): Argument[] {
   const fields: Argument[] = [
@@ -17,16 +17,16 @@ export function fieldsOf({ key, value, headers }: OutgoingMessage): Argument[] {
   return fields;
 }
 
-/** The same bytes: nothing is copied. */
+/** Wraps the bytes without copying them. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 const NO_HEADERS: MessageHeaders = new Map();
 
-/** An entry as `XRANGE` answers it, in bytes. */
+/** Converts an entry of a binary `XRANGE` reply. */
 export function deliveryOf(channel: string, partition: number, entry: unknown): Delivery {
-  invariant(Array.isArray(entry), 'an entry is its id and its fields');
+  invariant(Array.isArray(entry), 'a stream entry is an array of its id and fields');
   const [id, fields] = entry as [Buffer, Buffer[]];
   const text = id.toString('latin1');
   const dash = text.indexOf('-');
@@ -34,7 +34,7 @@ export function deliveryOf(channel: string, partition: number, entry: unknown): 
   return deliveryFrom({ channel, partition, offset, timestampMs: Number(text.slice(dash + 1)) }, fields);
 }
 
-/** A message by its place and its fields. */
+/** Builds a delivery from its position and the entry's fields. */
 export function deliveryFrom(
   { channel, partition, offset, timestampMs }: Pick<Delivery, 'channel' | 'partition' | 'offset' | 'timestampMs'>,
   fields: readonly Buffer[],

@@ -1,9 +1,9 @@
-import { type ErrorCode, TrunklineError } from '@trunkline/bus';
+import { type ErrorCode, TrunklineError } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 
-/** What Redis says when trying again may help, and what to do about it if it does not. */
-const PASSING: readonly (readonly [RegExp, string])[] = [
-  [/^OOM /, 'Redis has no memory left; raise its maxmemory, or keep less (retentionMs, replayMs)'],
+/** Redis errors for which a retry may succeed, each with advice for the user. */
+const TRANSIENT_ERRORS: readonly (readonly [RegExp, string])[] = [
+  [/^OOM /, 'Redis is out of memory; raise its maxmemory, or lower retentionMs or replayMs'],
   [/^MISCONF /, 'Redis cannot write to its disk; see its log'],
   [/^(LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|READONLY|MOVED|ASK|NOREPLICAS|UNBLOCKED) ?/, 'try again'],
 ];
@@ -11,19 +11,24 @@ const PASSING: readonly (readonly [RegExp, string])[] = [
 const DENIED = /^(NOAUTH|WRONGPASS|NOPERM)\b|invalid username-password|invalid password/i;
 
 /**
- * What ioredis or Redis said, in the bus's words: `ENGINE_UNAVAILABLE` for what may pass, `ENGINE_REFUSED` for what will
- * not. The error itself is not kept as the cause: it carries the arguments of its command, passwords among them.
+ * Translates an error of ioredis or Redis: `ENGINE_UNAVAILABLE` if it is temporary, `ENGINE_REFUSED` if it is
+ * permanent. The original is not kept as the cause, because it holds the command's arguments, which may include a
+ * password.
  */
 export function asTrunklineError(reason: unknown, where: string): TrunklineError {
   if (reason instanceof TrunklineError) return reason;
   const error = asError(reason);
-  const said = error.message;
-  if (DENIED.test(said)) return refused(where, said, 'see its ACL and the credentials that the engine was given');
-  const passing = PASSING.find(([pattern]) => pattern.test(said));
-  if (passing !== undefined) return told('ENGINE_UNAVAILABLE', where, said, passing[1]);
+  const message = error.message;
+  if (DENIED.test(message)) return permanentError(where, message, 'check its ACL and the credentials of the engine');
+  const transient = TRANSIENT_ERRORS.find(([pattern]) => pattern.test(message));
+  if (transient !== undefined) return engineError('ENGINE_UNAVAILABLE', where, message, transient[1]);
   if (error.name === 'ReplyError')
-    return refused(where, said, 'is it Redis 7 or newer, and are its keys as we left them?');
-  return told('ENGINE_UNAVAILABLE', where, said, 'is it running, and can it be reached from here?');
+    return permanentError(
+      where,
+      message,
+      "check that it is Redis 7 or newer, and that no other program changes the engine's keys",
+    );
+  return engineError('ENGINE_UNAVAILABLE', where, message, 'check that it is running and reachable from this host');
 }
 
 /** Whether Redis rejected a command because it is at `maxmemory`. */
@@ -36,10 +41,10 @@ export function isPermissionError(reason: unknown): boolean {
   return asError(reason).message.includes(': NOPERM ');
 }
 
-function refused(where: string, said: string, advice: string): TrunklineError {
-  return told('ENGINE_REFUSED', where, said, advice);
+function permanentError(where: string, message: string, advice: string): TrunklineError {
+  return engineError('ENGINE_REFUSED', where, message, advice);
 }
 
-function told(code: ErrorCode, where: string, said: string, advice: string): TrunklineError {
-  return new TrunklineError(code, `Redis at ${where}: ${said.slice(0, 500)}; ${advice}`);
+function engineError(code: ErrorCode, where: string, message: string, advice: string): TrunklineError {
+  return new TrunklineError(code, `Redis at ${where}: ${message.slice(0, 500)}; ${advice}`);
 }

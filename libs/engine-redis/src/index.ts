@@ -1,4 +1,4 @@
 export { type DedupeStoreOptions, RedisDedupeStore, redisDedupeStore } from './dedupe-store.js';
 export type { ChannelOverview, GroupOverview } from './overview.js';
-export { RedisEngine, redis } from './redis-engine.js';
+export { RedisEngine, redis } from './engine.js';
 export { type RedisOptions, type SentinelOptions, REDIS_DEFAULTS } from './options.js';

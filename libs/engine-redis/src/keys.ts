@@ -1,28 +1,28 @@
 import { createHash } from 'node:crypto';
 
-const NAME_LENGTH_MAX = 100;
+const MAX_NAME_LENGTH = 100;
 
 /**
- * The names of the keys. What one script touches has one hash tag, so that a cluster has it on one node: a partition's keys
- * are together, its channel's other partitions may be elsewhere.
+ * Builds key names. All keys of one script share a hash tag, so a cluster keeps them on one node. The partitions of a
+ * channel may be on different nodes.
  *
  * ```
- * tl:{orders}:about                  hash    partitions, retention: what the channel was made with
- * tl:{orders}:members:billing        zset    members of a group, by the time at which they count as dead
- * tl:{orders.billing}:rate:<name>    list    when the newest places of a rate were taken
- * tl:{orders/3}:log                  stream  the messages; its consumer groups hold the groups' positions
+ * tl:{orders}:about                  hash    the channel's partition count and retention
+ * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time
+ * tl:{orders.billing}:rate:<name>    list    the times of the latest permits of a rate limit
+ * tl:{orders/3}:log                  stream  the messages; its consumer groups hold the committed positions
  * tl:{orders/3}:end                  string  the offset of the next message
  * tl:{orders/3}:groups               set     the names of the stream's groups, which outlive the stream
- * tl:{orders/3}:due                  zset    delayed messages, by their time
- * tl:{orders/3}:ids                  zset    ids of messages that are sent once, by the time until which they count
- * tl:{orders/3}:lease:billing        hash    who reads it for the group, fencing number, what is known behind the position
- * tl:{orders/3}:sender:<id>          string  the last batch of a sender, for ten minutes
+ * tl:{orders/3}:due                  zset    delayed messages, scored by their due time
+ * tl:{orders/3}:ids                  zset    dedupe IDs, scored by their expiry time
+ * tl:{orders/3}:lease:billing        hash    the group's owner, fencing number and progress past the position
+ * tl:{orders/3}:sender:<id>          string  a sender's last batch number, kept for ten minutes
  * ```
  */
 export class Keys {
   constructor(private readonly prefix: string) {}
 
-  about(channel: string): string {
+  config(channel: string): string {
     return `${this.prefix}:{${channel}}:about`;
   }
 
@@ -30,28 +30,35 @@ export class Keys {
     return `${this.prefix}:{${channel}}:members:${group}`;
   }
 
-  /** Names come out of messages: long ones are cut down to their hash. */
+  /** Names may come from messages, so long ones are replaced by their hash. */
   rate(group: string, name: string): string {
-    const short = name.length <= NAME_LENGTH_MAX ? name : createHash('sha256').update(name).digest('hex');
+    const short = name.length <= MAX_NAME_LENGTH ? name : createHash('sha256').update(name).digest('hex');
     return `${this.prefix}:{${group}}:rate:${short}`;
   }
 
   partition(channel: string, partition: number): PartitionKeys {
-    const own = `${this.prefix}:{${channel}/${partition}}`;
-    return { own, log: `${own}:log`, end: `${own}:end`, due: `${own}:due`, ids: `${own}:ids`, groups: `${own}:groups` };
+    const base = `${this.prefix}:{${channel}/${partition}}`;
+    return {
+      base,
+      log: `${base}:log`,
+      end: `${base}:end`,
+      due: `${base}:due`,
+      ids: `${base}:ids`,
+      groups: `${base}:groups`,
+    };
   }
 }
 
-/** Who reads a partition for a group, and what is known behind the group's position. */
-export function leaseKey({ own }: Pick<PartitionKeys, 'own'>, group: string): string {
-  return `${own}:lease:${group}`;
+/** The key that holds a group's lease on a partition, and its progress past the committed position. */
+export function leaseKey({ base }: Pick<PartitionKeys, 'base'>, group: string): string {
+  return `${base}:lease:${group}`;
 }
 
-/** The keys of a partition that all who use it need. */
+/** The keys of a partition that do not depend on a group or sender. */
 export interface PartitionKeys {
-  /** What they all begin with. */
-  readonly own: string;
-  /** Also the name under which it is told that there is something new. */
+  /** Their common prefix. */
+  readonly base: string;
+  /** Also the name of the pub/sub channel that announces new messages. */
   readonly log: string;
   readonly end: string;
   readonly due: string;

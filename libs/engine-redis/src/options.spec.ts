@@ -5,44 +5,44 @@ import { type RedisOptions, redisSettings } from './options.js';
 
 const URL = 'redis://billing:hunter2@cache.example:6380/2';
 
-function refusal(options: RedisOptions): string {
+function errorOf(options: RedisOptions): string {
   try {
     redisSettings(options);
   } catch (reason) {
     return String(reason);
   }
-  throw new Error('it was taken');
+  throw new Error('the options were accepted');
 }
 
 describe('the options of redis()', () => {
-  it('name the server without what is secret', () => {
+  it('describe the server without its credentials', () => {
     expect(redisSettings({ url: URL }).where).toBe('cache.example:6380');
     expect(redisSettings({ nodes: ['a', '[::1]:7000'] }).where).toBe('a:6379, ::1:7000');
   });
 
   it.each([
-    [{}, 'give either url or nodes'],
-    [{ url: URL, nodes: ['a:1'] }, 'give either url or nodes'],
-    [{ url: URL, sentinel: { name: 'bus', nodes: ['a'] } }, 'give either url or nodes, or sentinel'],
+    [{}, 'set exactly one of url, nodes and sentinel'],
+    [{ url: URL, nodes: ['a:1'] }, 'set exactly one of url, nodes and sentinel'],
+    [{ url: URL, sentinel: { name: 'bus', nodes: ['a'] } }, 'set exactly one of url, nodes and sentinel'],
     [{ sentinel: { name: '', nodes: ['a'], password: 'hunter2' } }, 'sentinel.name must be'],
     [{ sentinel: { name: 'bus', nodes: [] } }, 'sentinel.nodes must list'],
-    [{ url: 'http://user:hunter2@a' }, 'url cannot be read'],
-    [{ url: 'user:hunter2@a' }, 'url cannot be read'],
-    [{ nodes: ['redis://user:hunter2@a'] }, 'one of nodes is no address'],
-    [{ url: URL, leaseMs: 10 }, 'leaseMs is 10; give a whole number from 500 to 1800000'],
-    [{ url: URL, partitions: 1.5 }, 'partitions is 1.5'],
-    [{ url: URL, prefix: '{x}' }, 'prefix is "{x}"'],
-    [{ url: URL, deliveryTimeoutMs: 6_000 }, 'at least twice requestTimeoutMs, which is 5000'],
-    [{ nodes: ['a:1'], waitAof: 1 }, 'waitAof works with url'],
-  ])('%j are refused with what is wrong', (options, text) => {
-    const said = refusal(options);
-    expect(said).toContain(text);
-    expect(said).not.toContain('hunter2');
+    [{ url: 'http://user:hunter2@a' }, 'url is invalid'],
+    [{ url: 'user:hunter2@a' }, 'url is invalid'],
+    [{ nodes: ['redis://user:hunter2@a'] }, 'nodes contains an invalid address'],
+    [{ url: URL, leaseMs: 10 }, 'leaseMs must be an integer from 500 to 1800000, got 10'],
+    [{ url: URL, partitions: 1.5 }, 'partitions must be an integer from 1 to 10000, got 1.5'],
+    [{ url: URL, prefix: '{x}' }, 'prefix must be 1 to 64 characters of a-z A-Z 0-9 . _ : -, got "{x}"'],
+    [{ url: URL, deliveryTimeoutMs: 6_000 }, 'at least twice requestTimeoutMs (5000), got 6000'],
+    [{ nodes: ['a:1'], waitAof: 1 }, 'waitAof is not supported with nodes'],
+  ])('%j are rejected with a clear message', (options, text) => {
+    const message = errorOf(options);
+    expect(message).toContain(text);
+    expect(message).not.toContain('hunter2');
   });
 });
 
 describe('an error of ioredis', () => {
-  it('loses the command that it carries, and the password in it', () => {
+  it('is translated without its command and password', () => {
     const reply = Object.assign(new Error('WRONGPASS invalid username-password pair or user is disabled.'), {
       name: 'ReplyError',
       command: { name: 'auth', args: ['billing', 'hunter2'] },
@@ -56,9 +56,9 @@ describe('an error of ioredis', () => {
   it.each([
     ['OOM command not allowed when used memory > maxmemory.', 'ENGINE_UNAVAILABLE', 'raise its maxmemory'],
     ['LOADING Redis is loading the dataset in memory', 'ENGINE_UNAVAILABLE', 'try again'],
-    ['WRONGTYPE Operation against a key holding the wrong kind of value', 'ENGINE_REFUSED', 'as we left them'],
-  ])('%s says what to do', (said, code, advice) => {
-    const error = asTrunklineError(Object.assign(new Error(said), { name: 'ReplyError' }), 'a:1');
+    ['WRONGTYPE Operation against a key holding the wrong kind of value', 'ENGINE_REFUSED', 'no other program changes'],
+  ])('%s gets a code and advice', (message, code, advice) => {
+    const error = asTrunklineError(Object.assign(new Error(message), { name: 'ReplyError' }), 'a:1');
     expect(error.code).toBe(code);
     expect(error.message).toContain(advice);
   });

@@ -1,7 +1,8 @@
 import type { ConnectionOptions } from 'node:tls';
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Clock, Logger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
+import { DEPRECATED_DEFAULTS, type DeprecatedRedisOptions, withCurrentNames } from './deprecated.js';
 
 /** A primary that is found through Redis Sentinel. */
 export interface SentinelOptions {
@@ -19,87 +20,96 @@ interface Address {
   readonly port: number;
 }
 
-/** What `redis()` takes: `url` for one server, `nodes` for a Redis Cluster, or `sentinel`. Times are milliseconds. */
-export interface RedisOptions {
+/** The options of `redis()`. Set `url` for one server, `nodes` for a Redis Cluster, or `sentinel`. Times are in ms. */
+export interface RedisOptions extends DeprecatedRedisOptions {
   /** `redis://user:password@host:6379/0`; `rediss://` for TLS. */
   readonly url?: string;
   /** Some nodes of a Redis Cluster, each a `host:port`; the others are found through them. */
   readonly nodes?: readonly string[];
   /** Finds the primary through Redis Sentinel, and follows its failovers. `tls` applies to the sentinels too. */
   readonly sentinel?: SentinelOptions;
-  /** Overrules that of the url. */
+  /** Overrides the user name in `url`. */
   readonly username?: string;
-  /** Overrules that of the url. */
+  /** Overrides the password in `url`. */
   readonly password?: string;
-  /** true: the server proves who it is to the authorities that Node knows. Default: as the url says. */
+  /** TLS options; `true` verifies the server against Node's CA certificates. Default: the scheme of `url` decides. */
   readonly tls?: ConnectionOptions | true;
   /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
-  /** Missing: the time of the process. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** What all keys begin with. Engines see each other's messages only with the same one. Default `tl`. */
+  /** The prefix of all keys. Only engines with the same prefix see each other's messages. Default `tl`. */
   readonly prefix?: string;
-  /** Largest value of a message, bytes. Default 1 MiB. */
-  readonly messageBytesMax?: number;
-  /** Partitions of a channel that is made here and does not say. Default 4. */
+  /** The largest message value in bytes. Default 1 MiB. */
+  readonly maxMessageBytes?: number;
+  /** The partitions of a new channel whose contract sets none. Default 4. */
   readonly partitions?: number;
-  /** How long messages are kept in a channel that is made here and does not say, read or not. Default 7 days. */
+  /** How long a new channel whose contract sets no retention keeps messages, read or not. Default 7 days. */
   readonly retentionMs?: number;
-  /** How long a message that every group has acknowledged is kept, to be read again. Default 1 hour. */
+  /** How long a message that every group has acknowledged is kept for replay. Default 1 hour. */
   readonly replayMs?: number;
-  /** How many such messages a partition keeps at most. Default 100,000. */
-  readonly replayMessagesMax?: number;
+  /** How many such messages a partition keeps. Default 100,000. */
+  readonly maxReplayMessages?: number;
   /** How long to wait for a connection. Default 5,000. */
   readonly connectTimeoutMs?: number;
-  /** A server that says nothing for so long while it is asked has gone; another connection is made. Default 5,000. */
+  /** How long to wait for a response before reconnecting. Default 5,000. */
   readonly requestTimeoutMs?: number;
-  /** How long a message is tried before `publish` rejects. At least twice `requestTimeoutMs`. Default 30,000. */
+  /** How long a message is retried before `publish` rejects. At least twice `requestTimeoutMs`. Default 30,000. */
   readonly deliveryTimeoutMs?: number;
-  /** Bytes that wait for the server; more is refused with `OVERLOADED`. Default 64 MiB. */
-  readonly bufferBytesMax?: number;
-  /** A member not heard of for so long has died; its partitions go to others. Default 10,000. */
+  /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED`. Default 64 MiB. */
+  readonly maxBufferBytes?: number;
+  /** A member without a heartbeat for this long loses its partitions. Default 10,000. */
   readonly leaseMs?: number;
   /**
-   * How long a partition that moves to another member waits for its running handlers. Default 30,000, and 300,000 for jobs of
-   * queues; what is given here counts for both.
+   * How long a revoked partition waits for its running handlers. Default 30,000, or 300,000 for queues. A given value
+   * applies to both.
    */
   readonly revokeDeadlineMs?: number;
-  /** What is finished is noted at most this often; a crash repeats what finished since. Default 10. */
+  /**
+   * The minimum interval between commits. After a crash, messages finished since the last one are redelivered. Default
+   * 10.
+   */
   readonly commitMs?: number;
   /**
-   * A message counts as published once so many copies have it on disk, the primary being the first [WAITAOF]. Redis 7.2 or
-   * newer, not in a cluster. Default 0: once the primary has it.
+   * How many copies, including the primary, must have a message on disk before `publish` resolves [WAITAOF]. Needs
+   * Redis 7.2 or newer, and is not supported in a cluster. Default 0: the primary has it in memory.
    */
   readonly waitAof?: number;
 }
 
-/** The options with their defaults, checked and frozen. */
+/** The validated options, with defaults applied. */
 export type RedisSettings = Readonly<
-  Required<Omit<RedisOptions, 'url' | 'nodes' | 'sentinel' | 'username' | 'password' | 'tls' | 'logger'>> & {
+  Required<
+    Omit<
+      RedisOptions,
+      keyof DeprecatedRedisOptions | 'url' | 'nodes' | 'sentinel' | 'username' | 'password' | 'tls' | 'logger'
+    >
+  > & {
     readonly url: string | undefined;
     readonly nodes: readonly Address[];
     readonly sentinel: (Omit<SentinelOptions, 'nodes'> & { readonly nodes: readonly Address[] }) | undefined;
     readonly username: string | undefined;
     readonly password: string | undefined;
     readonly tls: ConnectionOptions | undefined;
-    /** `revokeDeadlineMs` of queues. */
+    /** The `revokeDeadlineMs` for queues. */
     readonly jobDeadlineMs: number;
-    /** Where it is, for people: hosts and ports alone. */
+    /** The hosts and ports without credentials, for messages. */
     readonly where: string;
   }
 >;
 
 export const REDIS_DEFAULTS = Object.freeze({
+  ...DEPRECATED_DEFAULTS,
   prefix: 'tl',
-  messageBytesMax: 1_048_576,
+  maxMessageBytes: 1_048_576,
   partitions: 4,
   retentionMs: 604_800_000,
   replayMs: 3_600_000,
-  replayMessagesMax: 100_000,
+  maxReplayMessages: 100_000,
   connectTimeoutMs: 5_000,
   requestTimeoutMs: 5_000,
   deliveryTimeoutMs: 30_000,
-  bufferBytesMax: 67_108_864,
+  maxBufferBytes: 67_108_864,
   leaseMs: 10_000,
   revokeDeadlineMs: 30_000,
   jobDeadlineMs: 300_000,
@@ -107,53 +117,68 @@ export const REDIS_DEFAULTS = Object.freeze({
   waitAof: 0,
 });
 
-/** What each number may be, both ends included. */
+/** The inclusive range of each numeric option. */
 const RANGES = {
+  // The deprecated names come first, so that an error names the option as it was given.
   messageBytesMax: [1, 536_870_912],
+  bufferBytesMax: [65_536, 17_179_869_184],
+  replayMessagesMax: [0, 1_000_000_000],
+  maxMessageBytes: [1, 536_870_912],
   partitions: [1, 10_000],
   retentionMs: [1_000, 31_536_000_000],
   replayMs: [0, 31_536_000_000],
-  replayMessagesMax: [0, 1_000_000_000],
+  maxReplayMessages: [0, 1_000_000_000],
   connectTimeoutMs: [1, 600_000],
   requestTimeoutMs: [100, 300_000],
   deliveryTimeoutMs: [200, 600_000],
-  bufferBytesMax: [65_536, 17_179_869_184],
+  maxBufferBytes: [65_536, 17_179_869_184],
   leaseMs: [500, 1_800_000],
   revokeDeadlineMs: [0, 86_400_000],
   commitMs: [0, 60_000],
   waitAof: [0, 100],
 } as const satisfies Record<string, readonly [number, number]>;
 
-/** Lays the options over the defaults. Throws `MISUSE` that names the option, the value and what is allowed. */
+/** Applies the defaults. Throws `MISUSE` with the option's name, its value and the allowed range. */
 export function redisSettings(options: RedisOptions): RedisSettings {
-  const { url, nodes = [], sentinel: sentinelOptions, username, password, tls, logger: _logger, ...given } = options;
-  const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+  const {
+    url,
+    nodes = [],
+    sentinel: sentinelOptions,
+    username,
+    password,
+    tls,
+    logger: _logger,
+    ...given
+  } = withCurrentNames(options);
+  const defined = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const servers = nodes.map((node) => addressOf(node, PORT));
   const sentinel = sentinelOptions === undefined ? undefined : sentinelOf(sentinelOptions);
   const listed = (sentinel?.nodes ?? servers).map(({ host, port }) => `${host}:${port}`).join(', ');
   const where =
-    url === undefined ? listed + (sentinel === undefined ? '' : ` (sentinels of ${sentinel.name})`) : placeOf(url);
+    url === undefined
+      ? listed + (sentinel === undefined ? '' : ` (sentinels of ${sentinel.name})`)
+      : hostAndPortOf(url);
   const jobDeadlineMs = given.revokeDeadlineMs ?? REDIS_DEFAULTS.jobDeadlineMs;
-  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...set, jobDeadlineMs };
+  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, jobDeadlineMs };
   const settings = { ...all, url, nodes: servers, sentinel, username, password, where };
-  for (const [name, [least, most]] of Object.entries(RANGES)) {
+  for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(settings, name);
-    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= least && value <= most) continue;
-    throw misuse(`${name} is ${JSON.stringify(value)}; give a whole number from ${least} to ${most}`);
+    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max) continue;
+    throw misuse(`${name} must be an integer from ${min} to ${max}, got ${JSON.stringify(value)}`);
   }
   if ([url, nodes[0], sentinel].filter((target) => target !== undefined).length !== 1) {
-    throw misuse('give either url or nodes, or sentinel');
+    throw misuse('set exactly one of url, nodes and sentinel');
   }
   if (!/^[a-zA-Z0-9._:-]{1,64}$/.test(settings.prefix)) {
-    throw misuse(`prefix is ${JSON.stringify(settings.prefix)}; give 1 to 64 of a-z A-Z 0-9 . _ : -`);
+    throw misuse(`prefix must be 1 to 64 characters of a-z A-Z 0-9 . _ : -, got ${JSON.stringify(settings.prefix)}`);
   }
   if (settings.deliveryTimeoutMs < 2 * settings.requestTimeoutMs) {
     const { deliveryTimeoutMs, requestTimeoutMs } = settings;
     throw misuse(
-      `deliveryTimeoutMs is ${deliveryTimeoutMs}; give at least twice requestTimeoutMs, which is ${requestTimeoutMs}`,
+      `deliveryTimeoutMs must be at least twice requestTimeoutMs (${requestTimeoutMs}), got ${deliveryTimeoutMs}`,
     );
   }
-  if (settings.waitAof > 0 && nodes.length > 0) throw misuse('waitAof works with url, not with nodes');
+  if (settings.waitAof > 0 && nodes.length > 0) throw misuse('waitAof is not supported with nodes (a Redis Cluster)');
   return Object.freeze({ ...settings, tls: tls === true ? {} : tls });
 }
 
@@ -161,11 +186,11 @@ function misuse(detail: string): TrunklineError {
   return new TrunklineError('MISUSE', `redis: ${detail}`);
 }
 
-/** Host and port of an address, without what is secret in it. */
-function placeOf(url: string): string {
-  if (!URL.canParse(url)) throw misuse('url cannot be read; give "redis://host:port"');
+/** The host and port of a URL, without its credentials. */
+function hostAndPortOf(url: string): string {
+  if (!URL.canParse(url)) throw misuse('url is invalid; use "redis://host:port"');
   const { protocol, hostname, port } = new URL(url);
-  if (!/^rediss?:$/.test(protocol) || hostname === '') throw misuse('url cannot be read; give "redis://host:port"');
+  if (!/^rediss?:$/.test(protocol) || hostname === '') throw misuse('url is invalid; use "redis://host:port"');
   return `${hostname}:${port === '' ? PORT : port}`;
 }
 
@@ -184,5 +209,5 @@ function addressOf(node: string, defaultPort: number): Address {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3] ?? defaultPort);
   if (host !== undefined && port >= 1 && port <= 65_535) return { host, port };
-  throw misuse('one of nodes is no address; give "host:port" or "[ipv6]:port"');
+  throw misuse('nodes contains an invalid address; use "host:port" or "[ipv6]:port"');
 }

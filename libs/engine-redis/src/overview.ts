@@ -1,61 +1,60 @@
 import type { Redis } from 'ioredis';
-import { ioredis } from './ioredis.js';
+import { ioredis } from './connection/ioredis.js';
 import { asTrunklineError } from './errors.js';
 import { leaseKey } from './keys.js';
-import type { RedisParts } from './parts.js';
-import { HOLDS, MEMBERS } from './scripts.js';
+import type { RedisContext } from './context.js';
+import { PARTITION_STATS, MEMBERS } from './scripts.js';
 
-/** What a channel holds now, for people and their tools. */
+/** The current state of a channel, for operators and tools. */
 export interface ChannelOverview {
   readonly channel: string;
-  /** Its messages are jobs. */
+  /** Whether the messages are jobs. */
   readonly isWork: boolean;
   /** The offset of the next message of each partition. */
   readonly ends: readonly number[];
-  /** Messages that are there, read or not; delayed ones do not count. */
+  /** The number of stored messages, read or not, excluding delayed ones. */
   readonly messages: number;
-  /** When the last one came, ms since 1970; undefined: never, or that is forgotten. */
+  /** When the last message was written, in ms since 1970. Undefined if there was none, or the stream has expired. */
   readonly lastMs: number | undefined;
-  /** Messages that are due later. */
+  /** The number of delayed messages. */
   readonly delayed: number;
-  /** When the first of them is, ms since 1970. */
+  /** When the next delayed message is due, in ms since 1970. */
   readonly nextMs: number | undefined;
   readonly groups: readonly GroupOverview[];
 }
 
-/** A group that reads a channel, or has. */
+/** A group that reads or has read a channel. */
 export interface GroupOverview {
   readonly group: string;
-  /** Messages that it has not acknowledged. */
+  /** The number of unacknowledged messages. */
   readonly lag: number;
-  /** Who reads in it now, in all processes. */
+  /** The number of live members, in all processes. */
   readonly members: number;
 }
 
-/** Keys that Redis looks at in one step. */
-const SCANNED = 1_000;
-/** Who only looks is no member. */
-const NOBODY = '';
+const SCAN_COUNT = 1_000;
+/** Lists the members without joining the group. */
+const NO_MEMBER = '';
 
-/** The channels that there are and that `isWanted` names, by name. Looks at every key of the server once, a thousand at a time. */
+/** Describes the channels that `isWanted` accepts, sorted by name. It scans all keys of the server once. */
 export async function overviewOf(
-  parts: RedisParts,
+  context: RedisContext,
   isWanted: (channel: string) => boolean,
 ): Promise<readonly ChannelOverview[]> {
-  const { client } = parts.reads;
+  const { client } = context.reads;
   const nodes = client instanceof ioredis().Cluster ? client.nodes('master') : [client];
-  const found = await Promise.all(nodes.map((node) => channelsAt(node, parts)));
+  const found = await Promise.all(nodes.map((node) => channelsAt(node, context)));
   const wanted = [...new Set(found.flat())].filter(isWanted).toSorted();
-  return await Promise.all(wanted.map((channel) => channelOverview(parts, channel)));
+  return await Promise.all(wanted.map((channel) => channelOverview(context, channel)));
 }
 
-async function channelsAt(node: Redis, { keys, settings }: RedisParts): Promise<readonly string[]> {
-  const [before, after] = keys.about('*').split('*') as [string, string];
+async function channelsAt(node: Redis, { keys, settings }: RedisContext): Promise<readonly string[]> {
+  const [before, after] = keys.config('*').split('*') as [string, string];
   const channels: string[] = [];
   let cursor = '0';
   do {
     const [next, names] = await node
-      .scan(cursor, 'MATCH', keys.about('*'), 'COUNT', SCANNED)
+      .scan(cursor, 'MATCH', keys.config('*'), 'COUNT', SCAN_COUNT)
       .catch((reason: unknown) => {
         throw asTrunklineError(reason, settings.where);
       });
@@ -65,37 +64,41 @@ async function channelsAt(node: Redis, { keys, settings }: RedisParts): Promise<
   return channels;
 }
 
-async function channelOverview({ channels, keys, reads }: RedisParts, channel: string): Promise<ChannelOverview> {
+async function channelOverview({ channels, keys, reads }: RedisContext, channel: string): Promise<ChannelOverview> {
   const { partitions, isWork } = await channels.find(channel);
-  const holds = await Promise.all(
+  const stats = await Promise.all(
     Array.from({ length: partitions }, async (_, partition) => {
-      const own = keys.partition(channel, partition);
-      return (await reads.run(HOLDS, [own.log, own.end, own.due, leaseKey(own, '')], [])) as Holds;
+      const partitionKeys = keys.partition(channel, partition);
+      return (await reads.run(
+        PARTITION_STATS,
+        [partitionKeys.log, partitionKeys.end, partitionKeys.due, leaseKey(partitionKeys, '')],
+        [],
+      )) as PartitionStats;
     }),
   );
   const lags = new Map<string, number>();
-  for (const [, , , , , ...groups] of holds) {
+  for (const [, , , , , ...groups] of stats) {
     for (let at = 0; at < groups.length; at += 2) {
       const group = String(groups[at]);
       lags.set(group, (lags.get(group) ?? 0) + Number(groups[at + 1]));
     }
   }
   const groups = [...lags].map(async ([group, lag]) => {
-    const members = (await reads.run(MEMBERS, [keys.members(channel, group)], [NOBODY, 0])) as readonly string[];
+    const members = (await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0])) as readonly string[];
     return { group, lag, members: members.length };
   });
-  const times = (at: 1 | 3): readonly number[] => holds.map((each) => Number(each[at])).filter((timeMs) => timeMs > 0);
+  const times = (at: 1 | 3): readonly number[] => stats.map((each) => Number(each[at])).filter((timeMs) => timeMs > 0);
   return {
     channel,
     isWork,
-    ends: holds.map(([, , , , end]) => end),
-    messages: holds.reduce((sum, [messages]) => sum + messages, 0),
+    ends: stats.map(([, , , , end]) => end),
+    messages: stats.reduce((sum, [messages]) => sum + messages, 0),
     lastMs: times(1).length === 0 ? undefined : Math.max(...times(1)),
-    delayed: holds.reduce((sum, [, , delayed]) => sum + delayed, 0),
+    delayed: stats.reduce((sum, [, , delayed]) => sum + delayed, 0),
     nextMs: times(3).length === 0 ? undefined : Math.min(...times(3)),
     groups: await Promise.all(groups),
   };
 }
 
-/** As the script answers: messages, last time, delayed, next time, end, and groups with their lags in turn. */
-type Holds = readonly [number, string, number, string, number, ...(string | number)[]];
+/** Messages, last write time, delayed messages, next due time, end offset, then each group's name and lag. */
+type PartitionStats = readonly [number, string, number, string, number, ...(string | number)[]];

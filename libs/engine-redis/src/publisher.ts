@@ -1,84 +1,84 @@
 import { randomBytes } from 'node:crypto';
-import { type OutgoingMessage, PublishCall, TrunklineError, hashOf } from '@trunkline/bus';
-import type { ChannelAbout } from './channels.js';
+import { type OutgoingMessage, PublishCall, TrunklineError, fnv1a } from '@trunkline/bus/engine';
+import type { ChannelConfig } from './channels.js';
 import { fieldsOf } from './delivery.js';
-import { Outlet, type Sending } from './outlet.js';
-import type { RedisParts } from './parts.js';
+import { PartitionWriter, type PendingMessage } from './partition-writer.js';
+import type { RedisContext } from './context.js';
 
-/** More would not fit on the stack of Redis's Lua. */
-const HEADERS_MAX = 1_000;
+/** More would not fit on Redis's Lua stack. */
+const MAX_HEADERS = 1_000;
 
-/** A message whose channel is looked up. */
-interface Unplaced {
+/** A message that waits for its channel's settings. */
+interface UnroutedMessage {
   readonly message: OutgoingMessage;
   readonly call: PublishCall;
   readonly index: number;
 }
 
-/** Puts messages into partitions: by key, in turn without one, or where they ask to go. */
+/** Routes messages to partitions: to the requested one, by key, or round-robin. */
 export class Publisher {
-  /** Twelve characters, as the scripts count on. */
+  /** The scripts rely on this being twelve characters long. */
   readonly #sender = randomBytes(9).toString('base64url');
-  readonly #outlets = new Map<string, readonly Outlet[]>();
-  readonly #unplaced = new Map<string, Unplaced[]>();
-  #turn = 0;
+  readonly #writers = new Map<string, readonly PartitionWriter[]>();
+  readonly #unrouted = new Map<string, UnroutedMessage[]>();
+  #roundRobin = 0;
   #bytes = 0;
   #count = 0;
   #isClosed = false;
   #idle: (() => void) | undefined;
 
-  constructor(private readonly parts: RedisParts) {}
+  constructor(private readonly context: RedisContext) {}
 
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
     if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the engine is closed'));
     const call = new PublishCall(messages.length);
-    for (const [index, message] of messages.entries()) this.#place({ message, call, index });
+    for (const [index, message] of messages.entries()) this.#route({ message, call, index });
     return call.settled;
   }
 
-  /** Sends what waits; each message settles by its delivery timeout at the latest. */
+  /** Flushes pending messages. Each settles within its delivery timeout. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#count > 0 || this.#unplaced.size > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
+    if (this.#count > 0 || this.#unrouted.size > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
   }
 
-  #place(unplaced: Unplaced): void {
-    const { channel } = unplaced.message;
-    const before = this.#unplaced.get(channel);
-    const about = this.parts.channels.known(channel);
-    if (before !== undefined) before.push(unplaced);
-    else if (about !== undefined) this.#send(unplaced, about);
+  #route(unrouted: UnroutedMessage): void {
+    const { channel } = unrouted.message;
+    const before = this.#unrouted.get(channel);
+    const config = this.context.channels.known(channel);
+    if (before !== undefined) before.push(unrouted);
+    else if (config !== undefined) this.#send(unrouted, config);
     else {
-      this.#unplaced.set(channel, [unplaced]);
+      this.#unrouted.set(channel, [unrouted]);
       void this.#find(channel);
     }
   }
 
   async #find(channel: string): Promise<void> {
-    let found: ChannelAbout | TrunklineError;
+    let found: ChannelConfig | TrunklineError;
     try {
-      found = await this.parts.channels.find(channel);
+      found = await this.context.channels.find(channel);
     } catch (reason) {
       found = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
     }
-    const waiting = this.#unplaced.get(channel) ?? [];
-    this.#unplaced.delete(channel);
-    for (const unplaced of waiting) {
-      if (found instanceof TrunklineError) unplaced.call.done(unplaced.index, found);
-      else this.#send(unplaced, found);
+    const waiting = this.#unrouted.get(channel) ?? [];
+    this.#unrouted.delete(channel);
+    for (const unrouted of waiting) {
+      if (found instanceof TrunklineError) unrouted.call.done(unrouted.index, found);
+      else this.#send(unrouted, found);
     }
     this.#maybeIdle();
   }
 
-  #send({ message, call, index }: Unplaced, about: ChannelAbout): void {
-    const { clock, deliveryTimeoutMs, requestTimeoutMs } = this.parts.settings;
+  #send({ message, call, index }: UnroutedMessage, config: ChannelConfig): void {
+    const { clock, deliveryTimeoutMs, requestTimeoutMs } = this.context.settings;
     const bytes = sizeOf(message);
-    const outlet = this.#outletFor(message, about);
-    const refusal = outlet === undefined ? this.#noPartition(message, about) : this.#refusal(message, bytes);
-    if (outlet === undefined || refusal !== undefined) return call.done(index, refusal);
+    const writer = this.#writerFor(message, config);
+    const error = writer === undefined ? this.#noPartition(message, config) : this.#validate(message, bytes);
+    if (writer === undefined || error !== undefined) return call.done(index, error);
     this.#bytes += bytes;
     this.#count += 1;
-    outlet.send({
+    writer.send({
       fields: fieldsOf(message),
       notBeforeMs: message.notBeforeMs ?? 0,
       dedupe: message.dedupe,
@@ -89,53 +89,56 @@ export class Publisher {
     });
   }
 
-  #outletFor({ channel, key, partition, dedupe }: OutgoingMessage, about: ChannelAbout): Outlet | undefined {
-    let outlets = this.#outlets.get(channel);
-    if (outlets === undefined || outlets.length < about.partitions) {
+  #writerFor({ channel, key, partition, dedupe }: OutgoingMessage, config: ChannelConfig): PartitionWriter | undefined {
+    let writers = this.#writers.get(channel);
+    if (writers === undefined || writers.length < config.partitions) {
       // Existing instances are kept: they hold the batch numbers by which Redis recognises a resent batch.
-      const existing = outlets;
-      const settled = (sending: Sending): void => this.#settled(sending);
-      outlets = Array.from({ length: about.partitions }, (_, index) => {
+      const existing = writers;
+      const settled = (pending: PendingMessage): void => this.#settled(pending);
+      writers = Array.from({ length: config.partitions }, (_, index) => {
         return (
           existing?.[index] ??
-          new Outlet(this.parts, this.parts.keys.partition(channel, index), about, this.#sender, settled)
+          new PartitionWriter(this.context, this.context.keys.partition(channel, index), config, this.#sender, settled)
         );
       });
-      this.#outlets.set(channel, outlets);
+      this.#writers.set(channel, writers);
     }
-    // Jobs that are to be told as one must come to one place.
-    const spread = key ?? (dedupe === undefined ? undefined : Buffer.from(dedupe.id));
-    return outlets[partition ?? (spread === undefined ? this.#turn++ : hashOf(spread)) % outlets.length];
+    // Deduplication is per partition, so jobs with the same ID must go to the same one.
+    const routingKey = key ?? (dedupe === undefined ? undefined : Buffer.from(dedupe.id));
+    return writers[partition ?? (routingKey === undefined ? this.#roundRobin++ : fnv1a(routingKey)) % writers.length];
   }
 
-  #noPartition({ channel, partition }: OutgoingMessage, about: ChannelAbout): TrunklineError {
-    const detail = `${channel} has ${about.partitions} partitions; there is no partition ${partition}`;
+  #noPartition({ channel, partition }: OutgoingMessage, config: ChannelConfig): TrunklineError {
+    const detail = `${channel} has ${config.partitions} partitions; there is no partition ${partition}`;
     return new TrunklineError('ENGINE_REFUSED', detail);
   }
 
-  #refusal({ channel, value, headers, isCopy }: OutgoingMessage, bytes: number): TrunklineError | undefined {
-    const { messageBytesMax, bufferBytesMax } = this.parts.settings;
+  #validate({ channel, value, headers, isCopy }: OutgoingMessage, bytes: number): TrunklineError | undefined {
+    const { maxMessageBytes, maxBufferBytes } = this.context.settings;
     const valueBytes = value?.byteLength ?? 0;
-    if (valueBytes > messageBytesMax && isCopy !== true) {
-      const detail = `${channel}: a value of ${valueBytes} bytes is over messageBytesMax (${messageBytesMax})`;
+    if (valueBytes > maxMessageBytes && isCopy !== true) {
+      const detail = `${channel}: a value of ${valueBytes} bytes exceeds maxMessageBytes (${maxMessageBytes})`;
       return new TrunklineError('MESSAGE_TOO_LARGE', detail);
     }
-    if (headers.size > HEADERS_MAX) {
-      return new TrunklineError('ENGINE_REFUSED', `${channel}: ${headers.size} headers; at most ${HEADERS_MAX} fit`);
+    if (headers.size > MAX_HEADERS) {
+      return new TrunklineError(
+        'ENGINE_REFUSED',
+        `${channel}: a message has ${headers.size} headers; the limit is ${MAX_HEADERS}`,
+      );
     }
-    if (this.#count === 0 || this.#bytes + bytes <= bufferBytesMax) return undefined;
-    const detail = `${this.#bytes} bytes wait for Redis already; raise bufferBytesMax (${bufferBytesMax})`;
+    if (this.#count === 0 || this.#bytes + bytes <= maxBufferBytes) return undefined;
+    const detail = `the send buffer is full with ${this.#bytes} bytes; send more slowly or raise maxBufferBytes (${maxBufferBytes})`;
     return new TrunklineError('OVERLOADED', detail);
   }
 
-  #settled({ bytes }: Sending): void {
+  #settled({ bytes }: PendingMessage): void {
     this.#bytes -= bytes;
     this.#count -= 1;
     this.#maybeIdle();
   }
 
   #maybeIdle(): void {
-    if (this.#count === 0 && this.#unplaced.size === 0) this.#idle?.();
+    if (this.#count === 0 && this.#unrouted.size === 0) this.#idle?.();
   }
 }
 

@@ -1,30 +1,30 @@
-import { type AssignedPartition, type Delivery, GrowingPause } from '@trunkline/bus';
-import { type Timer, asError } from '@trunkline/kernel';
-import { type ChannelAbout, logLifeMs } from './channels.js';
+import { type AssignedPartition, type Delivery } from '@trunkline/bus/engine';
+import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { RETRY_BACKOFF } from './connection/client.js';
+import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { type Cursor, reportTruncation } from './cursor.js';
 import { deliveryOf } from './delivery.js';
 import type { PartitionKeys } from './keys.js';
-import type { RedisParts } from './parts.js';
-import { type PushedBatch, isBatch, pushedBatch } from './pushed.js';
-import { FIRE, REWIND } from './scripts.js';
+import type { RedisContext } from './context.js';
+import { type PushedBatch, isBatch, pushedBatch } from './pushed-batch.js';
+import { PROMOTE_DELAYED, REWIND } from './scripts.js';
 
-/** What one answer brings: messages at most, and bytes by what the last ones had. */
-const READ_MESSAGES = 250;
-const READ_FIRST = 16;
-const READ_BYTES = 4_194_304;
-/** Batches that came with their word and wait; beyond that they are read as all else. */
-const PUSHED_MAX = 100;
+/** The size of a read. It adapts to the size of the previous messages. */
+const MAX_READ_MESSAGES = 250;
+const INITIAL_READ_MESSAGES = 16;
+const TARGET_READ_BYTES = 4_194_304;
+/** The limit on buffered pushed batches. Further ones are read from the stream. */
+const MAX_PUSHED_BATCHES = 100;
 const DELAYED = Buffer.from('delayed');
-/** Further ahead nobody sets a timer: we look again before. */
-const TIMER_MS = 1_500;
+/** A message that is due later than this needs no timer, because the next poll comes first. */
+const MAX_TIMER_MS = 1_500;
 
-/** Where to read, and what of it. */
-export interface Reading {
+export interface ReaderOptions {
   readonly assigned: AssignedPartition;
-  readonly about: ChannelAbout;
+  readonly config: ChannelConfig;
   /** Where to start. The reader advances it. */
   readonly cursor: Cursor;
-  /** The offset before which to stop. Missing: reads on. */
+  /** The offset before which to stop. Default: reads indefinitely. */
   readonly until?: number;
   /** Applied to the first message, which an earlier owner may have started. */
   readonly first?: (delivery: Delivery) => Delivery;
@@ -39,52 +39,54 @@ export type TruncationPolicy =
   | { readonly kind: 'rewind'; readonly assign: (offset: number) => AssignedPartition };
 
 /**
- * Reads one partition for a dispatcher, as fast as that takes it, and sees to it that delayed messages come in time: whoever
- * reads a partition moves what is due into it.
+ * Reads one partition for a dispatcher, with backpressure. It also moves delayed messages into the stream when they are
+ * due.
  */
 export class PartitionReader {
   readonly #keys: PartitionKeys;
-  readonly #pause: GrowingPause;
+  readonly #backoff = new ExponentialBackoff(RETRY_BACKOFF);
+  readonly #stopped = new AbortController();
   readonly #cursor: Cursor;
   #assigned: AssignedPartition;
   /** The number of rewinds: see `Delivery.epoch`. */
   #epoch = 0;
   /** A truncation was detected, and the rewind has not succeeded yet. */
   #isRewinding = false;
-  /** Where the partition ended when it was last looked at. */
+  /** The end of the partition at the last check. */
   #end: Cursor = { offset: 0, timeMs: 0 };
-  /** Something was written since the last read began, or did not fit into its answer. */
-  #isMore = false;
-  /** What came with the word that it is there. */
+  /** Messages were written since the last read started, or did not fit in its reply. */
+  #hasMore = false;
+  /** Batches that arrived inside notifications. */
   #pushed: PushedBatch[] = [];
-  #first: Reading['first'];
-  #batch = READ_FIRST;
+  #first: ReaderOptions['first'];
+  #readSize = INITIAL_READ_MESSAGES;
   #isReading = false;
-  #isAsked = false;
+  #needsCheck = false;
   #isStopped = false;
   #timer: Timer | undefined;
   #unlisten: () => void = () => {};
-  #trouble: string | undefined;
+  #lastError: string | undefined;
 
   constructor(
-    private readonly parts: RedisParts,
-    private readonly reading: Reading,
+    private readonly context: RedisContext,
+    private readonly options: ReaderOptions,
   ) {
-    const { channel, partition } = reading.assigned;
-    this.#keys = parts.keys.partition(channel, partition);
-    this.#pause = new GrowingPause(parts.settings.clock);
-    this.#cursor = reading.cursor;
-    this.#assigned = reading.assigned;
-    this.#first = reading.first;
+    const { channel, partition } = options.assigned;
+    this.#keys = context.keys.partition(channel, partition);
+    this.#cursor = options.cursor;
+    this.#assigned = options.assigned;
+    this.#first = options.first;
   }
 
-  get trouble(): string | undefined {
-    return this.#trouble;
+  get lastError(): string | undefined {
+    return this.#lastError;
   }
 
-  /** Resolves when it hears of everything that is written from now on. */
-  async begin(): Promise<void> {
-    this.#unlisten = await this.parts.wakes.listen(this.#keys.log, (word) => this.#hear(word));
+  /** Resolves once the reader is subscribed to notifications. */
+  async start(): Promise<void> {
+    this.#unlisten = await this.context.notifications.listen(this.#keys.log, (notification) =>
+      this.#onNotification(notification),
+    );
     if (this.#isStopped) this.#unlisten();
     this.read(true);
   }
@@ -92,45 +94,52 @@ export class PartitionReader {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#pause.wake();
+    this.#stopped.abort();
     this.#unlisten();
   }
 
-  /** Reads what is there, as far as the dispatcher wants it. `look`: asks first whether there is something, delayed or not. */
-  read(look = false): void {
-    if (look) this.#isAsked = true;
+  /**
+   * Reads until the stream is exhausted or the dispatcher is full. With `check`, it first polls for new and delayed
+   * messages.
+   */
+  read(check = false): void {
+    if (check) this.#needsCheck = true;
     if (this.#isReading || this.#isStopped) return;
     this.#isReading = true;
     void this.#readAll();
   }
 
-  /** A batch, `delayed`, or nothing but that there is something. */
-  #hear(word: Buffer | undefined): void {
-    const isToLook = word === undefined || word.equals(DELAYED);
-    if (!isToLook && isBatch(word) && this.#pushed.length < PUSHED_MAX) this.#pushed.push(pushedBatch(word));
-    else if (!isToLook) this.#isMore = true;
-    this.read(isToLook);
+  /** A notification is a batch, `delayed`, or empty if there are new messages to read. Undefined is a periodic poll. */
+  #onNotification(notification: Buffer | undefined): void {
+    const needsCheck = notification === undefined || notification.equals(DELAYED);
+    if (!needsCheck && isBatch(notification) && this.#pushed.length < MAX_PUSHED_BATCHES)
+      this.#pushed.push(pushedBatch(notification));
+    else if (!needsCheck) this.#hasMore = true;
+    this.read(needsCheck);
   }
 
   async #readAll(): Promise<void> {
-    while (!this.#isStopped && (this.#isAsked || this.#pushed.length > 0 || this.#isBehind())) {
+    while (!this.#isStopped && (this.#needsCheck || this.#pushed.length > 0 || this.#isBehind())) {
       try {
         // The check comes first: after a reconnect, pushed batches may belong to another history of the log.
-        if (this.#isAsked) await this.#look();
+        if (this.#needsCheck) await this.#check();
         this.#takePushed();
         if (this.#isBehind()) await this.#readSome();
-        this.#trouble = undefined;
-        this.#pause.reset();
+        this.#lastError = undefined;
+        this.#backoff.reset();
       } catch (reason) {
-        this.#trouble = asError(reason).message;
-        this.#isAsked = true; // Whatever was under way is asked for again.
-        await this.#pause.pause();
+        this.#lastError = asError(reason).message;
+        this.#needsCheck = true; // Repeats what was in flight.
+        await sleep(this.context.settings.clock, this.#backoff.next(), this.#stopped.signal);
       }
     }
     this.#isReading = false;
   }
 
-  /** Takes what came with its word as far as it goes on from here. Behind a gap, or when it is too much, it is read. */
+  /**
+   * Delivers pushed batches that continue at the cursor. After a gap, or if the dispatcher is full, the stream is read
+   * instead.
+   */
   #takePushed(): void {
     const assigned = this.#assigned;
     const cursor = this.#cursor;
@@ -139,10 +148,10 @@ export class PartitionReader {
     for (const batch of pushed) {
       // A newer batch at an offset that was read already means that the log was truncated.
       const isRewritten = batch.from < cursor.offset && batch.timestampMs > cursor.timeMs;
-      if (isRewritten) this.#isAsked = true;
-      const isContiguous = !isRewritten && !this.#isMore && batch.from <= cursor.offset;
-      if (!isContiguous || this.#isStopped || assigned.full || this.reading.until !== undefined) {
-        this.#isMore = true;
+      if (isRewritten) this.#needsCheck = true;
+      const isContiguous = !isRewritten && !this.#hasMore && batch.from <= cursor.offset;
+      if (!isContiguous || this.#isStopped || assigned.full || this.options.until !== undefined) {
+        this.#hasMore = true;
         return;
       }
       for (const delivery of batch.deliveries(assigned.channel, assigned.partition)) {
@@ -162,37 +171,41 @@ export class PartitionReader {
   }
 
   #isBehind(): boolean {
-    if (!this.#isMore || this.#isStopped) return false;
-    return this.#cursor.offset < (this.reading.until ?? Infinity) && !this.#assigned.full;
+    if (!this.#hasMore || this.#isStopped) return false;
+    return this.#cursor.offset < (this.options.until ?? Infinity) && !this.#assigned.full;
   }
 
-  /** Moves delayed messages whose time has come, learns where the partition ends, and checks the cursor. */
-  async #look(): Promise<void> {
-    this.#isAsked = false;
+  /** Moves due messages into the stream, gets the end of the partition, and checks the cursor for truncation. */
+  async #check(): Promise<void> {
+    this.#needsCheck = false;
     const { log, end, due, groups } = this.#keys;
-    const { about } = this.reading;
+    const { config } = this.options;
     const { offset, timeMs } = this.#cursor;
-    const answer = await this.parts.reads.run(FIRE, [log, end, due, groups], [logLifeMs(about), offset, timeMs]);
-    const [place, dueInMs, nowMs, isTruncated] = answer as readonly [number, number, number, number];
-    if (offset >= (this.reading.until ?? Infinity)) return;
+    const reply = await this.context.reads.run(
+      PROMOTE_DELAYED,
+      [log, end, due, groups],
+      [streamTtlMs(config), offset, timeMs],
+    );
+    const [endOffset, dueInMs, nowMs, isTruncated] = reply as readonly [number, number, number, number];
+    if (offset >= (this.options.until ?? Infinity)) return;
     if (isTruncated === 1 || this.#isRewinding) return await this.#recover();
-    this.#end = { offset: place, timeMs: nowMs };
-    if (place > offset) this.#isMore = true;
-    this.parts.trimmer.used(this.#keys, about, 0, 0);
+    this.#end = { offset: endOffset, timeMs: nowMs };
+    if (endOffset > offset) this.#hasMore = true;
+    this.context.trimmer.used(this.#keys, config, 0, 0);
     this.#timer?.cancel();
-    if (dueInMs < 0 || dueInMs > TIMER_MS || this.#isStopped) return;
-    this.#timer = this.parts.settings.clock.after(dueInMs, () => this.read(true));
+    if (dueInMs < 0 || dueInMs > MAX_TIMER_MS || this.#isStopped) return;
+    this.#timer = this.context.settings.clock.after(dueInMs, () => this.read(true));
   }
 
   async #readSome(): Promise<void> {
-    const { until = Infinity } = this.reading;
+    const { until = Infinity } = this.options;
     const assigned = this.#assigned;
     const cursor = this.#cursor;
-    const count = this.#batch;
-    this.#isMore = false;
+    const count = this.#readSize;
+    this.#hasMore = false;
     // The range starts right after the id of the last entry read, so it includes a newer entry at the same offset.
     const range = [this.#keys.log, `${cursor.offset}-${cursor.timeMs + 1}`, '+', 'COUNT', count];
-    const entries = (await this.parts.reads.ask('xrange', range, true)) as readonly unknown[];
+    const entries = (await this.context.reads.command('xrange', range, true)) as readonly unknown[];
     let bytes = 0;
     for (const entry of entries) {
       const delivery = deliveryOf(assigned.channel, assigned.partition, entry);
@@ -202,33 +215,33 @@ export class PartitionReader {
       this.#offer(delivery);
     }
     const perMessage = bytes / Math.max(1, entries.length);
-    this.#batch = Math.max(1, Math.min(READ_MESSAGES, 4 * count, Math.floor(READ_BYTES / perMessage)));
-    if (entries.length === count) this.#isMore = true;
+    this.#readSize = Math.max(1, Math.min(MAX_READ_MESSAGES, 4 * count, Math.floor(TARGET_READ_BYTES / perMessage)));
+    if (entries.length === count) this.#hasMore = true;
     else if (until !== Infinity) cursor.offset = until;
-    else if (this.#end.offset > cursor.offset) Object.assign(cursor, this.#end); // What is missing has been trimmed.
+    else if (this.#end.offset > cursor.offset) Object.assign(cursor, this.#end); // The missing messages were trimmed.
     assigned.advance(cursor.offset);
   }
 
   async #recover(): Promise<void> {
     if (this.#isStopped) return;
-    const { parts } = this;
-    const { onTruncation } = this.reading;
+    const { context } = this;
+    const { onTruncation } = this.options;
     if (onTruncation.kind === 'stop') {
       this.stop();
       return onTruncation.stopped();
     }
     this.#isRewinding = true;
-    const position = await this.#assigned.release(parts.settings.revokeDeadlineMs);
-    const answer = await parts.reads.run(REWIND, [this.#keys.log, this.#keys.end], [position, this.#cursor.timeMs]);
+    const position = await this.#assigned.release(context.settings.revokeDeadlineMs);
+    const reply = await context.reads.run(REWIND, [this.#keys.log, this.#keys.end], [position, this.#cursor.timeMs]);
     if (this.#isStopped) return;
-    reportTruncation(parts, this.#assigned, this.#cursor);
-    const [offset, timeMs] = answer as readonly [number, number];
+    reportTruncation(context, this.#assigned, this.#cursor);
+    const [offset, timeMs] = reply as readonly [number, number];
     Object.assign(this.#cursor, { offset, timeMs });
     this.#end = { offset, timeMs };
     this.#assigned = onTruncation.assign(offset);
     this.#isRewinding = false;
     this.#epoch += 1;
     this.#pushed = [];
-    this.#isAsked = true;
+    this.#needsCheck = true;
   }
 }

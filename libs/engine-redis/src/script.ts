@@ -1,14 +1,15 @@
 import { createHash } from 'node:crypto';
 
-/** What runs inside Redis, at once or not at all as far as others see. */
+/** A Lua script, which Redis runs atomically. */
 export interface Script {
   readonly lua: string;
   readonly sha: string;
 }
 
 /**
- * An entry's id is `<offset + 1>-<ms since 1970>`: offsets without gaps, and the time for nothing. A group's position is
- * the id up to which it has everything, with the highest time there is.
+ * Lua functions shared by all scripts. An entry's id is `<offset + 1>-<ms since 1970>`, which gives gapless offsets and
+ * a timestamp; its first part is called `seq`. A group's position is stored as the `seq` of its last finished entry,
+ * with the highest possible time.
  */
 const PRELUDE = `
 local function now_ms()
@@ -16,36 +17,36 @@ local function now_ms()
   return time[1] * 1000 + math.floor(time[2] / 1000)
 end
 local function text(number) return string.format('%.0f', number) end
-local function place_of(id) return tonumber(string.match(id, '^%d+')) end
+local function seq_of(id) return tonumber(string.match(id, '^%d+')) end
 local function time_of(id) return tonumber(string.match(id, '%d+$')) end
 local function end_of(key) return tonumber(redis.call('GET', key) or 0) end
-local function up_to(place) return text(place) .. '-18446744073709551615' end
-local function first_from(log, place)
-  local found = redis.call('XRANGE', log, text(place), '+', 'COUNT', 1)[1]
+local function up_to(seq) return text(seq) .. '-18446744073709551615' end
+local function first_from(log, seq)
+  local found = redis.call('XRANGE', log, text(seq), '+', 'COUNT', 1)[1]
   return found and found[1]
 end
--- The place of the first entry at or after a time; nil when all are older.
+-- The seq of the first entry at or after a time, or nil if all are older.
 local function find(log, time)
   local last = redis.call('XREVRANGE', log, '+', '-', 'COUNT', 1)[1]
   if not last or time_of(last[1]) < time then return nil end
-  local low, high = place_of(first_from(log, 0)), place_of(last[1])
+  local low, high = seq_of(first_from(log, 0)), seq_of(last[1])
   while low < high do
     local middle = math.floor((low + high) / 2)
     if time_of(first_from(log, middle)) < time then low = middle + 1 else high = middle end
   end
   return low
 end
--- The time of the entry at a place, or the current time if there is no such entry.
-local function time_at(log, place)
-  local found = redis.call('XRANGE', log, text(place), text(place))[1]
+-- The time of the entry at a seq, or the current time if there is no such entry.
+local function time_at(log, seq)
+  local found = redis.call('XRANGE', log, text(seq), text(seq))[1]
   return found and time_of(found[1]) or now_ms()
 end
 -- Whether a reader's cursor belongs to a history that Redis has lost: the log ends before it, or holds another entry at
--- its place. Both ranges exclude the expected entry, so its payload is not loaded.
-local function is_truncated(log, last, place, time)
-  if tonumber(place) > last then return true end
-  return #redis.call('XRANGE', log, '(' .. place .. '-' .. time, place) > 0
-    or #redis.call('XRANGE', log, place .. '-0', '(' .. place .. '-' .. time) > 0
+-- its seq. Both ranges exclude the expected entry, so its payload is not loaded.
+local function is_truncated(log, last, seq, time)
+  if tonumber(seq) > last then return true end
+  return #redis.call('XRANGE', log, '(' .. seq .. '-' .. time, seq) > 0
+    or #redis.call('XRANGE', log, seq .. '-0', '(' .. seq .. '-' .. time) > 0
 end
 local function groups_of(log)
   local groups = {}
@@ -54,33 +55,33 @@ local function groups_of(log)
   for _, group in ipairs(found) do
     for at = 1, #group, 2 do
       if group[at] == 'name' then groups[#groups + 1] = { name = group[at + 1] } end
-      if group[at] == 'last-delivered-id' then groups[#groups].place = place_of(group[at + 1]) end
+      if group[at] == 'last-delivered-id' then groups[#groups].seq = seq_of(group[at + 1]) end
     end
   end
   return groups
 end
--- How many messages lie behind a position; those that were trimmed do not count.
-local function lag_behind(place, first, last) return math.max(0, last - math.max(place, place_of(first) - 1)) end
--- How many messages behind a group's position are finished.
-local function finished_behind(lease, place)
+-- The number of messages after a position, excluding trimmed ones.
+local function lag_after(seq, first, last) return math.max(0, last - math.max(seq, seq_of(first) - 1)) end
+-- The number of finished messages past a group's position.
+local function finished_after(lease, seq)
   local progress, count = redis.call('HGET', lease, 'progress'), 0
   if not progress then return 0 end
   local known = cjson.decode(progress)
-  if known[1] ~= place then return 0 end
+  if known[1] ~= seq then return 0 end
   for at = 2, #known[2], 2 do count = count + known[2][at] end
   return count
 end
-local function set_position(log, group, place)
-  local set = redis.pcall('XGROUP', 'SETID', log, group, up_to(place), 'ENTRIESREAD', text(place))
+local function set_position(log, group, seq)
+  local set = redis.pcall('XGROUP', 'SETID', log, group, up_to(seq), 'ENTRIESREAD', text(seq))
   if set.err then
-    redis.call('XGROUP', 'CREATE', log, group, up_to(place), 'MKSTREAM', 'ENTRIESREAD', text(place))
+    redis.call('XGROUP', 'CREATE', log, group, up_to(seq), 'MKSTREAM', 'ENTRIESREAD', text(seq))
   end
 end
 -- A stream that expires takes its consumer groups with it, so a set keeps their names. Whoever re-creates the stream puts
 -- them back at its end: every earlier message has expired.
-local function restore_groups(log, names, place)
+local function restore_groups(log, names, seq)
   if redis.call('EXISTS', log) == 1 then return end
-  for _, name in ipairs(redis.call('SMEMBERS', names)) do set_position(log, name, place) end
+  for _, name in ipairs(redis.call('SMEMBERS', names)) do set_position(log, name, seq) end
 end
 -- Copies the stream's groups to that set: an operator may have destroyed one, or an older release created one.
 local function record_groups(log, names, groups)
@@ -92,15 +93,15 @@ local function record_groups(log, names, groups)
   end
   for name in pairs(unrecorded) do redis.call('SADD', names, name) end
 end
--- Whether an id was not there within its window. It is from now on.
+-- Records a dedupe ID, and returns whether it is new within its window.
 local function is_first(ids, now, id, window)
   redis.call('ZREMRANGEBYSCORE', ids, '-inf', now)
   if redis.call('ZADD', ids, 'NX', text(now + window), id) == 0 then return false end
   if redis.call('PTTL', ids) < tonumber(window) then redis.call('PEXPIRE', ids, window) end
   return true
 end
--- A log that nobody writes to goes away with its last message; a delayed message keeps it. Retention
--- '0': jobs, which stay until they are done.
+-- An idle stream expires with its last message, unless it has delayed messages. Retention '0' is for jobs, which stay
+-- until they are done.
 local function expire(log, due, retention)
   if retention == '0' or redis.call('EXISTS', due) == 1 then redis.call('PERSIST', log)
   else redis.call('PEXPIRE', log, retention) end

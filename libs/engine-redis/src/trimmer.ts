@@ -1,32 +1,32 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Logger, Timer } from '@trunkline/kernel';
-import type { ChannelAbout } from './channels.js';
-import type { Connection } from './connection.js';
+import type { ChannelConfig } from './channels.js';
+import type { Connection } from './connection/connection.js';
 import { isOutOfMemory } from './errors.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisSettings } from './options.js';
 import { CHECK_MEMORY, TRIM } from './scripts.js';
 
-/** How often the partitions that this process uses are trimmed, ms. */
-const EVERY_MS = 10_000;
-/** A partition that grows by so many messages is trimmed at once. */
-const MESSAGES_MAX = 5_000;
-/** What requests and replies are kept for after they were read, ms and messages. */
-const BRIEF_MS = 60_000;
-const BRIEF_MESSAGES = 10_000;
-/** Memory that those of a partition may take, more or less: items of streams and parts of uploads are large. */
-const BRIEF_BYTES = 268_435_456;
+/** How often the partitions that this process uses are trimmed. */
+const TRIM_INTERVAL_MS = 10_000;
+/** A partition that grows by this many messages is trimmed immediately. */
+const TRIM_AFTER_MESSAGES = 5_000;
+/** The replay limits for requests and replies. */
+const EPHEMERAL_MS = 60_000;
+const EPHEMERAL_MESSAGES = 10_000;
+/** Their approximate memory limit per partition. Stream items and upload parts can be large. */
+const EPHEMERAL_BYTES = 268_435_456;
 
-interface Growing {
+interface PartitionUsage {
   readonly keys: PartitionKeys;
-  readonly about: ChannelAbout;
+  readonly config: ChannelConfig;
   messages: number;
   bytes: number;
 }
 
-/** Keeps the memory of Redis bounded: see {@link TRIM} for what goes. */
+/** Bounds the memory used in Redis. {@link TRIM} defines what is deleted. */
 export class Trimmer {
-  readonly #used = new Map<string, Growing>();
+  readonly #used = new Map<string, PartitionUsage>();
   #timer: Timer | undefined;
   /** Whether a rejected trim was logged in this round. */
   #hasWarned = false;
@@ -37,43 +37,43 @@ export class Trimmer {
     private readonly logger: Logger,
   ) {}
 
-  begin(): void {
-    this.#timer = this.settings.clock.after(EVERY_MS, () => {
+  start(): void {
+    this.#timer = this.settings.clock.after(TRIM_INTERVAL_MS, () => {
       void this.#trimUsed();
-      this.begin();
+      this.start();
     });
   }
 
-  /** Trims once more: maybe nobody comes after us. */
+  /** Trims once more, because this may be the last process to use these partitions. */
   async close(): Promise<void> {
     this.#timer?.cancel();
-    if (this.connection.trouble === undefined) await this.#trimUsed();
+    if (this.connection.lastError === undefined) await this.#trimUsed();
   }
 
-  /** `messages` of so many bytes were written to a partition, or it was read. */
-  used(keys: PartitionKeys, about: ChannelAbout, messages: number, bytes: number): void {
-    const growing = this.#used.get(keys.own) ?? { keys, about, messages: 0, bytes: 0 };
-    this.#used.set(keys.own, growing);
-    growing.messages += messages;
-    growing.bytes += bytes;
-    const isLarge = about.isBrief && growing.bytes >= BRIEF_BYTES / 8;
-    if (growing.messages < MESSAGES_MAX && !isLarge) return;
-    growing.messages = 0;
-    growing.bytes = 0;
-    void this.trim(keys, about);
+  /** Records a write to a partition, or a read if `messages` is 0. */
+  used(keys: PartitionKeys, config: ChannelConfig, messages: number, bytes: number): void {
+    const usage = this.#used.get(keys.base) ?? { keys, config, messages: 0, bytes: 0 };
+    this.#used.set(keys.base, usage);
+    usage.messages += messages;
+    usage.bytes += bytes;
+    const isLarge = config.isEphemeral && usage.bytes >= EPHEMERAL_BYTES / 8;
+    if (usage.messages < TRIM_AFTER_MESSAGES && !isLarge) return;
+    usage.messages = 0;
+    usage.bytes = 0;
+    void this.trim(keys, config);
   }
 
   async #trimUsed(): Promise<void> {
     const used = [...this.#used.values()];
     this.#used.clear();
     this.#hasWarned = false;
-    await Promise.all(used.map(({ keys, about }) => this.trim(keys, about)));
+    await Promise.all(used.map(({ keys, config }) => this.trim(keys, config)));
   }
 
-  /** Trims one partition now. Never rejects: what cannot be trimmed now is trimmed next time. */
-  async trim(keys: PartitionKeys, about: ChannelAbout): Promise<void> {
-    const { retentionMs, isWork } = about;
-    const args = [retentionMs, ...(await this.#replayLimits(keys, about)), isWork ? retentionMs : 0];
+  /** Trims one partition now. Never rejects: a failed trim is repeated next time. */
+  async trim(keys: PartitionKeys, config: ChannelConfig): Promise<void> {
+    const { retentionMs, isWork } = config;
+    const args = [retentionMs, ...(await this.#replayLimits(keys, config)), isWork ? retentionMs : 0];
     try {
       await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
     } catch (reason) {
@@ -86,13 +86,13 @@ export class Trimmer {
   }
 
   /** The arguments of {@link TRIM} for messages that every group has acknowledged. */
-  async #replayLimits(keys: PartitionKeys, about: ChannelAbout): Promise<readonly number[]> {
-    const { retentionMs, isBrief, isCompact, isWork } = about;
-    const { replayMs, replayMessagesMax } = this.settings;
+  async #replayLimits(keys: PartitionKeys, config: ChannelConfig): Promise<readonly number[]> {
+    const { retentionMs, isEphemeral, isCompact, isWork } = config;
+    const { replayMs, maxReplayMessages } = this.settings;
     if (isCompact) return [retentionMs, Number.MAX_SAFE_INTEGER, 0, 0];
-    if (isBrief) return [Math.min(BRIEF_MS, retentionMs), BRIEF_MESSAGES, 1, BRIEF_BYTES];
+    if (isEphemeral) return [Math.min(EPHEMERAL_MS, retentionMs), EPHEMERAL_MESSAGES, 1, EPHEMERAL_BYTES];
     // Finished jobs are kept only for replay. On a full Redis they would block senders long after the queue is drained.
-    const messages = isWork && (await this.#isFull(keys)) ? 0 : replayMessagesMax;
+    const messages = isWork && (await this.#isFull(keys)) ? 0 : maxReplayMessages;
     return [Math.min(replayMs, retentionMs), messages, 0, 0];
   }
 

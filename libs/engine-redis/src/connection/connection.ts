@@ -1,18 +1,18 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
 import { createClient } from './client.js';
-import { asTrunklineError } from './errors.js';
-import type { RedisSettings } from './options.js';
-import type { Script } from './script.js';
+import { asTrunklineError } from '../errors.js';
+import type { RedisSettings } from '../options.js';
+import type { Script } from '../script.js';
 
 /**
- * One connection (in a cluster: one to each node) that comes back by itself. A command is tried once: what was under way
- * when the connection went rejects, and whoever sent it knows whether it may be sent again.
+ * A connection that reconnects by itself (in a cluster, one per node). Commands are never resent: those in flight
+ * during a disconnect reject, and the caller decides whether a retry is safe.
  */
 export class Connection {
   readonly client: Redis | Cluster;
-  #trouble: string | undefined = 'is not connected yet';
+  #lastError: string | undefined = 'not connected yet';
   #isClosed = false;
   #isDemoted = false;
 
@@ -22,18 +22,18 @@ export class Connection {
   ) {
     this.client = createClient(settings, `trunkline-${name}`);
     this.client.on('ready', () => {
-      if (isReady(this.client)) this.#trouble = undefined;
+      if (isReady(this.client)) this.#lastError = undefined;
     });
-    this.client.on('error', (reason: unknown) => (this.#trouble = saidBy(reason)));
-    this.client.on('close', () => (this.#trouble ??= 'the connection was closed'));
+    this.client.on('error', (reason: unknown) => (this.#lastError = describeError(reason)));
+    this.client.on('close', () => (this.#lastError ??= 'the connection was closed'));
   }
 
-  /** Why nothing can be asked now; undefined when it can. */
-  get trouble(): string | undefined {
-    return this.#trouble === undefined ? undefined : `Redis at ${this.settings.where}: ${this.#trouble}`;
+  /** Why the connection is unusable, if it is. */
+  get lastError(): string | undefined {
+    return this.#lastError === undefined ? undefined : `Redis at ${this.settings.where}: ${this.#lastError}`;
   }
 
-  /** Rejects when it is not there within the connect timeout; nothing is left behind then. */
+  /** Connects. On failure, or after the connect timeout, it closes the client and rejects. */
   async open(): Promise<void> {
     const { clock, connectTimeoutMs } = this.settings;
     let expire: () => void = () => {};
@@ -42,13 +42,16 @@ export class Connection {
     try {
       await Promise.race([this.client.connect(), expired]);
     } catch (reason) {
-      this.#trouble ??= saidBy(reason);
+      this.#lastError ??= describeError(reason);
     } finally {
       timer.cancel();
     }
     if (isReady(this.client)) return;
     this.close();
-    throw asTrunklineError(new Error(this.#trouble ?? `no answer within ${connectTimeoutMs} ms`), this.settings.where);
+    throw asTrunklineError(
+      new Error(this.#lastError ?? `no response within ${connectTimeoutMs} ms`),
+      this.settings.where,
+    );
   }
 
   /** Calls `listener` whenever the connection is back after it has left a server that had become a replica. */
@@ -69,23 +72,23 @@ export class Connection {
     this.client.disconnect();
   }
 
-  /** Rejects with a `TrunklineError`. Texts in the answer are bytes with `asBytes`. */
+  /** Runs a script. With `asBytes`, strings in the reply are Buffers. Rejects with a `TrunklineError`. */
   async run(script: Script, keys: readonly string[], args: readonly Argument[], asBytes = false): Promise<unknown> {
     const all = [keys.length, ...keys, ...args];
     try {
       return await this.#call('evalsha', [script.sha, ...all], asBytes);
     } catch (reason) {
-      if (!asError(reason).message.startsWith('NOSCRIPT')) throw this.#told(reason);
+      if (!asError(reason).message.startsWith('NOSCRIPT')) throw this.#translateError(reason);
     }
-    return await this.ask('eval', [script.lua, ...all], asBytes);
+    return await this.command('eval', [script.lua, ...all], asBytes);
   }
 
   /** Sends one command. Rejects with a `TrunklineError`. */
-  async ask(command: string, args: readonly Argument[], asBytes = false): Promise<unknown> {
+  async command(command: string, args: readonly Argument[], asBytes = false): Promise<unknown> {
     try {
       return await this.#call(command, args, asBytes);
     } catch (reason) {
-      throw this.#told(reason);
+      throw this.#translateError(reason);
     }
   }
 
@@ -95,19 +98,19 @@ export class Connection {
     return asBytes ? this.client.callBuffer(command, [...args]) : this.client.call(command, [...args]);
   }
 
-  #told(reason: unknown): TrunklineError {
+  #translateError(reason: unknown): TrunklineError {
     if (this.#isClosed) return new TrunklineError('CLOSED', 'the engine is closed');
     if (asError(reason).message.startsWith('READONLY')) this.#isDemoted = true;
-    // What ioredis says of a connection that went is less than what was the matter with it.
+    // The connection's last error is more informative than ioredis's generic "connection is closed".
     const isReply = asError(reason).name === 'ReplyError';
     return asTrunklineError(
-      isReply || this.#trouble === undefined ? reason : new Error(this.#trouble),
+      isReply || this.#lastError === undefined ? reason : new Error(this.#lastError),
       this.settings.where,
     );
   }
 }
 
-/** What a command may carry. Bytes are Buffers: ioredis makes a text of any other array. */
+/** A command argument. Bytes must be Buffers, because ioredis converts other arrays to strings. */
 export type Argument = string | number | Buffer;
 
 /** After a failed login, ioredis 5.4 still reports `ready` if the default user may run INFO, although it has closed the socket. */
@@ -115,9 +118,9 @@ function isReady(client: Redis | Cluster): boolean {
   return client.status === 'ready' && (!('stream' in client) || client.stream.writable);
 }
 
-function saidBy(reason: unknown): string {
+function describeError(reason: unknown): string {
   const error = asError(reason);
-  const last: unknown = Reflect.get(error, 'lastNodeError'); // A cluster's own text does not say what its nodes said.
+  const last: unknown = Reflect.get(error, 'lastNodeError'); // A cluster's error omits the node's error.
   return last instanceof Error
     ? `${error.message} (${last.message})`
     : error.message || String(Reflect.get(error, 'code'));

@@ -1,33 +1,33 @@
-import type { PendingRetry, Progress } from '@trunkline/bus';
+import type { PendingRetry, Progress } from '@trunkline/bus/engine';
 
-const NOTHING: Progress = { finished: [], retries: [] };
+const NO_PROGRESS: Progress = { finished: [], retries: [] };
 
 /** `[position, [gap, length, …], [[distance, attempt, dueMs, failures, firstMs], …]]`; the last two may be missing. */
-type Numbers = readonly [number, readonly number[], readonly (readonly number[])[]];
+type EncodedProgress = readonly [number, readonly number[], readonly (readonly number[])[]];
 
 /**
- * What is known of a partition's messages behind a position, as its lease keeps it. It names the position: beside another
- * one, where a tool has put the group, it says nothing.
+ * Encodes the progress past a position, for the lease hash. The text names the position, so it is ignored after a tool
+ * has moved the group.
  */
-export function textOfProgress(position: number, { finished, retries }: Progress): string {
+export function encodeProgress(position: number, { finished, retries }: Progress): string {
   const ranges: number[] = [];
   let last = position;
   for (const { from, until } of finished) {
     ranges.push(from - last, until - from);
     last = until;
   }
-  const again = retries.map(({ offset, attempt, dueMs, failures }) => {
+  const encodedRetries = retries.map(({ offset, attempt, dueMs, failures }) => {
     const numbers = [offset - position, attempt, Math.ceil(dueMs)];
     return failures === undefined ? numbers : [...numbers, failures.count, Math.ceil(failures.firstMs)];
   });
-  return JSON.stringify([position, ranges, again] satisfies Numbers);
+  return JSON.stringify([position, ranges, encodedRetries] satisfies EncodedProgress);
 }
 
-/** `text`: empty where nothing was noted yet. */
-export function progressOf(position: number, text: string): Progress {
-  if (text === '') return NOTHING;
-  const [at, ranges, again] = JSON.parse(text) as Numbers;
-  if (at !== position) return NOTHING;
+/** `text` is empty before the first commit. */
+export function decodeProgress(position: number, text: string): Progress {
+  if (text === '') return NO_PROGRESS;
+  const [at, ranges, encodedRetries] = JSON.parse(text) as EncodedProgress;
+  if (at !== position) return NO_PROGRESS;
   const finished: { from: number; until: number }[] = [];
   let last = position;
   for (let index = 0; index + 1 < ranges.length; index += 2) {
@@ -35,7 +35,7 @@ export function progressOf(position: number, text: string): Progress {
     last = from + ranges[index + 1]!;
     finished.push({ from, until: last });
   }
-  return { finished, retries: again.map((numbers) => retryOf(position, numbers)) };
+  return { finished, retries: encodedRetries.map((numbers) => retryOf(position, numbers)) };
 }
 
 function retryOf(position: number, numbers: readonly number[]): PendingRetry {

@@ -1,24 +1,24 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
 import type { Connection } from './connection.js';
-import { isPermissionError } from './errors.js';
-import type { RedisSettings } from './options.js';
+import { isPermissionError } from '../errors.js';
+import type { RedisSettings } from '../options.js';
 
-const NEEDED = [7, 0];
-const NEEDED_FOR_WAITAOF = [7, 2];
+const MIN_VERSION = [7, 0];
+const MIN_WAITAOF_VERSION = [7, 2];
 
-/** Throws `ENGINE_REFUSED` when the server is too old; warns when it may throw our keys away. */
+/** Throws `ENGINE_REFUSED` if the server is too old, and warns if its eviction policy may delete the engine's keys. */
 export async function checkServer(connection: Connection, settings: RedisSettings, logger: Logger): Promise<void> {
   const { where, waitAof } = settings;
-  const info = await connection.ask('info', []).then(String, (reason: unknown) => {
+  const info = await connection.command('info', []).then(String, (reason: unknown) => {
     if (!isPermissionError(reason)) throw reason;
     logger.warn(`Redis at ${where}: the user may not run INFO, so check yourself that maxmemory-policy is noeviction`);
     return '';
   });
-  // Valkey says which Redis it stands in for.
+  // Valkey reports the Redis version that it is compatible with.
   const version = /^redis_version:(\d+)\.(\d+)/m.exec(info);
   const found = [Number(version?.[1]), Number(version?.[2])];
-  const [needed, why] = waitAof > 0 ? [NEEDED_FOR_WAITAOF, ' for waitAof'] : [NEEDED, ''];
+  const [needed, why] = waitAof > 0 ? [MIN_WAITAOF_VERSION, ' for waitAof'] : [MIN_VERSION, ''];
   if (version !== null && isOlder(found, needed)) {
     const detail = `Redis at ${where} is ${found.join('.')}; ${needed.join('.')} or newer is needed${why}`;
     throw new TrunklineError('ENGINE_REFUSED', detail);

@@ -10,23 +10,23 @@ import {
   type SubscriptionStatus,
   TrunklineError,
   historyOffset,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
-import type { ChannelAbout } from './channels.js';
+import type { ChannelConfig } from './channels.js';
 import { reportTruncation } from './cursor.js';
-import { GroupReaders } from './group-readers.js';
-import { type RedisParts, nameOf } from './parts.js';
-import { PartitionReader, type Reading } from './reader.js';
-import { CURSOR_TIME, ENDS, FIND } from './scripts.js';
+import { GroupReaders } from './group/group-readers.js';
+import { type RedisContext, partitionName } from './context.js';
+import { PartitionReader, type ReaderOptions } from './reader.js';
+import { CURSOR_TIME, ENDS, OFFSET_FOR_TIME } from './scripts.js';
 
 const ADD_RETRY_MS = 250;
 
-/** A running subscribe, of a group's member or of a reader of its own. */
+/** A group, broadcast or history subscription. */
 export class RedisSubscription implements Subscription {
   readonly #dispatcher: PartitionDispatcher;
   readonly #readers = new Map<string, PartitionReader>();
   readonly #history: HistoryWatch | undefined;
-  readonly #abouts = new Map<string, ChannelAbout>();
+  readonly #configs = new Map<string, ChannelConfig>();
   #removeGrowthListener: (() => void) | undefined;
   #addError: string | undefined;
   #group: GroupReaders | undefined;
@@ -36,7 +36,7 @@ export class RedisSubscription implements Subscription {
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
 
   private constructor(
-    private readonly parts: RedisParts,
+    private readonly context: RedisContext,
     private readonly options: SubscriptionOptions,
     deliver: Deliver,
     private readonly open: Set<RedisSubscription>,
@@ -47,10 +47,10 @@ export class RedisSubscription implements Subscription {
       order,
       concurrency,
       preferred: options.preferred ?? [],
-      clock: parts.settings.clock,
+      clock: context.settings.clock,
       deliver,
       events: {
-        ready: ({ channel, partition }) => this.#readers.get(nameOf(channel, partition))?.read(),
+        ready: ({ channel, partition }) => this.#readers.get(partitionName(channel, partition))?.read(),
         moved: (assigned) => {
           this.#group?.changed(assigned);
           this.#history?.moved(assigned.channel, assigned.partition, assigned.position);
@@ -62,20 +62,20 @@ export class RedisSubscription implements Subscription {
   }
 
   /**
-   * Resolves when it reads; it is in `open` until it is closed. Rejects with `ENGINE_UNAVAILABLE` or `ENGINE_REFUSED`,
-   * and leaves nothing behind then.
+   * Resolves once the subscription is consuming. It stays in `open` until it is closed. On failure it cleans up and
+   * rejects with `ENGINE_UNAVAILABLE` or `ENGINE_REFUSED`.
    */
   static async open(
-    parts: RedisParts,
+    context: RedisContext,
     options: SubscriptionOptions,
     deliver: Deliver,
     open: Set<RedisSubscription>,
   ): Promise<RedisSubscription> {
-    const subscription = new RedisSubscription(parts, options, deliver, open);
+    const subscription = new RedisSubscription(context, options, deliver, open);
     open.add(subscription);
     if (options.paused === true) subscription.pause();
     try {
-      await subscription.#begin();
+      await subscription.#start();
     } catch (reason) {
       await subscription.close(0);
       throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
@@ -87,7 +87,7 @@ export class RedisSubscription implements Subscription {
   status(): SubscriptionStatus {
     const { inFlight, stalledMs } = this.#dispatcher;
     const assigned = [...this.#readers.keys()];
-    const reason = this.#state === 'closed' ? undefined : this.#trouble();
+    const reason = this.#state === 'closed' ? undefined : this.#lastError();
     if (reason !== undefined) return { state: 'failed', reason, inFlight, stalledMs, assigned };
     return { state: this.#state, inFlight, stalledMs, assigned };
   }
@@ -109,67 +109,67 @@ export class RedisSubscription implements Subscription {
     return this.#closing;
   }
 
-  #trouble(): string | undefined {
-    const { reads, wakes } = this.parts;
-    const ofReaders = (): string | undefined => {
-      for (const { trouble } of this.#readers.values()) if (trouble !== undefined) return trouble;
+  #lastError(): string | undefined {
+    const { reads, notifications } = this.context;
+    const readerError = (): string | undefined => {
+      for (const { lastError } of this.#readers.values()) if (lastError !== undefined) return lastError;
       return undefined;
     };
-    return reads.trouble ?? wakes.trouble ?? this.#group?.trouble ?? this.#addError ?? ofReaders();
+    return reads.lastError ?? notifications.lastError ?? this.#group?.lastError ?? this.#addError ?? readerError();
   }
 
-  async #begin(): Promise<void> {
+  async #start(): Promise<void> {
     const { channels, mode, from, isWork } = this.options;
-    const abouts = this.#abouts;
-    for (const channel of channels) abouts.set(channel, await this.parts.channels.find(channel));
+    const configs = this.#configs;
+    for (const channel of channels) configs.set(channel, await this.context.channels.find(channel));
     if (mode.kind !== 'history' && this.#state !== 'closed') {
-      this.#removeGrowthListener = this.parts.channels.onGrowth((channel, about) =>
-        this.#addPartitions(channel, about),
+      this.#removeGrowthListener = this.context.channels.onGrowth((channel, config) =>
+        this.#addPartitions(channel, config),
       );
     }
     if (mode.kind === 'group') {
-      const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs } = this.parts.settings;
+      const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs } = this.context.settings;
       const revokeDeadlineMs = isWork === true ? jobDeadlineMs : eventDeadlineMs;
-      const group = { group: mode.group, from, channels: abouts, revokeDeadlineMs };
-      this.#group = new GroupReaders(this.parts, group, this.#dispatcher, this.#readers);
-      return await this.#group.begin();
+      const group = { group: mode.group, from, channels: configs, revokeDeadlineMs };
+      this.#group = new GroupReaders(this.context, group, this.#dispatcher, this.#readers);
+      return await this.#group.start();
     }
-    const partitions = [...abouts].flatMap(([channel, about]) =>
-      partitionsOf(channel, about, mode.partition).map((partition) => ({ channel, partition, about })),
+    const partitions = [...configs].flatMap(([channel, config]) =>
+      partitionsOf(channel, config, mode.partition).map((partition) => ({ channel, partition, config })),
     );
     if (mode.kind === 'history') await this.#readHistory(partitions, mode);
-    else await Promise.all(partitions.map((place) => this.#readOn(place)));
+    else await Promise.all(partitions.map((target) => this.#readFromEnd(target)));
   }
 
-  /** From the end of the partition as it is now. */
-  async #readOn({ channel, partition, about }: Place): Promise<void> {
+  /** Reads from the current end of the partition. */
+  async #readFromEnd({ channel, partition, config }: ChannelPartition): Promise<void> {
     const { end, timeMs } = await this.#ends(channel, partition);
     const assign = (offset: number): AssignedPartition => this.#dispatcher.assign(channel, partition, offset);
     const cursor = { offset: end, timeMs };
-    await this.#read({ about, cursor, assigned: assign(end), onTruncation: { kind: 'rewind', assign } });
+    await this.#read({ config, cursor, assigned: assign(end), onTruncation: { kind: 'rewind', assign } });
   }
 
   /** A group takes new partitions at its next rebalance. A broadcast subscription reads them from their start. */
-  #addPartitions(channel: string, about: ChannelAbout): void {
-    const before = this.#abouts.get(channel);
+  #addPartitions(channel: string, config: ChannelConfig): void {
+    const before = this.#configs.get(channel);
     if (before === undefined) return;
-    this.#abouts.set(channel, about);
+    this.#configs.set(channel, config);
     const { mode } = this.options;
     if (mode.kind !== 'broadcast' || mode.partition !== undefined) return;
-    for (let partition = before.partitions; partition < about.partitions; partition++) {
-      void this.#readFromStart({ channel, partition, about });
+    for (let partition = before.partitions; partition < config.partitions; partition++) {
+      void this.#readFromStart({ channel, partition, config });
     }
   }
 
   /** Retries until the partition is read or the subscription is closed. `status` reports the error meanwhile. */
-  async #readFromStart({ channel, partition, about }: Place): Promise<void> {
-    const { keys, reads, settings } = this.parts;
+  async #readFromStart({ channel, partition, config }: ChannelPartition): Promise<void> {
+    const { keys, reads, settings } = this.context;
     const assign = (offset: number): AssignedPartition => this.#dispatcher.assign(channel, partition, offset);
     const assigned = assign(0);
     while (this.#state !== 'closed') {
       try {
         const timeMs = (await reads.run(CURSOR_TIME, [keys.partition(channel, partition).log], [0])) as number;
-        await this.#read({ about, cursor: { offset: 0, timeMs }, assigned, onTruncation: { kind: 'rewind', assign } });
+        await this.#read({ config, cursor: { offset: 0, timeMs }, assigned, onTruncation: { kind: 'rewind', assign } });
         this.#addError = undefined;
         return;
       } catch (reason) {
@@ -179,52 +179,55 @@ export class RedisSubscription implements Subscription {
     }
   }
 
-  /** From one point to another, no further than the end of each partition as it is now. */
-  async #readHistory(places: readonly Place[], { since, until }: HistoryMode): Promise<void> {
+  /** Reads the given range, at most up to the current end of each partition. */
+  async #readHistory(targets: readonly ChannelPartition[], { since, until }: HistoryMode): Promise<void> {
     const history = this.#history!;
     const ranges = await Promise.all(
-      places.map(async (place) => {
-        const { channel, partition } = place;
+      targets.map(async (target) => {
+        const { channel, partition } = target;
         const ends = await this.#ends(channel, partition);
-        const [first, last] = await Promise.all([since, until].map((point) => this.#offsetAt(place, point)));
+        const [first, last] = await Promise.all([since, until].map((point) => this.#offsetAt(target, point)));
         const from = historyOffset(since, ends.start, ends, () => first);
-        const { log } = this.parts.keys.partition(channel, partition);
-        const timeMs = (await this.parts.reads.run(CURSOR_TIME, [log], [from])) as number;
-        return { ...place, from, timeMs, until: historyOffset(until, ends.end, ends, () => last) };
+        const { log } = this.context.keys.partition(channel, partition);
+        const timeMs = (await this.context.reads.run(CURSOR_TIME, [log], [from])) as number;
+        return { ...target, from, timeMs, until: historyOffset(until, ends.end, ends, () => last) };
       }),
     );
     const wanted = ranges.filter(({ from, until: end }) => from < end);
     for (const { channel, partition, until: end } of wanted) history.expect(channel, partition, end);
-    for (const { channel, partition, about, from, timeMs, until: end } of wanted) {
+    for (const { channel, partition, config, from, timeMs, until: end } of wanted) {
       const assigned = this.#dispatcher.assign(channel, partition, from);
       const cursor = { offset: from, timeMs };
       const stopped = (): void => {
-        reportTruncation(this.parts, assigned, cursor);
+        reportTruncation(this.context, assigned, cursor);
         assigned.advance(end); // The rest of the range no longer exists.
       };
-      await this.#read({ about, cursor, until: end, assigned, onTruncation: { kind: 'stop', stopped } });
+      await this.#read({ config, cursor, until: end, assigned, onTruncation: { kind: 'stop', stopped } });
     }
     history.begin();
   }
 
-  async #read(reading: Reading): Promise<void> {
+  async #read(readerOptions: ReaderOptions): Promise<void> {
     if (this.#state === 'closed') return;
-    const { channel, partition }: AssignedPartition = reading.assigned;
-    const reader = new PartitionReader(this.parts, reading);
-    this.#readers.set(nameOf(channel, partition), reader);
-    await reader.begin();
+    const { channel, partition }: AssignedPartition = readerOptions.assigned;
+    const reader = new PartitionReader(this.context, readerOptions);
+    this.#readers.set(partitionName(channel, partition), reader);
+    await reader.start();
   }
 
   async #ends(channel: string, partition: number): Promise<Readonly<Record<'start' | 'end' | 'timeMs', number>>> {
-    const { log, end } = this.parts.keys.partition(channel, partition);
-    const [start, next, timeMs] = (await this.parts.reads.run(ENDS, [log, end], [])) as [number, number, number];
+    const { log, end } = this.context.keys.partition(channel, partition);
+    const [start, next, timeMs] = (await this.context.reads.run(ENDS, [log, end], [])) as [number, number, number];
     return { start, end: next, timeMs };
   }
 
-  async #offsetAt({ channel, partition }: Place, point: HistoryPoint | undefined): Promise<number | undefined> {
+  async #offsetAt(
+    { channel, partition }: ChannelPartition,
+    point: HistoryPoint | undefined,
+  ): Promise<number | undefined> {
     if (point === undefined || 'offset' in point) return undefined;
-    const { log } = this.parts.keys.partition(channel, partition);
-    const offset = (await this.parts.reads.run(FIND, [log], [point.timeMs])) as number;
+    const { log } = this.context.keys.partition(channel, partition);
+    const offset = (await this.context.reads.run(OFFSET_FOR_TIME, [log], [point.timeMs])) as number;
     return offset < 0 ? undefined : offset;
   }
 
@@ -242,13 +245,13 @@ export class RedisSubscription implements Subscription {
   }
 }
 
-interface Place {
+interface ChannelPartition {
   readonly channel: string;
   readonly partition: number;
-  readonly about: ChannelAbout;
+  readonly config: ChannelConfig;
 }
 
-function partitionsOf(channel: string, { partitions }: ChannelAbout, only: number | undefined): readonly number[] {
+function partitionsOf(channel: string, { partitions }: ChannelConfig, only: number | undefined): readonly number[] {
   if (only === undefined) return Array.from({ length: partitions }, (_, index) => index);
   if (only < partitions) return [only];
   throw new TrunklineError('ENGINE_REFUSED', `${channel} has ${partitions} partitions; there is no partition ${only}`);

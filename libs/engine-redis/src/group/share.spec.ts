@@ -3,10 +3,12 @@ import fc from 'fast-check';
 import { shareOf } from './share.js';
 
 describe('the shares of a group', () => {
-  it('are all partitions together, and no two differ by more than one', () => {
+  it('add up to the partition count, and differ by at most one', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 50 }), fc.nat(200), fc.nat(2 ** 32 - 1), (members, partitions, hash) => {
-        const shares = Array.from({ length: members }, (_, place) => shareOf(place, members, partitions, hash));
+        const shares = Array.from({ length: members }, (_, memberIndex) =>
+          shareOf(memberIndex, members, partitions, hash),
+        );
         expect(shares.reduce((sum, share) => sum + share, 0)).toBe(partitions);
         expect(Math.max(...shares) - Math.min(...shares)).toBeLessThanOrEqual(1);
       }),

@@ -1,7 +1,7 @@
-import type { AssignedPartition, Delivery } from '@trunkline/bus';
+import type { AssignedPartition, Delivery } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
-import type { LeaseLoss, Taken } from './lease.js';
-import { nameOf } from './parts.js';
+import type { LeaseLoss, Acquired } from './lease.js';
+import { partitionName } from '../context.js';
 
 const CAUSES: Readonly<Record<LeaseLoss, string>> = {
   'taken-over': 'its lease expired and another member took it over',
@@ -26,7 +26,7 @@ export class Redeliveries {
   /** Call before the partition is revoked. */
   lost({ channel, partition, position, busy }: AssignedPartition, cause: LeaseLoss): void {
     if (!busy) return;
-    const name = nameOf(channel, partition);
+    const name = partitionName(channel, partition);
     this.logger.warn(
       `group ${this.group}: lost ${name}, whose running messages will be redelivered: ${CAUSES[cause]}`,
       {
@@ -37,17 +37,17 @@ export class Redeliveries {
   }
 
   /** Adds the attempts that lost leases have cost to the first message of a partition that was just taken. */
-  count(delivery: Delivery, { died, isRetaken }: Taken): Delivery {
-    const name = nameOf(delivery.channel, delivery.partition);
-    const attempt = 1 + died + (isRetaken ? this.#countAt(name, delivery.offset) : 0);
+  count(delivery: Delivery, { takeovers, isReacquired }: Acquired): Delivery {
+    const name = partitionName(delivery.channel, delivery.partition);
+    const attempt = 1 + takeovers + (isReacquired ? this.#countAt(name, delivery.offset) : 0);
     if (attempt === 1) return delivery;
-    const cause = isRetaken
+    const cause = isReacquired
       ? CAUSES['not-renewed']
       : "the previous owner's lease expired; it crashed, blocked its event loop or lost its connection";
     this.logger.warn(
       `group ${this.group}: delivering ${name} offset ${delivery.offset} as attempt ${attempt}: ${cause}`,
     );
-    return { ...delivery, attempt, ...(died > 0 && { deaths: died }) };
+    return { ...delivery, attempt, ...(takeovers > 0 && { deaths: takeovers }) };
   }
 
   #countAt(name: string, position: number): number {

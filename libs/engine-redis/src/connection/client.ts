@@ -1,9 +1,10 @@
+import { backoffDelayMs } from '@trunkline/kernel';
 import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
 import { ioredis } from './ioredis.js';
-import type { RedisSettings } from './options.js';
+import type { RedisSettings } from '../options.js';
 
-const BACKOFF_FIRST_MS = 20;
-const BACKOFF_MAX_MS = 1_000;
+/** The backoff for reconnects, and for commands that are retried. */
+export const RETRY_BACKOFF = { initialMs: 20, maxMs: 1_000 } as const;
 
 /** Creates an ioredis client that is not connected yet, reconnects by itself, and never resends a command. */
 export function createClient(settings: RedisSettings, connectionName: string): Redis | Cluster {
@@ -55,7 +56,7 @@ export function createClient(settings: RedisSettings, connectionName: string): R
 }
 
 function backoffMs(attempts: number): number {
-  return Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(attempts, 10));
+  return backoffDelayMs(RETRY_BACKOFF, attempts + 1);
 }
 
 /** Puts the `username` and `password` options into the URL, because ioredis prefers the URL to its options. */

@@ -1,9 +1,9 @@
 import type { Logger } from '@trunkline/kernel';
 import type { Connection } from './connection.js';
-import { isPermissionError } from './errors.js';
-import { Keys } from './keys.js';
-import type { RedisSettings } from './options.js';
-import { script } from './script.js';
+import { isPermissionError } from '../errors.js';
+import { Keys } from '../keys.js';
+import type { RedisSettings } from '../options.js';
+import { script } from '../script.js';
 
 /**
  * The commands that the engine needs, with arguments that satisfy their arity. `KEY` stands for a key, which is also the

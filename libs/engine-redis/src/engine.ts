@@ -10,36 +10,36 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { type Logger, silentLogger } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { Channels } from './channels.js';
-import { Connection } from './connection.js';
+import { Connection } from './connection/connection.js';
 import { Keys, leaseKey } from './keys.js';
-import { ioredis } from './ioredis.js';
+import { ioredis } from './connection/ioredis.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { type ChannelOverview, overviewOf } from './overview.js';
-import type { RedisParts } from './parts.js';
-import { checkPermissions } from './permissions.js';
+import type { RedisContext } from './context.js';
+import { checkPermissions } from './connection/permissions.js';
 import { Publisher } from './publisher.js';
-import { RedisSubscription } from './redis-subscription.js';
-import { LAG, MEMBERS, TAKE_PLACE } from './scripts.js';
-import { checkServer } from './server.js';
+import { RedisSubscription } from './subscription.js';
+import { LAG, MEMBERS, ACQUIRE_PERMIT } from './scripts.js';
+import { checkServer } from './connection/server-check.js';
 import { Trimmer } from './trimmer.js';
-import { Wakes } from './wakes.js';
+import { Notifications } from './connection/notifications.js';
 
-/** How long `close` lets handlers run that are under way. Subscriptions that were closed before had their own deadline. */
+/** How long `close` waits for running handlers. Subscriptions that were closed earlier had their own deadline. */
 const CLOSE_DEADLINE_MS = 30_000;
 
-/** A Redis that lost its data hears of its members within a second, once they have connected again and tried again. */
-const MISSED_MS = 3_000;
+/** After Redis has lost its data, live members need up to this long to reconnect and register again. */
+const EMPTY_GROUP_MS = 3_000;
 
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 60_000;
 
-/** Who only looks is no member. */
-const NOBODY = '';
+/** Lists the members without joining the group. */
+const NO_MEMBER = '';
 
 const FEATURES: EngineFeatures = Object.freeze({
   durable: true,
@@ -54,23 +54,23 @@ const FEATURES: EngineFeatures = Object.freeze({
   globalRates: true,
 });
 
-/** What there is between `start` and `close`. */
+/** The state between `start` and `close`. */
 interface Running {
-  readonly parts: RedisParts;
+  readonly context: RedisContext;
   readonly publisher: Publisher;
 }
 
 /**
- * The bus on Redis Streams: one server, one with replicas, or a Redis Cluster.
+ * The engine for Redis Streams, on one server, Sentinel or a Redis Cluster.
  *
- * Acknowledged means that the primary has it (with `waitAof`: on disk, on so many copies); a failover may lose what its
- * replica had not yet. A rejected delivery is delivered again out of memory, after a pause.
+ * A message is acknowledged once the primary has it (with `waitAof`, once enough copies have it on disk). A failover
+ * may lose messages that were not replicated yet. A rejected delivery is redelivered from memory after a backoff.
  */
 export class RedisEngine implements Engine {
   readonly name = 'redis';
   readonly features = FEATURES;
   readonly messageBytesMax: number;
-  readonly emptyGroupMs = MISSED_MS;
+  readonly emptyGroupMs = EMPTY_GROUP_MS;
   readonly canRetryStart = true;
   readonly isolatesDeliveries = true;
   readonly #settings: RedisSettings;
@@ -87,7 +87,7 @@ export class RedisEngine implements Engine {
     ioredis(); // A missing package is reported here, not as a failed connection.
     this.#settings = redisSettings(options);
     this.#ownLogger = options.logger;
-    this.messageBytesMax = this.#settings.messageBytesMax;
+    this.messageBytesMax = this.#settings.maxMessageBytes;
   }
 
   async start({ logger = silentLogger, willRetry = false }: EngineStartOptions = {}): Promise<void> {
@@ -98,7 +98,7 @@ export class RedisEngine implements Engine {
   }
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
-    await this.#parts().parts.channels.ensure(channels);
+    await this.#requireRunning().context.channels.ensure(channels);
   }
 
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
@@ -109,7 +109,7 @@ export class RedisEngine implements Engine {
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
     return await RedisSubscription.open(
-      this.#parts().parts,
+      this.#requireRunning().context,
       options,
       withIsolatedContext(deliver),
       this.#subscriptions,
@@ -117,40 +117,47 @@ export class RedisEngine implements Engine {
   }
 
   async members(channel: string, group: string): Promise<number> {
-    const { keys, reads } = this.#parts().parts;
-    const alive = await reads.run(MEMBERS, [keys.members(channel, group)], [NOBODY, 0]);
+    const { keys, reads } = this.#requireRunning().context;
+    const alive = await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0]);
     return (alive as readonly string[]).length;
   }
 
   async lag(channel: string, group: string): Promise<number> {
-    const { keys, reads, channels } = this.#parts().parts;
+    const { keys, reads, channels } = this.#requireRunning().context;
     const { partitions } = await channels.find(channel);
-    const behind = await Promise.all(
+    const lags = await Promise.all(
       Array.from({ length: partitions }, (_, partition) => {
-        const own = keys.partition(channel, partition);
-        return reads.run(LAG, [own.log, own.end, leaseKey(own, group)], [group]);
+        const partitionKeys = keys.partition(channel, partition);
+        return reads.run(LAG, [partitionKeys.log, partitionKeys.end, leaseKey(partitionKeys, group)], [group]);
       }),
     );
-    return behind.reduce<number>((sum, each) => sum + Number(each), 0);
+    return lags.reduce<number>((sum, each) => sum + Number(each), 0);
   }
 
-  /** What the channels hold that `isWanted` names; all of them. For tools: it looks at every key of the server once. */
+  /**
+   * Describes the channels that `isWanted` accepts (default: all). Meant for tools: it scans all keys of the server
+   * once.
+   */
   async overview(isWanted: (channel: string) => boolean = () => true): Promise<readonly ChannelOverview[]> {
-    return await overviewOf(this.#parts().parts, isWanted);
+    return await overviewOf(this.#requireRunning().context, isWanted);
   }
 
   async takePlace({ group, name, count, perMs }: GlobalRate): Promise<RatePlace> {
-    const { keys, reads } = this.#parts().parts;
-    const [isTaken, nextMs] = (await reads.run(TAKE_PLACE, [keys.rate(group, name)], [count, Math.ceil(perMs)])) as [
-      number,
-      number,
-    ];
+    const { keys, reads } = this.#requireRunning().context;
+    const [isTaken, nextMs] = (await reads.run(
+      ACQUIRE_PERMIT,
+      [keys.rate(group, name)],
+      [count, Math.ceil(perMs)],
+    )) as [number, number];
     return { isTaken: isTaken === 1, nextMs };
   }
 
-  /** The connection that reads, of ioredis. A command that blocks would hold up the engine: `duplicate()` it for such. */
+  /**
+   * The ioredis client that the engine reads with. Use its `duplicate()` for blocking commands, which would stall the
+   * engine.
+   */
   native(): Redis | Cluster {
-    return this.#parts().parts.reads.client;
+    return this.#requireRunning().context.reads.client;
   }
 
   async close(): Promise<void> {
@@ -163,8 +170,8 @@ export class RedisEngine implements Engine {
     if (running === undefined) return;
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.publisher.close();
-    await running.parts.trimmer.close();
-    closeAll(running.parts);
+    await running.context.trimmer.close();
+    closeAll(running.context);
   }
 
   async #start(logger: Logger): Promise<void> {
@@ -173,37 +180,37 @@ export class RedisEngine implements Engine {
     const writes = new Connection(settings, 'writes');
     const reads = new Connection(settings, 'reads');
     const channels = new Channels(reads, keys, settings, logger);
-    const wakes = new Wakes(settings);
-    const parts = {
+    const notifications = new Notifications(settings);
+    const context = {
       settings,
       logger,
       keys,
       channels,
       writes,
       reads,
-      wakes,
+      notifications,
       trimmer: new Trimmer(writes, settings, logger),
     };
     const aborted = new Promise<never>((_, reject) => (this.#abortStart = () => reject(this.#notRunning())));
     try {
-      await Promise.race([Promise.all([writes.open(), reads.open(), wakes.open()]), aborted]);
+      await Promise.race([Promise.all([writes.open(), reads.open(), notifications.open()]), aborted]);
       await Promise.race([checkServer(reads, settings, logger), aborted]);
       await Promise.race([checkPermissions(reads, settings, logger), aborted]);
     } catch (reason) {
-      closeAll(parts);
-      this.#starting = undefined; // It may be there when it is tried again.
+      closeAll(context);
+      this.#starting = undefined; // Allows a retry.
       throw reason;
     } finally {
       this.#abortStart = undefined;
     }
     reads.client.on('ready', () => void channels.restore());
-    reads.onFailover(() => wakes.reconnect()); // It only listens, so it cannot notice that its server was demoted.
-    parts.trimmer.begin();
+    reads.onFailover(() => notifications.reconnect()); // It only listens, so it cannot notice that its server was demoted.
+    context.trimmer.start();
     channels.start();
-    this.#running = { parts, publisher: new Publisher(parts) };
+    this.#running = { context, publisher: new Publisher(context) };
   }
 
-  #parts(): Running {
+  #requireRunning(): Running {
     if (this.#running === undefined) throw this.#notRunning();
     return this.#running;
   }
@@ -215,14 +222,20 @@ export class RedisEngine implements Engine {
   }
 }
 
-function closeAll({ channels, writes, reads, wakes }: RedisParts): void {
+function closeAll({ channels, writes, reads, notifications }: RedisContext): void {
   channels.close();
   writes.close();
   reads.close();
-  wakes.close();
+  notifications.close();
 }
 
-/** The bus on Redis: `new Bus({ engine: redis({ url: 'redis://localhost:6379' }), … })`. */
+/**
+ * Creates an engine for Redis Streams. It connects when the bus starts.
+ *
+ * @throws {TrunklineError} `MISUSE` if an option is invalid.
+ * @example
+ * TrunklineModule.forRoot({ service: 'billing', engine: redis({ url: 'redis://localhost:6379' }) });
+ */
 export function redis(options: RedisOptions): RedisEngine {
   return new RedisEngine(options);
 }

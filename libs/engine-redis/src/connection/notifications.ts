@@ -1,0 +1,87 @@
+import type { Timer } from '@trunkline/kernel';
+import { Connection } from './connection.js';
+import type { RedisSettings } from '../options.js';
+
+/** How often listeners poll. A notification that is lost with a connection delays messages by at most this long. */
+const POLL_INTERVAL_MS = 1_000;
+
+/** Receives a notification, or undefined when it should poll in case one was lost. */
+export type NotificationListener = (notification: Buffer | undefined) => void;
+
+/**
+ * Receives the pub/sub notifications of all partitions on one dedicated connection. Blocking reads would need a
+ * connection per partition, because in a cluster no command can span two partitions.
+ */
+export class Notifications {
+  readonly #connection: Connection;
+  readonly #listeners = new Map<string, Set<NotificationListener>>();
+  #timer: Timer | undefined;
+  #lastCommand: Promise<unknown> = Promise.resolve();
+
+  constructor(private readonly settings: RedisSettings) {
+    this.#connection = new Connection(settings, 'wakes');
+    this.#connection.client.on('messageBuffer', (name: Buffer, notification: Buffer) => {
+      for (const listener of this.#listeners.get(name.toString()) ?? []) listener(notification);
+    });
+  }
+
+  get lastError(): string | undefined {
+    return this.#connection.lastError;
+  }
+
+  async open(): Promise<void> {
+    await this.#connection.open();
+    this.#connection.client.on('ready', () => this.#pollAll());
+    this.#tick();
+  }
+
+  reconnect(): void {
+    this.#connection.reconnect();
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#connection.close();
+  }
+
+  /** Subscribes to a pub/sub channel. Resolves with a function that unsubscribes. */
+  async listen(name: string, listener: NotificationListener): Promise<() => void> {
+    const listeners = this.#listeners.get(name) ?? new Set();
+    this.#listeners.set(name, listeners);
+    listeners.add(listener);
+    const stop = (): void => {
+      if (!listeners.delete(listener) || listeners.size > 0 || this.#listeners.get(name) !== listeners) return;
+      this.#listeners.delete(name);
+      this.#send('unsubscribe', name).catch(() => {}); // A closed connection has no subscriptions anyway.
+    };
+    try {
+      await this.#send('subscribe', name);
+    } catch (reason) {
+      stop();
+      throw reason;
+    }
+    return stop;
+  }
+
+  /**
+   * In a cluster, commands go out one at a time. ioredis opens the subscriber connection on the first one; in ioredis 5 a
+   * second one can overtake the handshake, which then fails in subscriber mode.
+   */
+  #send(command: 'subscribe' | 'unsubscribe', name: string): Promise<unknown> {
+    const send = (): Promise<unknown> => this.#connection.command(command, [name]);
+    if (!this.#connection.client.isCluster) return send();
+    this.#lastCommand = this.#lastCommand.then(send, send);
+    return this.#lastCommand;
+  }
+
+  #tick(): void {
+    this.#timer = this.settings.clock.after(POLL_INTERVAL_MS, () => {
+      this.#pollAll();
+      this.#tick();
+    });
+  }
+
+  #pollAll(): void {
+    for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);
+  }
+}

@@ -1,0 +1,26 @@
+import type { Logger } from '@trunkline/kernel';
+import type { Channels } from './channels.js';
+import type { Connection } from './connection/connection.js';
+import type { Keys } from './keys.js';
+import type { RedisSettings } from './options.js';
+import type { Trimmer } from './trimmer.js';
+import type { Notifications } from './connection/notifications.js';
+
+/** The connections and services of a running engine. */
+export interface RedisContext {
+  readonly settings: RedisSettings;
+  readonly logger: Logger;
+  readonly keys: Keys;
+  readonly channels: Channels;
+  /** Used for publishing, so that writes never wait behind a large read. */
+  readonly writes: Connection;
+  /** Used for everything else. */
+  readonly reads: Connection;
+  readonly notifications: Notifications;
+  readonly trimmer: Trimmer;
+}
+
+/** The name of a partition in messages and map keys. */
+export function partitionName(channel: string, partition: number): string {
+  return `${channel}/${partition}`;
+}

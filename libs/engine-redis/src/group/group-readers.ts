@@ -1,0 +1,125 @@
+import type { AssignedPartition, Delivery, PartitionDispatcher } from '@trunkline/bus/engine';
+import { Lease, type Acquired } from './lease.js';
+import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
+import { type RedisContext, partitionName } from '../context.js';
+import { PartitionReader } from '../reader.js';
+import { Redeliveries } from './redeliveries.js';
+
+/** The partitions that a member of a group reads, each with its lease. */
+export class GroupReaders implements PartitionOwner {
+  readonly #membership: Membership;
+  readonly #redeliveries: Redeliveries;
+  readonly #leases = new Map<string, Lease>();
+  readonly #releasing = new Set<Lease>();
+
+  constructor(
+    private readonly context: RedisContext,
+    private readonly options: MembershipOptions & { readonly revokeDeadlineMs: number },
+    private readonly dispatcher: PartitionDispatcher,
+    private readonly readers: Map<string, PartitionReader>,
+  ) {
+    this.#membership = new Membership(context, options, this);
+    this.#redeliveries = new Redeliveries(options.group, context.logger);
+  }
+
+  get lastError(): string | undefined {
+    const { lastError } = this.#membership;
+    if (lastError !== undefined) return lastError;
+    for (const lease of this.#leases.values()) if (lease.lastError !== undefined) return lease.lastError;
+    return undefined;
+  }
+
+  async start(): Promise<void> {
+    await this.#membership.start();
+  }
+
+  /** Stops acquiring partitions, but keeps the current ones. */
+  async stop(): Promise<void> {
+    await this.#membership.stop();
+  }
+
+  /** Commits and releases all partitions. The caller must have drained the dispatcher. */
+  async leave(): Promise<void> {
+    const { keys, trimmer } = this.context;
+    await Promise.all([...this.#leases.values()].map((lease) => lease.release()));
+    for (const { assigned } of this.#leases.values()) {
+      const { channel, partition } = assigned;
+      trimmer.used(keys.partition(channel, partition), this.options.channels.get(channel)!, 0, 0);
+    }
+    this.#leases.clear();
+    await this.#membership.leave();
+  }
+
+  /** Schedules a commit for a partition. */
+  changed({ channel, partition }: AssignedPartition): void {
+    this.#leases.get(partitionName(channel, partition))?.changed();
+  }
+
+  /**
+   * Orders the partitions as busy, idle, being released. The last go first, so a new member rarely waits for a long
+   * job.
+   */
+  held(channel: string): readonly number[] {
+    const held = [...this.#leases.values()].filter(({ assigned }) => assigned.channel === channel);
+    const rank = (lease: Lease): number => (this.#releasing.has(lease) ? 2 : lease.assigned.busy ? 0 : 1);
+    return held.toSorted((left, right) => rank(left) - rank(right)).map(({ assigned }) => assigned.partition);
+  }
+
+  /** If the partition cannot be read, this releases it and rejects. */
+  async assign(channel: string, partition: number, acquired: Acquired): Promise<void> {
+    const { group, channels } = this.options;
+    const { keys } = this.context;
+    const name = partitionName(channel, partition);
+    const assigned = this.dispatcher.assign(channel, partition, acquired.position, acquired.progress);
+    const owner = { group, member: this.#membership.member, members: keys.members(channel, group) };
+    const lease = new Lease(this.context, keys.partition(channel, partition), owner, acquired, assigned, (cause) => {
+      this.#redeliveries.lost(assigned, cause);
+      assigned.revoke();
+      this.#forget(name, lease);
+    });
+    this.#leases.set(name, lease);
+    const config = channels.get(channel)!;
+    const first = (delivery: Delivery): Delivery => this.#redeliveries.count(delivery, acquired);
+    const onTruncation = { kind: 'stop', stopped: (): void => void lease.abandon() } as const;
+    const reader = new PartitionReader(this.context, {
+      assigned,
+      config,
+      cursor: acquired.cursor,
+      first,
+      onTruncation,
+    });
+    this.readers.set(name, reader);
+    try {
+      await reader.start();
+    } catch (reason) {
+      // Without a subscription the reader would miss messages while blocking other members. The next rebalance retries.
+      assigned.revoke();
+      await lease.release();
+      this.#forget(name, lease);
+      throw reason;
+    }
+  }
+
+  async revoke(channel: string, partition: number): Promise<void> {
+    const name = partitionName(channel, partition);
+    const lease = this.#leases.get(name);
+    if (lease === undefined || this.#releasing.has(lease)) return;
+    this.#releasing.add(lease);
+    this.readers.get(name)?.stop();
+    await lease.assigned.release(this.options.revokeDeadlineMs);
+    await lease.release();
+    this.#releasing.delete(lease);
+    this.#forget(name, lease);
+  }
+
+  renew(): void {
+    for (const lease of this.#leases.values()) void lease.renew();
+  }
+
+  #forget(name: string, lease: Lease): void {
+    if (this.#leases.get(name) !== lease) return;
+    this.#leases.delete(name);
+    this.readers.get(name)?.stop();
+    this.readers.delete(name);
+  }
+}

@@ -1,0 +1,145 @@
+import { type Dedupe, type PublishCall, TrunklineError } from '@trunkline/bus/engine';
+import { ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { RETRY_BACKOFF } from './connection/client.js';
+import { type ChannelConfig, streamTtlMs } from './channels.js';
+import type { Argument } from './connection/connection.js';
+import { isOutOfMemory } from './errors.js';
+import type { PartitionKeys } from './keys.js';
+import type { RedisContext } from './context.js';
+import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
+
+/** The limits of a batch. A larger message is sent in a batch of its own. */
+const MAX_BATCH_MESSAGES = 500;
+const MAX_BATCH_BYTES = 1_048_576;
+const MAX_BATCH_ARGUMENTS = 50_000;
+/** Batches up to this size are sent inside the pub/sub notification, so consumers need no separate read. */
+const MAX_PUSHED_BYTES = 65_536;
+
+/** A message that Redis has not acknowledged yet. */
+export interface PendingMessage {
+  readonly fields: readonly Argument[];
+  readonly notBeforeMs: number;
+  readonly dedupe: Dedupe | undefined;
+  readonly bytes: number;
+  /** No attempt starts after this time, on the monotonic clock. */
+  readonly lastTryMs: number;
+  readonly call: PublishCall;
+  readonly index: number;
+}
+
+/**
+ * Writes to one partition, one batch at a time to preserve order. Messages that arrive meanwhile form the next batch;
+ * there is no linger. Batches are numbered and Redis accepts each number once, so resending after a lost response is
+ * safe.
+ */
+export class PartitionWriter {
+  #waiting: PendingMessage[] = [];
+  #batchNumber = 0;
+  #isSending = false;
+  readonly #backoff = new ExponentialBackoff(RETRY_BACKOFF);
+
+  constructor(
+    private readonly context: RedisContext,
+    private readonly keys: PartitionKeys,
+    private readonly config: ChannelConfig,
+    private readonly sender: string,
+    private readonly settled: (pending: PendingMessage) => void,
+  ) {}
+
+  send(pending: PendingMessage): void {
+    this.#waiting.push(pending);
+    if (this.#isSending) return;
+    this.#isSending = true;
+    queueMicrotask(() => void this.#sendAll()); // Batches the sends of one tick.
+  }
+
+  async #sendAll(): Promise<void> {
+    while (this.#waiting.length > 0) await this.#sendBatch(this.#takeBatch());
+    this.#isSending = false;
+  }
+
+  #takeBatch(): readonly PendingMessage[] {
+    let count = 0;
+    let bytes = 0;
+    let size = 0;
+    for (const pending of this.#waiting) {
+      bytes += pending.bytes;
+      size += pending.fields.length + 2;
+      if (count > 0 && (count === MAX_BATCH_MESSAGES || bytes > MAX_BATCH_BYTES || size > MAX_BATCH_ARGUMENTS)) break;
+      count += 1;
+    }
+    if (count < this.#waiting.length) return this.#waiting.splice(0, count);
+    const all = this.#waiting;
+    this.#waiting = [];
+    return all;
+  }
+
+  async #sendBatch(batch: readonly PendingMessage[]): Promise<void> {
+    this.#batchNumber += 1;
+    let remaining = batch;
+    let failure: TrunklineError | undefined;
+    while (remaining.length > 0) {
+      remaining = this.#dropExpired(remaining, failure);
+      if (remaining.length === 0) return;
+      try {
+        await this.#append(remaining);
+        this.context.trimmer.used(this.keys, this.config, remaining.length, bytesOf(remaining));
+        return this.#settle(remaining);
+      } catch (reason) {
+        failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+        if (!failure.retriable) return this.#settle(remaining, failure);
+        if (isOutOfMemory(failure)) void this.context.trimmer.trim(this.keys, this.config);
+      }
+      await sleep(this.context.settings.clock, this.#backoff.next());
+    }
+  }
+
+  async #append(batch: readonly PendingMessage[]): Promise<void> {
+    const { writes, settings } = this.context;
+    const { log, end, due, ids, groups, base } = this.keys;
+    // In a cluster, every node receives every notification, so batches are not pushed.
+    const isSmall = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0;
+    const args: Argument[] = [this.#batchNumber, this.sender, streamTtlMs(this.config), isSmall ? batch.length : 0];
+    for (const { notBeforeMs, dedupe, fields } of batch) {
+      const count = fields.length;
+      args.push(notBeforeMs, dedupe === undefined ? count : `${count} ${dedupe.windowMs} ${dedupe.id}`);
+      for (const field of fields) args.push(field);
+    }
+    const append = this.config.isEssential ? APPEND_WHEN_FULL : APPEND;
+    await writes.run(append, [log, end, due, `${base}:sender:${this.sender}`, ids, groups], args);
+    this.#backoff.reset();
+    if (settings.waitAof > 0) await this.#waitForAof();
+  }
+
+  async #waitForAof(): Promise<void> {
+    const { writes, settings } = this.context;
+    const copies = settings.waitAof;
+    const reply = await writes.command('waitaof', [1, copies - 1, Math.floor(settings.requestTimeoutMs / 2)]);
+    const [local, replicas] = reply as readonly [number, number];
+    if (local >= 1 && replicas >= copies - 1) return;
+    const detail = `only ${local + replicas} of ${copies} copies (waitAof) have the messages on disk; check that the replicas are connected`;
+    throw new TrunklineError('ENGINE_UNAVAILABLE', `Redis at ${settings.where}: ${detail}`);
+  }
+
+  /** Rejects the messages whose delivery timeout has expired, and returns the others. */
+  #dropExpired(batch: readonly PendingMessage[], failure: TrunklineError | undefined): readonly PendingMessage[] {
+    const nowMs = this.context.settings.clock.monotonicMs();
+    if (batch.every(({ lastTryMs }) => lastTryMs >= nowMs)) return batch;
+    const late = batch.filter(({ lastTryMs }) => lastTryMs < nowMs);
+    const { where, deliveryTimeoutMs } = this.context.settings;
+    const detail = `Redis at ${where}: not written within deliveryTimeoutMs (${deliveryTimeoutMs}); the send backlog is too large`;
+    this.#settle(late, failure ?? new TrunklineError('ENGINE_UNAVAILABLE', detail));
+    return batch.filter(({ lastTryMs }) => lastTryMs >= nowMs);
+  }
+
+  #settle(batch: readonly PendingMessage[], failure?: TrunklineError): void {
+    for (const pending of batch) {
+      this.settled(pending);
+      pending.call.done(pending.index, failure);
+    }
+  }
+}
+
+function bytesOf(batch: readonly PendingMessage[]): number {
+  return batch.reduce((sum, pending) => sum + pending.bytes, 0);
+}

@@ -1,0 +1,75 @@
+import type { Delivery } from '@trunkline/bus/engine';
+import { invariant } from '@trunkline/kernel';
+import { deliveryFrom } from './delivery.js';
+
+/**
+ * APPEND has four arguments for the batch. Each message has two before its fields: its due time and the field count.
+ */
+const BATCH_ARGUMENTS = 4;
+const MESSAGE_ARGUMENTS = 2;
+
+/** A batch that arrived inside a notification. */
+export interface PushedBatch {
+  /** The offset of its first message. */
+  readonly from: number;
+  readonly timestampMs: number;
+  deliveries(channel: string, partition: number): readonly Delivery[];
+}
+
+/** Whether a notification contains a batch. */
+export function isBatch(notification: Buffer): boolean {
+  return notification.length > 0 && notification[0]! >= 0x80; // Other notifications are ASCII.
+}
+
+/** Decodes what APPEND publishes: the offset, the time and an array of its arguments, all as MessagePack strings. */
+export function pushedBatch(notification: Buffer): PushedBatch {
+  const reader = new StringReader(notification);
+  const from = Number(reader.string().toString('latin1'));
+  const timestampMs = Number(reader.string().toString('latin1'));
+  return {
+    from,
+    timestampMs,
+    deliveries: (channel, partition) => {
+      const deliveries: Delivery[] = [];
+      let remaining = reader.count() - BATCH_ARGUMENTS;
+      for (let skipped = 0; skipped < BATCH_ARGUMENTS; skipped++) reader.string();
+      while (remaining > 0) {
+        reader.string();
+        const count = Number.parseInt(reader.string().toString('latin1'), 10);
+        const fields: Buffer[] = [];
+        while (fields.length < count) fields.push(reader.string());
+        deliveries.push(deliveryFrom({ channel, partition, offset: from + deliveries.length, timestampMs }, fields));
+        remaining -= MESSAGE_ARGUMENTS + count;
+      }
+      return deliveries;
+    },
+  };
+}
+
+/** Reads MessagePack strings as Lua's `cmsgpack` writes them, without copying. */
+class StringReader {
+  #at = 0;
+
+  constructor(readonly bytes: Buffer) {}
+
+  string(): Buffer {
+    const head = this.#uint(1);
+    const length = head < 0xc0 ? head & 0x1f : this.#uint(2 ** (head - 0xd9));
+    const from = this.#at;
+    this.#at += length;
+    invariant(this.#at <= this.bytes.length, 'a string ends within its batch');
+    return this.bytes.subarray(from, this.#at);
+  }
+
+  /** Reads the length of an array. */
+  count(): number {
+    const head = this.#uint(1);
+    return head < 0xa0 ? head & 0x0f : this.#uint(2 ** (head - 0xdb));
+  }
+
+  #uint(bytes: number): number {
+    let value = 0;
+    for (let end = this.#at + bytes; this.#at < end; this.#at++) value = value * 256 + this.bytes[this.#at]!;
+    return value;
+  }
+}
