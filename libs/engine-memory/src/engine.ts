@@ -9,16 +9,17 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { withIsolatedContext } from '@trunkline/platform';
-import { type MemoryOptions, type MemorySettings, settingsOf } from './options.js';
+import { type MemoryOptions, type MemorySettings, memorySettings } from './options.js';
 import { MemorySubscription } from './subscription.js';
 
 /**
- * The bus on Maps in this process: partitions, groups and broadcast as a broker has them, nothing durable.
+ * An engine that keeps messages in memory. Partitions, groups and broadcast behave as on a broker, but nothing is
+ * durable.
  *
- * Deterministic: no dice, no time but the clock's. A rejected delivery is delivered again in the same process after its
- * pause; other keys go on.
+ * It is deterministic: it uses no randomness, and takes all time from its clock. A rejected delivery is redelivered in
+ * the same process after its backoff, while other keys continue.
  */
 export class MemoryEngine implements Engine {
   readonly name = 'memory';
@@ -42,8 +43,8 @@ export class MemoryEngine implements Engine {
   #isOpen = false;
 
   constructor(options: MemoryOptions = {}) {
-    this.#settings = settingsOf(options);
-    this.messageBytesMax = this.#settings.messageBytesMax;
+    this.#settings = memorySettings(options);
+    this.messageBytesMax = this.#settings.maxMessageBytes;
   }
 
   async start(): Promise<void> {
@@ -52,38 +53,38 @@ export class MemoryEngine implements Engine {
   }
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
-    this.#mustBeOpen();
+    this.#requireOpen();
     this.#settings.store.changes += 1;
     for (const channel of channels) this.#settings.store.ensure(channel);
   }
 
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {
-    this.#mustBeOpen();
+    this.#requireOpen();
     const { store, clock } = this.#settings;
     store.append(messages, this.messageBytesMax, clock.nowMs());
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
-    this.#mustBeOpen();
+    this.#requireOpen();
     const { store } = this.#settings;
     store.changes += 1;
     const { mode, channels, from } = options;
     const partitions = channels.flatMap((channel) => store.partitionsOf(channel));
     const group = mode.kind === 'group' ? store.group(mode.group) : undefined;
-    const closed = (gone: MemorySubscription): void => void this.#subscriptions.delete(gone);
+    const closed = (ended: MemorySubscription): void => void this.#subscriptions.delete(ended);
     const subscription = new MemorySubscription(this.#settings, options, withIsolatedContext(deliver), group, closed);
     this.#subscriptions.add(subscription);
     if (mode.kind === 'group') {
       group?.join(subscription, from);
       return subscription;
     }
-    const read = partitions.filter(({ index }) => mode.partition === undefined || mode.partition === index);
-    if (read.length === 0) {
+    const selected = partitions.filter(({ index }) => mode.partition === undefined || mode.partition === index);
+    if (selected.length === 0) {
       this.#subscriptions.delete(subscription);
       throw new TrunklineError('ENGINE_REFUSED', `${channels.join(', ')}: there is no partition ${mode.partition}`);
     }
-    if (mode.kind === 'history') subscription.takeHistory(read, mode);
-    else for (const partition of read) subscription.take(partition, partition.endOffset);
+    if (mode.kind === 'history') subscription.takeHistory(selected, mode);
+    else for (const partition of selected) subscription.take(partition, partition.endOffset);
     return subscription;
   }
 
@@ -91,16 +92,16 @@ export class MemoryEngine implements Engine {
     const { store } = this.#settings;
     const { size } = store.group(group);
     if (size > 0) return size;
-    await store.calm(); // Who starts at this moment counts.
+    await store.calm(); // Counts members that are just starting.
     return store.group(group).size;
   }
 
   async lag(channel: string, group: string): Promise<number> {
     const { store } = this.#settings;
-    const behind = store
+    const lags = store
       .partitionsOf(channel)
       .map((partition) => partition.endOffset - store.group(group).committed(partition));
-    return behind.reduce((sum, each) => sum + each, 0);
+    return lags.reduce((sum, each) => sum + each, 0);
   }
 
   async takePlace(rate: GlobalRate): Promise<RatePlace> {
@@ -113,12 +114,17 @@ export class MemoryEngine implements Engine {
     this.#isOpen = false;
   }
 
-  #mustBeOpen(): void {
-    if (!this.#isOpen) throw new TrunklineError('CLOSED', 'the memory engine is not started, or closed');
+  #requireOpen(): void {
+    if (!this.#isOpen) throw new TrunklineError('CLOSED', 'the memory engine is not started, or is closed');
   }
 }
 
-/** The engine for unit tests: `new Bus({ engine: memory(), … })`. */
+/**
+ * Creates an in-memory engine, for unit tests.
+ *
+ * @example
+ * TrunklineModule.forRoot({ service: 'billing', engine: memory() });
+ */
 export function memory(options: MemoryOptions = {}): MemoryEngine {
   return new MemoryEngine(options);
 }

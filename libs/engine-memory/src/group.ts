@@ -1,35 +1,38 @@
 import type { MemoryPartition } from './partition.js';
-import type { MemoryStore } from './store.js';
 
-/** A subscription as its group sees it. */
+/** A subscription, as seen by its group. */
 export interface Member {
   readonly channels: readonly string[];
   /** Reads a partition from an offset. */
   take(partition: MemoryPartition, offset: number): void;
-  /** Lets what runs finish, stops reading. What was acknowledged is committed when it resolves. */
+  /** Stops reading and waits for running handlers. Acknowledged messages are committed when it resolves. */
   give(partition: MemoryPartition): Promise<void>;
 }
 
-/** Members share the partitions of their channels; each partition is with one of them. */
+interface PartitionSource {
+  partitionsOf(channel: string): readonly MemoryPartition[];
+}
+
+/** A consumer group. Each partition of its channels is assigned to one member. */
 export class MemoryGroup {
   readonly #members: Member[] = [];
   readonly #committed = new Map<MemoryPartition, number>();
   readonly #owners = new Map<MemoryPartition, Member>();
-  /** Partitions whose owner lets what runs finish. */
+  /** Revoked partitions whose handlers are still running. */
   readonly #moving = new Set<MemoryPartition>();
 
-  constructor(readonly store: MemoryStore) {}
+  constructor(readonly store: PartitionSource) {}
 
   get size(): number {
     return this.#members.length;
   }
 
-  /** Where the group goes on in a partition. */
+  /** The offset at which the group resumes a partition. */
   committed(partition: MemoryPartition): number {
     return Math.max(this.#committed.get(partition) ?? 0, partition.startOffset);
   }
 
-  /** Whether it reads a partition, or has. */
+  /** Whether the group reads or has read a partition. */
   knows(partition: MemoryPartition): boolean {
     return this.#committed.has(partition);
   }
@@ -38,7 +41,7 @@ export class MemoryGroup {
     if (offset > (this.#committed.get(partition) ?? 0)) this.#committed.set(partition, offset);
   }
 
-  /** Takes a member in. Partitions that are with others move when their handlers are through, after this call. */
+  /** Adds a member. Partitions of other members move later, once their handlers have finished. */
   join(member: Member, from: 'earliest' | 'latest'): void {
     for (const partition of this.#partitionsOf(member)) {
       if (this.#committed.has(partition)) continue;
@@ -48,14 +51,14 @@ export class MemoryGroup {
     this.#rebalance();
   }
 
-  /** Lets a member go; it has given nothing back yet, and reads nothing any more. */
+  /** Removes a member that has stopped reading, and reassigns its partitions. */
   leave(member: Member): void {
     const at = this.#members.indexOf(member);
     if (at !== -1) this.#members.splice(at, 1);
     this.#rebalance();
   }
 
-  /** Partitions that are with the wrong member move one by one: none waits for the long job of another. */
+  /** Each partition moves independently, so none waits for another partition's long job. */
   #rebalance(): void {
     const wanted = this.#assignment();
     for (const [partition, owner] of this.#owners) {
@@ -68,7 +71,7 @@ export class MemoryGroup {
     }
   }
 
-  /** Whoever is to have it by then takes it. */
+  /** The new owner is chosen after the release, because members may change meanwhile. */
   async #move(partition: MemoryPartition, owner: Member): Promise<void> {
     this.#moving.add(partition);
     await owner.give(partition);
@@ -77,7 +80,7 @@ export class MemoryGroup {
     this.#rebalance();
   }
 
-  /** Each channel's partitions in turn to those who subscribe to it, in the order in which they joined. */
+  /** Assigns each channel's partitions round-robin to its subscribers, in join order. */
   #assignment(): ReadonlyMap<MemoryPartition, Member> {
     const wanted = new Map<MemoryPartition, Member>();
     for (const channel of new Set(this.#members.flatMap(({ channels }) => channels))) {

@@ -1,27 +1,28 @@
 import type { Clock } from '@trunkline/kernel';
 import { MemoryStore } from './store.js';
 import { nodeClock } from '@trunkline/platform';
+import type { DeprecatedMemoryOptions } from './deprecated.js';
 
-/** What a memory engine may be told. */
-export interface MemoryOptions {
-  /** Engines with one store see each other's messages, as processes with one broker do. Missing: one of its own. */
+/** The options of `memory()`. */
+export interface MemoryOptions extends DeprecatedMemoryOptions {
+  /** Engines that share a store see each other's messages, like processes on one broker. Default: a private store. */
   readonly store?: MemoryStore;
-  /** Missing: the time of the process. Give a clock of the test's to move time by hand. */
+  /** Default: the system clock. Pass a virtual clock to control time in a test. */
   readonly clock?: Clock;
-  /** Largest value of a message, bytes. Default 16 MiB. */
-  readonly messageBytesMax?: number;
-  /** How long `close` waits for what is in flight. Default 10,000. */
+  /** The largest message value in bytes. Default 16 MiB. */
+  readonly maxMessageBytes?: number;
+  /** How long `close` waits for running handlers, in ms. Default 10,000. */
   readonly closeDeadlineMs?: number;
 }
 
-/** Options with nothing missing. */
-export type MemorySettings = Required<MemoryOptions>;
+/** The options with defaults applied. */
+export type MemorySettings = Required<Omit<MemoryOptions, keyof DeprecatedMemoryOptions>>;
 
-export function settingsOf(options: MemoryOptions): MemorySettings {
+export function memorySettings(options: MemoryOptions): MemorySettings {
   return {
     store: options.store ?? new MemoryStore(),
     clock: options.clock ?? nodeClock,
-    messageBytesMax: options.messageBytesMax ?? 16_777_216,
+    maxMessageBytes: options.maxMessageBytes ?? options.messageBytesMax ?? 16_777_216,
     closeDeadlineMs: options.closeDeadlineMs ?? 10_000,
   };
 }

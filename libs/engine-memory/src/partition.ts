@@ -1,23 +1,23 @@
-import type { Delivery, OutgoingMessage } from '@trunkline/bus';
+import type { Delivery, OutgoingMessage } from '@trunkline/bus/engine';
 
 /**
- * What a partition holds at most; beyond it the oldest messages go, read or not, as in any log with a retention. Jobs go only
- * once they are done.
+ * The capacity of a partition. Beyond it the oldest messages are dropped, read or not. Jobs are dropped only once they
+ * are done.
  */
 export interface PartitionLimits {
   readonly messagesMax: number;
   readonly bytesMax: number;
 }
 
-/** One partition: messages in the order in which they were written. */
+/** The messages of one partition, in write order. */
 export class MemoryPartition {
   #messages: (Delivery | undefined)[] = [];
-  /** Places at the front of the array whose messages are gone. */
-  #gone = 0;
+  /** The number of empty slots at the front of the array. */
+  #dropped = 0;
   #startOffset = 0;
   #bytes = 0;
   readonly #readers = new Set<() => void>();
-  /** Set: its messages are jobs, and those before the offset that it answers are done. */
+  /** Set for queues. Returns the offset before which all jobs are done. */
   doneBefore: (() => number) | undefined;
 
   constructor(
@@ -26,7 +26,7 @@ export class MemoryPartition {
     readonly limits: PartitionLimits,
   ) {}
 
-  /** The oldest message that is still there. */
+  /** The offset of the oldest stored message. */
   get startOffset(): number {
     return this.#startOffset;
   }
@@ -36,12 +36,12 @@ export class MemoryPartition {
     return this.#startOffset + this.count;
   }
 
-  /** Messages that are there. */
+  /** The number of stored messages. */
   get count(): number {
-    return this.#messages.length - this.#gone;
+    return this.#messages.length - this.#dropped;
   }
 
-  /** Whether one more message fits in. Jobs that are done go for it; where that is not enough, it does not. */
+  /** Drops finished jobs as needed, and returns whether the message fits. */
   makeRoomFor(message: OutgoingMessage): boolean {
     if (this.doneBefore === undefined) return true;
     const bytes = sizeOf(message);
@@ -54,7 +54,7 @@ export class MemoryPartition {
     return !isFull() || this.count === 0;
   }
 
-  /** Keeps copies: what the sender does with its bytes afterwards is its own affair. */
+  /** Stores a copy, so the sender may reuse its buffers. */
   append(message: OutgoingMessage, timestampMs: number): void {
     this.#messages.push({
       channel: this.channel,
@@ -71,9 +71,9 @@ export class MemoryPartition {
     for (const wake of this.#readers) wake();
   }
 
-  /** The message at an offset; undefined beyond the end. Offsets before the start are gone. */
+  /** The message at an offset, or undefined if the offset is out of range. */
   at(offset: number): Delivery | undefined {
-    return offset < this.#startOffset ? undefined : this.#messages[this.#gone + offset - this.#startOffset];
+    return offset < this.#startOffset ? undefined : this.#messages[this.#dropped + offset - this.#startOffset];
   }
 
   /** The offset of the first message at or after a time; undefined when all are older. */
@@ -83,7 +83,7 @@ export class MemoryPartition {
     return undefined;
   }
 
-  /** Calls `wake` after each append, until the answer is called. */
+  /** Calls `wake` after each append. Returns a function that removes the listener. */
   onAppend(wake: () => void): () => void {
     this.#readers.add(wake);
     return () => this.#readers.delete(wake);
@@ -95,20 +95,20 @@ export class MemoryPartition {
   }
 
   #dropOldest(): void {
-    const oldest = this.#messages[this.#gone];
+    const oldest = this.#messages[this.#dropped];
     if (oldest === undefined) return;
-    this.#messages[this.#gone] = undefined;
+    this.#messages[this.#dropped] = undefined;
     this.#bytes -= sizeOf(oldest);
-    this.#gone += 1;
+    this.#dropped += 1;
     this.#startOffset += 1;
-    if (this.#gone < COMPACT_AT || this.#gone * 2 < this.#messages.length) return;
-    this.#messages = this.#messages.slice(this.#gone);
-    this.#gone = 0;
+    if (this.#dropped < COMPACT_AFTER_SLOTS || this.#dropped * 2 < this.#messages.length) return;
+    this.#messages = this.#messages.slice(this.#dropped);
+    this.#dropped = 0;
   }
 }
 
-/** Empty places that are not worth moving the rest for. */
-const COMPACT_AT = 1_024;
+/** Fewer empty slots than this are not worth copying the array for. */
+const COMPACT_AFTER_SLOTS = 1_024;
 
 function sizeOf({ key, value }: { key?: Uint8Array | null; value: Uint8Array | null }): number {
   return (key?.byteLength ?? 0) + (value?.byteLength ?? 0);

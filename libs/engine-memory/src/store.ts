@@ -1,75 +1,85 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ChannelSpec, OutgoingMessage } from '@trunkline/bus';
-import { PublishFailed, RecentPlaces, TrunklineError, hashOf } from '@trunkline/bus';
+import type { ChannelSpec, OutgoingMessage } from '@trunkline/bus/engine';
+import { PublishFailed, SlidingWindowRates, TrunklineError, fnv1a } from '@trunkline/bus/engine';
+import type { DeprecatedStoreOptions } from './deprecated.js';
 import { MemoryGroup } from './group.js';
 import { MemoryPartition, type PartitionLimits } from './partition.js';
 
-/** How a store keeps its messages. */
-export interface StoreOptions {
-  /** Partitions of a channel that does not say. Default 4. */
+/** The options of a {@link MemoryStore}. */
+export interface StoreOptions extends DeprecatedStoreOptions {
+  /** The partitions of a channel whose contract sets none. Default 4. */
   readonly partitions?: number;
-  /** Messages that a partition keeps. Default 100,000. */
-  readonly messagesMax?: number;
-  /** Bytes of keys and values that a partition keeps. Default 64 MiB. */
-  readonly bytesMax?: number;
+  /** The number of messages that a partition keeps. Default 100,000. */
+  readonly maxMessages?: number;
+  /** The bytes of keys and values that a partition keeps. Default 64 MiB. */
+  readonly maxBytes?: number;
 }
 
-/** A bus that starts is heard of more often than that. */
-const CALM_TURNS = 10;
-const CHANNELS_MAX = 10_000;
-/** Ids of messages that are sent once; beyond that the oldest are forgotten. */
-const IDS_MAX = 100_000;
+/** A starting bus calls its engine at least once within this many ticks. */
+const QUIET_TICKS = 10;
+const MAX_CHANNELS = 10_000;
+/** Beyond this many dedupe IDs, the oldest are forgotten. */
+const MAX_DEDUPE_IDS = 100_000;
 
-/** Channels and groups, in Maps. Gone with the process. */
+/** The channels and groups of one or more memory engines. */
 export class MemoryStore {
-  /** Of rates that all engines of this store keep together. */
-  readonly places = new RecentPlaces();
-  /** Rises when an engine starts, makes channels or subscribes. */
+  /** The permits of global rate limits. */
+  readonly places = new SlidingWindowRates();
+  /** Incremented when an engine starts, creates channels or subscribes. */
   changes = 0;
   readonly #channels = new Map<string, readonly MemoryPartition[]>();
   readonly #groups = new Map<string, MemoryGroup>();
   readonly #partitions: number;
   readonly #limits: PartitionLimits;
-  /** Ids that were sent, and until when they count, ms since 1970. */
+  /** The expiry time of each dedupe ID, in ms since 1970. */
   readonly #ids = new Map<string, number>();
-  #spread = 0;
+  #roundRobin = 0;
 
-  constructor({ partitions = 4, messagesMax = 100_000, bytesMax = 67_108_864 }: StoreOptions = {}) {
-    this.#partitions = partitions;
-    this.#limits = { messagesMax, bytesMax };
+  constructor(options: StoreOptions = {}) {
+    this.#partitions = options.partitions ?? 4;
+    this.#limits = {
+      messagesMax: options.maxMessages ?? options.messagesMax ?? 100_000,
+      bytesMax: options.maxBytes ?? options.bytesMax ?? 67_108_864,
+    };
   }
 
-  /** Makes a channel when it is missing. */
+  /** Creates a channel if it is missing. */
   ensure({ channel, partitions = this.#partitions, isWork = false }: ChannelSpec): void {
-    if (!this.#channels.has(channel)) this.#make(channel, partitions);
+    if (!this.#channels.has(channel)) this.#create(channel, partitions);
     if (!isWork) return;
     for (const partition of this.partitionsOf(channel)) partition.doneBefore ??= () => this.#doneBefore(partition);
   }
 
-  #make(channel: string, partitions: number): void {
+  #create(channel: string, partitions: number): void {
     if (!/^[a-zA-Z0-9._-]{1,249}$/.test(channel)) {
-      throw new TrunklineError('ENGINE_REFUSED', `channel "${channel}": a name is 1 to 249 of a-z A-Z 0-9 . _ -`);
+      throw new TrunklineError(
+        'ENGINE_REFUSED',
+        `invalid channel name "${channel}": use 1 to 249 characters of a-z A-Z 0-9 . _ -`,
+      );
     }
-    if (this.#channels.size >= CHANNELS_MAX)
-      throw new TrunklineError('ENGINE_REFUSED', `${CHANNELS_MAX} channels exist`);
-    const made = Array.from({ length: partitions }, (_, index) => new MemoryPartition(channel, index, this.#limits));
-    this.#channels.set(channel, made);
+    if (this.#channels.size >= MAX_CHANNELS)
+      throw new TrunklineError(
+        'ENGINE_REFUSED',
+        `cannot create channel ${channel}: the store already has ${MAX_CHANNELS} channels`,
+      );
+    const created = Array.from({ length: partitions }, (_, index) => new MemoryPartition(channel, index, this.#limits));
+    this.#channels.set(channel, created);
   }
 
-  /** A channel's partitions. Throws `ENGINE_REFUSED` when there is no such channel. */
+  /** Throws `ENGINE_REFUSED` if the channel does not exist. */
   partitionsOf(channel: string): readonly MemoryPartition[] {
     const partitions = this.#channels.get(channel);
     if (partitions === undefined) {
-      throw new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist; ensure it first`);
+      throw new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist; create it first with ensure()`);
     }
     return partitions;
   }
 
-  /** Appends in order. Throws `PublishFailed` that names those which were refused; the others are in. */
-  append(messages: readonly OutgoingMessage[], messageBytesMax: number, timestampMs: number): void {
+  /** Appends messages in order. Throws `PublishFailed` with the rejected ones; the others are stored. */
+  append(messages: readonly OutgoingMessage[], maxMessageBytes: number, timestampMs: number): void {
     const failed = new Map<number, TrunklineError>();
     for (const [index, message] of messages.entries()) {
-      const partition = this.#target(message, messageBytesMax);
+      const partition = this.#target(message, maxMessageBytes);
       if (partition instanceof TrunklineError) failed.set(index, partition);
       else if (this.#isFirst(message, timestampMs)) partition.append(message, timestampMs);
     }
@@ -85,15 +95,15 @@ export class MemoryStore {
     return group;
   }
 
-  /** Resolves when nobody has been starting for some turns of the event loop. */
+  /** Resolves once no bus has been starting for several event-loop ticks. */
   async calm(): Promise<void> {
-    for (let [calm, seen] = [0, this.changes]; calm < CALM_TURNS; calm++) {
+    for (let [calm, seen] = [0, this.changes]; calm < QUIET_TICKS; calm++) {
       await nextTurn();
       if (this.changes !== seen) [calm, seen] = [0, this.changes];
     }
   }
 
-  /** The offset before which every group that reads a partition has acknowledged all; 0 where there is none. */
+  /** The lowest committed offset of the groups that read a partition, or 0 if there are none. */
   #doneBefore(partition: MemoryPartition): number {
     const groups = [...this.#groups.values()].filter((group) => group.knows(partition));
     return groups.length === 0 ? 0 : Math.min(...groups.map((group) => group.committed(partition)));
@@ -105,31 +115,31 @@ export class MemoryStore {
     this.#ids.delete(dedupe.id);
     this.#ids.set(dedupe.id, nowMs + dedupe.windowMs);
     const [oldest] = this.#ids.keys();
-    if (this.#ids.size > IDS_MAX && oldest !== undefined) this.#ids.delete(oldest);
+    if (this.#ids.size > MAX_DEDUPE_IDS && oldest !== undefined) this.#ids.delete(oldest);
     return true;
   }
 
-  #target(message: OutgoingMessage, messageBytesMax: number): MemoryPartition | TrunklineError {
+  #target(message: OutgoingMessage, maxMessageBytes: number): MemoryPartition | TrunklineError {
     const { channel, key, value } = message;
     const bytes = value?.byteLength ?? 0;
-    if (bytes > messageBytesMax && message.isCopy !== true) {
+    if (bytes > maxMessageBytes && message.isCopy !== true) {
       return new TrunklineError(
         'MESSAGE_TOO_LARGE',
-        `${channel}: ${bytes} bytes, over messageBytesMax ${messageBytesMax}`,
+        `${channel}: a value of ${bytes} bytes exceeds maxMessageBytes (${maxMessageBytes})`,
       );
     }
     const partitions = this.#channels.get(channel);
     if (partitions === undefined) return new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist`);
-    const index = message.partition ?? (key === undefined ? this.#spread++ : hashOf(key)) % partitions.length;
+    const index = message.partition ?? (key === undefined ? this.#roundRobin++ : fnv1a(key)) % partitions.length;
     const partition = partitions[index];
     if (partition === undefined) {
       return new TrunklineError('ENGINE_REFUSED', `channel ${channel} has no partition ${index}`);
     }
     if (partition.makeRoomFor(message)) return partition;
-    const advice = 'let workers do some, or raise messagesMax or bytesMax of the store';
+    const advice = 'start a worker, or raise maxMessages or maxBytes of the store';
     return new TrunklineError(
       'OVERLOADED',
-      `${channel}: ${partition.count} jobs wait in partition ${index}; ${advice}`,
+      `${channel}: partition ${index} is full with ${partition.count} unfinished jobs; ${advice}`,
     );
   }
 }

@@ -8,26 +8,25 @@ import {
   type SubscriptionOptions,
   type SubscriptionStatus,
   historyOffset,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { soon } from '@trunkline/kernel';
 import { type MemoryGroup, type Member } from './group.js';
 import type { MemorySettings } from './options.js';
 import type { MemoryPartition } from './partition.js';
 
-/** A partition that is being read. */
-interface Reading {
+interface ReadState {
   readonly assigned: AssignedPartition;
   readonly stop: () => void;
   next: number;
 }
 
-/** How long a member may take to finish what runs when a partition moves to another; jobs may take longer. */
-const GIVE_DEADLINE_MS = 30_000;
+/** How long a revoked partition waits for its running handlers. Jobs get longer than events. */
+const REVOKE_DEADLINE_MS = 30_000;
 const JOB_DEADLINE_MS = 300_000;
 
-/** Reads the partitions that it has, and runs their messages. */
+/** A group, broadcast or history subscription. */
 export class MemorySubscription implements Subscription, Member {
-  readonly #readings = new Map<MemoryPartition, Reading>();
+  readonly #states = new Map<MemoryPartition, ReadState>();
   readonly #byAssigned = new Map<AssignedPartition, MemoryPartition>();
   readonly #dispatcher: PartitionDispatcher;
   #state: SubscriptionStatus['state'] = 'running';
@@ -63,7 +62,7 @@ export class MemorySubscription implements Subscription, Member {
   }
 
   status(): SubscriptionStatus {
-    const assigned = [...this.#readings.keys()].map(({ channel, index }) => `${channel}/${index}`);
+    const assigned = [...this.#states.keys()].map(({ channel, index }) => `${channel}/${index}`);
     const { inFlight, stalledMs } = this.#dispatcher;
     return { state: this.#state, inFlight, stalledMs, assigned };
   }
@@ -81,7 +80,7 @@ export class MemorySubscription implements Subscription, Member {
   async close(deadlineMs: number): Promise<void> {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    for (const { stop } of this.#readings.values()) stop();
+    for (const { stop } of this.#states.values()) stop();
     await this.#dispatcher.drain(deadlineMs);
     this.#dispatcher.close();
     this.group?.leave(this);
@@ -102,11 +101,11 @@ export class MemorySubscription implements Subscription, Member {
       });
     };
     this.#byAssigned.set(assigned, partition);
-    this.#readings.set(partition, { assigned, stop: partition.onAppend(wake), next: offset });
+    this.#states.set(partition, { assigned, stop: partition.onAppend(wake), next: offset });
     wake();
   }
 
-  /** Reads what is there, and closes itself behind it. */
+  /** Reads the given range, then closes the subscription. */
   takeHistory(partitions: readonly MemoryPartition[], { since, until }: HistoryMode): void {
     const history = new HistoryWatch(() => void this.close(0));
     this.#history = history;
@@ -123,28 +122,28 @@ export class MemorySubscription implements Subscription, Member {
   }
 
   async give(partition: MemoryPartition): Promise<void> {
-    const reading = this.#readings.get(partition);
-    if (reading === undefined) return;
-    reading.stop();
-    const deadlineMs = this.options.isWork === true ? JOB_DEADLINE_MS : GIVE_DEADLINE_MS;
-    if (this.#state !== 'closed') await reading.assigned.release(deadlineMs);
-    this.#readings.delete(partition);
-    this.#byAssigned.delete(reading.assigned);
+    const state = this.#states.get(partition);
+    if (state === undefined) return;
+    state.stop();
+    const deadlineMs = this.options.isWork === true ? JOB_DEADLINE_MS : REVOKE_DEADLINE_MS;
+    if (this.#state !== 'closed') await state.assigned.release(deadlineMs);
+    this.#states.delete(partition);
+    this.#byAssigned.delete(state.assigned);
   }
 
-  /** Offers what there is, as far as the dispatcher wants it. */
+  /** Offers messages until the partition is exhausted or the dispatcher is full. */
   #read(partition: MemoryPartition): void {
-    const reading = this.#readings.get(partition);
-    if (reading === undefined || this.#state === 'closed') return;
-    reading.next = Math.max(reading.next, partition.startOffset);
+    const state = this.#states.get(partition);
+    if (state === undefined || this.#state === 'closed') return;
+    state.next = Math.max(state.next, partition.startOffset);
     const { channel, index } = partition;
     const end = this.#history === undefined ? Infinity : (this.#history.endOf(channel, index) ?? 0);
-    if (reading.next >= end) return reading.assigned.advance(end); // What was left of it has been deleted meanwhile.
-    while (!reading.assigned.full && reading.next < end) {
-      const delivery = partition.at(reading.next);
+    if (state.next >= end) return state.assigned.advance(end); // The rest of the range was dropped.
+    while (!state.assigned.full && state.next < end) {
+      const delivery = partition.at(state.next);
       if (delivery === undefined) return;
-      reading.next += 1;
-      reading.assigned.offer(delivery);
+      state.next += 1;
+      state.assigned.offer(delivery);
     }
   }
 
