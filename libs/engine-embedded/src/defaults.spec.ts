@@ -21,7 +21,7 @@ function join(): Bus {
   return bus;
 }
 
-describe('where nobody says anything', () => {
+describe('with default settings', () => {
   it('two workers share the jobs of a queue', async () => {
     const jobs = queue('jobs', json<number>());
     const done = [0, 0];
@@ -35,24 +35,26 @@ describe('where nobody says anything', () => {
     expect(done).toEqual([20, 20]);
   });
 
-  it('a call without responders is refused within moments', async () => {
+  it('a call without responders fails quickly', async () => {
     const bus = join();
     await bus.start();
-    const asked = bus.request(call('sum', { request: json<number>(), reply: json<number>() }), 1, { timeoutMs: 8_000 });
-    await expect(asked).rejects.toMatchObject({ code: 'NO_RESPONDER' });
+    const request = bus.request(call('sum', { request: json<number>(), reply: json<number>() }), 1, {
+      timeoutMs: 8_000,
+    });
+    await expect(request).rejects.toMatchObject({ code: 'NO_RESPONDER' });
   });
 
-  it('a handler whose topic is deleted says so', async () => {
+  it('a handler reports that its topic was deleted', async () => {
     const bus = join();
     bus.subscribe(topic('orders', json<number>()), () => {});
     await bus.start();
-    const lane = bus.lane('subscribe orders')!;
-    expect(lane.health()).toMatchObject({ state: 'running' });
+    const handler = bus.lane('subscribe orders')!;
+    expect(handler.health()).toMatchObject({ state: 'running' });
     await bus.native(KafkaClient).admin().topics.delete(['orders']);
-    const gone = 'topic orders does not exist any more';
-    await until('nothing is left to read', () => lane.health().assigned.length === 0, 15_000);
-    await until('it says why', () => lane.health().reason === gone, 15_000);
-    expect(lane.health().state).toBe('failed');
+    const reason = 'topic orders does not exist any more';
+    await until('nothing is left to read', () => handler.health().assigned.length === 0, 15_000);
+    await until('it reports the reason', () => handler.health().reason === reason, 15_000);
+    expect(handler.health().state).toBe('failed');
     expect(bus.lane('subscribe other')).toBeUndefined();
   });
 });

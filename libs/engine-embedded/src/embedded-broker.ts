@@ -1,17 +1,20 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Broker } from '@trunkline/broker';
 import { type KafkaEngine, kafkaOverLinks } from '@trunkline/engine-kafka';
 import { type Link, silentLogger } from '@trunkline/kernel';
-import { NodeDisk, NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { EmbeddedEngine, type EngineHost, clientOptions } from './embedded-engine.js';
-import { MemoryDisk } from './memory-disk.js';
+import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
+import { EmbeddedEngine, type EngineHost, clientOptions } from './engine.js';
 import { type EmbeddedOptions, embeddedSettings } from './options.js';
-import { bootstrapOf, startBroker } from './start-broker.js';
+import { bootstrapOf, createDisk, startBroker } from './start-broker.js';
 
 /**
- * A whole broker inside this process: the product itself, on disk or in memory, with a listener on the loopback.
+ * A real broker in this process, on disk or in memory. It listens on the loopback interface.
  *
- * {@link embedded} has one of its own; start one by hand when several engines, or other clients, shall share it.
+ * `embedded()` starts its own. Start one directly to share it among several engines or other clients.
+ *
+ * @example
+ * const broker = await EmbeddedBroker.start({ memory: true });
+ * const engines = [broker.engine(), broker.engine()];
  */
 export class EmbeddedBroker implements EngineHost {
   private constructor(
@@ -23,13 +26,13 @@ export class EmbeddedBroker implements EngineHost {
   ) {}
 
   /**
-   * Opens the logs, recovers what a crash left, and listens. Rejects with `MISUSE` for settings that cannot be, with
-   * `ENGINE_UNAVAILABLE` when the directory is in use or cannot be written, or the port is taken.
+   * Opens and recovers the logs, and starts listening. Rejects with `MISUSE` for an invalid setting, or with
+   * `ENGINE_UNAVAILABLE` if the directory is in use or not writable or the port is in use.
    */
   static async start(options: EmbeddedOptions = {}): Promise<EmbeddedBroker> {
     const { values, memoryBytesMax } = embeddedSettings(options);
     const broker = await startBroker(values, {
-      disk: memoryBytesMax === undefined ? new NodeDisk() : new MemoryDisk(memoryBytesMax),
+      disk: createDisk(memoryBytesMax),
       network: new NodeNetwork(),
       clock: nodeClock,
       runId: nodeRandom.uuid(),
@@ -40,25 +43,25 @@ export class EmbeddedBroker implements EngineHost {
       return new EmbeddedBroker(broker, options, bootstrap, memoryBytesMax === undefined);
     }
     await broker.close();
-    throw new TrunklineError('MISUSE', 'embedded: listeners holds no TCP address; the bus needs one, on any free port');
+    throw new TrunklineError('MISUSE', 'embedded: listeners must include a TCP address; port 0 picks a free port');
   }
 
-  /** One more engine on this broker. Closing it leaves the broker running. */
+  /** Creates an engine on this broker. Closing it leaves the broker running. */
   engine(): EmbeddedEngine {
     return new EmbeddedEngine(this.options, async () => ({ host: this, end: async () => {} }));
   }
 
-  /** What an engine works with. */
+  /** Creates the Kafka engine that an embedded engine delegates to. */
   kafka(): KafkaEngine {
     return kafkaOverLinks(() => this.link(), clientOptions(this.options, [this.bootstrap]));
   }
 
-  /** A connection inside of the process: a client's end of it. The same bytes as over a socket. */
+  /** Opens an in-process connection, and returns the client's end. It carries the same bytes as a socket. */
   link(): Link {
     return this.broker.link();
   }
 
-  /** Ends connections, writes what is open and marks the directory as closed in order. */
+  /** Closes all connections, flushes the logs, and marks the directory as cleanly shut down. */
   async close(): Promise<void> {
     await this.broker.close();
   }

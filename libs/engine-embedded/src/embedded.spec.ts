@@ -12,7 +12,7 @@ import { embedded } from './embedded.js';
 
 const message = (channel: string, value: string) => ({ channel, value: utf8(value), headers: new Map() });
 
-/** Reads one message of a channel, from its beginning. */
+/** Reads the first message of a channel. */
 async function first(engine: Engine, channel: string, group: string): Promise<string> {
   let take = (_delivery: Delivery): void => {};
   const taken = new Promise<Delivery>((resolve) => (take = resolve));
@@ -42,8 +42,8 @@ const newDir = async (): Promise<string> => {
   return dir;
 };
 
-describe('an engine with a broker in the process', () => {
-  it('works in memory, and claims no more than that', async () => {
+describe('the embedded engine', () => {
+  it('works in memory, and does not claim to be durable then', async () => {
     const engine = open(embedded({ memory: true }));
     expect(engine.features).toMatchObject({ durable: false, orderedByKey: true });
     await engine.start();
@@ -52,7 +52,7 @@ describe('an engine with a broker in the process', () => {
     expect(await first(engine, 'jobs', 'g')).toBe('one');
   });
 
-  it('keeps its messages on disk from one process to the next', async () => {
+  it('keeps its messages on disk across a restart', async () => {
     const dataDir = await newDir();
     const before = embedded({ dataDir });
     expect(before.features.durable).toBe(true);
@@ -65,7 +65,7 @@ describe('an engine with a broker in the process', () => {
     expect(await first(after, 'jobs', 'g')).toBe('kept');
   });
 
-  it('lets any Kafka client look in', async () => {
+  it('is reachable by any Kafka client', async () => {
     const engine = open(embedded({ memory: true }));
     await engine.start();
     await engine.ensure([{ channel: 'jobs' }]);
@@ -75,7 +75,7 @@ describe('an engine with a broker in the process', () => {
     expect(await first(other, 'jobs', 'g')).toBe('seen');
   });
 
-  it('lends the client that it stands on', async () => {
+  it('exposes its Kafka client', async () => {
     const bus = new Bus({ service: 'shop', engine: embedded({ memory: true }), clock: nodeClock, random: nodeRandom });
     open(bus);
     expect(() => bus.native(KafkaClient)).toThrow('[CLOSED] native: the bus of shop has not started');
@@ -85,7 +85,7 @@ describe('an engine with a broker in the process', () => {
     expect(await topics.list()).toContainEqual(expect.objectContaining({ name: 'orders.placed' }));
   });
 
-  it('leaves nothing behind: the port is free, the directory too', async () => {
+  it('releases its port and directory when it closes', async () => {
     const dataDir = await newDir();
     const engine = embedded({ dataDir });
     await engine.start();
@@ -103,7 +103,7 @@ describe('an engine with a broker in the process', () => {
     expect((await readdir(dataDir)).length).toBeGreaterThan(0);
   });
 
-  it('is shared by engines that are opened on one broker', async () => {
+  it('shares one broker among several engines', async () => {
     const broker = open(await EmbeddedBroker.start({ memory: true, set: { 'num.partitions': '3' } }));
     const engines = [open(broker.engine()), open(broker.engine())] as const;
     for (const engine of engines) await engine.start();
@@ -116,31 +116,31 @@ describe('an engine with a broker in the process', () => {
   });
 });
 
-describe('misuse is said in a sentence', () => {
-  it('of both kinds of storage', () => {
+describe('the embedded engine rejects', () => {
+  it('both kinds of storage together', () => {
     expect(() => embedded({ memory: true, dataDir: '/x' })).toThrow(
-      /dataDir is \/x and memory is set; give one of them/,
+      /set either dataDir or memory, not both \(dataDir is \/x\)/,
     );
   });
 
-  it('of too little memory', () => {
-    expect(() => embedded({ memory: { bytesMax: 5 } })).toThrow(
-      /memory.bytesMax is 5; give a whole number from 1048576/,
+  it('too little memory', () => {
+    expect(() => embedded({ memory: { maxBytes: 5 } })).toThrow(
+      /memory.maxBytes must be an integer of at least 1048576, got 5/,
     );
   });
 
-  it('of options of the client', () => {
-    expect(() => embedded({ client: { commitMs: 0 } })).toThrow(/commitMs is 0/);
+  it('invalid client options', () => {
+    expect(() => embedded({ client: { commitMs: 0 } })).toThrow(/commitMs must be an integer .*, got 0/);
   });
 
-  it('of a setting that the broker does not have, or cannot have', async () => {
+  it('unknown and invalid broker settings', async () => {
     await expect(embedded({ memory: true, set: { 'num.partition': '1' } }).start()).rejects.toThrow(
       /\[MISUSE\].*num\.partition; did you mean num\.partitions\?/,
     );
     await expect(embedded({ memory: true, listeners: 'nonsense' }).start()).rejects.toThrow(/\[MISUSE\].*listeners/);
   });
 
-  it('of a directory that is in use, and of a port', async () => {
+  it('a directory or port that is in use', async () => {
     const dataDir = await newDir();
     const holder = open(embedded({ dataDir }));
     await holder.start();

@@ -1,15 +1,18 @@
 import { EmbeddedClusterEngine } from './cluster/embedded-cluster-engine.js';
 import { checkCluster } from './cluster/cluster-settings.js';
 import { EmbeddedBroker } from './embedded-broker.js';
-import { EmbeddedEngine } from './embedded-engine.js';
+import { EmbeddedEngine } from './engine.js';
 import { type EmbeddedClusterOptions, type EmbeddedOptions, embeddedSettings } from './options.js';
 
 /**
- * An engine with a broker of its own in this process, or with a cluster of `nodes` brokers, whose nodes can be killed and
- * cut off from each other: they start with the engine and end with it.
+ * Creates an engine with its own in-process broker, or with a cluster of `nodes` brokers that tests can crash and
+ * partition. The brokers start and stop with the engine.
  *
- * Throws `MISUSE` for options that cannot be meant. `start` rejects with `ENGINE_UNAVAILABLE` when the directory is in
- * use by another process, or cannot be written, or the port is taken.
+ * `start` rejects with `ENGINE_UNAVAILABLE` if the directory is in use or not writable, or the port is in use.
+ *
+ * @throws {TrunklineError} `MISUSE` if an option is invalid.
+ * @example
+ * TrunklineModule.forRoot({ service: 'shop', engine: embedded({ dataDir: './.trunkline' }) });
  */
 export function embedded(options: EmbeddedClusterOptions): EmbeddedClusterEngine;
 export function embedded(options?: EmbeddedOptions): EmbeddedEngine;

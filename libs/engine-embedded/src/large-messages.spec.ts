@@ -4,7 +4,7 @@ import { embedded } from './embedded.js';
 
 it("delivers a message above the producer's default request size when the engine's limit allows it", async () => {
   const size = 12 * 1024 * 1024;
-  const engine = embedded({ memory: true, client: { messageBytesMax: size } });
+  const engine = embedded({ memory: true, client: { maxMessageBytes: size } });
   await engine.start();
   try {
     await engine.ensure([{ channel: 'scans', partitions: 1 }]);

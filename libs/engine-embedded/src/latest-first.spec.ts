@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { latestFirst } from './latest-first.js';
 
-it('runs the latest first and its promises behind it, and what that defers after all who waited', async () => {
+it('runs the latest callback and its promises first, and newly deferred callbacks last', async () => {
   const defer = latestFirst();
   const ran: string[] = [];
   await new Promise<void>((done) => {

@@ -1,9 +1,10 @@
 /**
- * When links inside the process hand their bytes over: in the next round of the event loop, and as sockets are flushed, the
- * link that was written to last first. So a delivery arrives before the acknowledgement of the append that woke it.
+ * Schedules the transfers of in-process links. They run in the next event-loop iteration, most recently written link
+ * first, which is the order in which sockets are flushed. A delivery therefore arrives before the acknowledgement of
+ * its append.
  *
- * Each has a callback of its own, so that its promises are through before the next. What is deferred during a round waits
- * for the next one: nobody starves.
+ * Each transfer has its own immediate, so its promises settle before the next one runs. A transfer that is deferred
+ * during a round waits for the next round, so none starves.
  */
 export function latestFirst(): (run: () => void) => void {
   let round: (() => void)[] = [];

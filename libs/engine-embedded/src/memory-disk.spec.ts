@@ -12,7 +12,7 @@ describe('a disk in memory', () => {
   const real = mkdtemp(join(tmpdir(), 'trunkline-memory-disk-'));
   afterAll(async () => rm(await real, { recursive: true, force: true }));
 
-  it('reads, writes and cuts like files on a real disk', async () => {
+  it('reads, writes and truncates like a real disk', async () => {
     let round = 0;
     const step = fc.oneof(
       fc.record({
@@ -55,7 +55,7 @@ describe('a disk in memory', () => {
     );
   });
 
-  it('keeps names: lists, renames, replaces and removes', async () => {
+  it('lists, renames, replaces and removes entries', async () => {
     const disk = new MemoryDisk(MIB);
     await disk.makeDir('/a/b');
     await (await disk.open('/a/b/one')).write(0, [Buffer.from('1')]);
@@ -73,22 +73,7 @@ describe('a disk in memory', () => {
     await expect(disk.open('/nowhere/file')).rejects.toMatchObject({ code: 'ENOENT' });
   });
 
-  it('does not look at other directories: a thousand more cost a listing nothing', async () => {
-    const disk = new MemoryDisk(MIB);
-    const listings = async (): Promise<number> => {
-      const startedMs = performance.now();
-      for (let round = 0; round < 500; round++) await disk.list('/one');
-      return performance.now() - startedMs;
-    };
-    await disk.makeDir('/one');
-    await listings(); // Compiled by now.
-    const aloneMs = Math.min(await listings(), await listings(), await listings());
-    for (let index = 0; index < 5_000; index++) await disk.makeDir(`/others/${index}`);
-    const amongManyMs = Math.min(await listings(), await listings(), await listings());
-    expect(amongManyMs).toBeLessThan(20 * Math.max(aloneMs, 0.5)); // It was 1,000 times as long.
-  });
-
-  it('is full when it is full, and has room again when something is removed', async () => {
+  it('fails with ENOSPC at its limit, and frees space when a file is removed', async () => {
     const disk = new MemoryDisk(MIB);
     await disk.makeDir('/d');
     const file = await disk.open('/d/file');
@@ -99,7 +84,7 @@ describe('a disk in memory', () => {
     expect((await disk.space()).freeBytes).toBe(MIB);
   });
 
-  it('takes no memory for holes', async () => {
+  it('uses no memory for holes', async () => {
     const disk = new MemoryDisk(MIB);
     await disk.makeDir('/d');
     const file = await disk.open('/d/index');

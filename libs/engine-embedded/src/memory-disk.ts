@@ -2,7 +2,7 @@ import type { Disk, DiskFile } from '@trunkline/kernel';
 
 const PAGE_BYTES = 65_536;
 
-/** A failure as a file system says it. */
+/** An error with a file system error code. */
 class MemoryDiskError extends Error {
   constructor(
     readonly code: 'ENOENT' | 'ENOTDIR' | 'EISDIR' | 'ENOSPC' | 'ELOCKED',
@@ -13,21 +13,21 @@ class MemoryDiskError extends Error {
   }
 }
 
-/** What stands in a directory, by name. */
+/** The entries of a directory, by name. */
 type Directory = Map<string, MemoryFile | Directory>;
 
 /**
- * Files in the memory of this process, gone with it. Pages are taken as they are written: holes cost nothing. What is
- * done in one directory costs nothing for what stands in others: a broker has one for each partition.
+ * An in-memory file system. Pages are allocated on write, so holes use no memory. The cost of a directory operation
+ * does not depend on other directories, because a broker has one per partition.
  */
 export class MemoryDisk implements Disk {
   readonly #root: Directory = new Map();
   readonly #locks = new Set<string>();
   readonly #volume: Volume;
 
-  /** `bytesMax`: once files hold so much, writes fail with `ENOSPC`. */
-  constructor(bytesMax: number) {
-    this.#volume = new Volume(bytesMax);
+  /** Writes fail with `ENOSPC` once the files hold `maxBytes`. */
+  constructor(maxBytes: number) {
+    this.#volume = new Volume(maxBytes);
   }
 
   async open(path: string): Promise<DiskFile> {
@@ -76,7 +76,7 @@ export class MemoryDisk implements Disk {
   async syncDir(): Promise<void> {}
 
   async space(): Promise<{ readonly freeBytes: number; readonly totalBytes: number }> {
-    return { freeBytes: this.#volume.freeBytes, totalBytes: this.#volume.bytesMax };
+    return { freeBytes: this.#volume.freeBytes, totalBytes: this.#volume.maxBytes };
   }
 
   async lock(path: string): Promise<{ release(): Promise<void> }> {
@@ -88,7 +88,7 @@ export class MemoryDisk implements Disk {
   #directory(path: string): Directory {
     const found = this.#find(path);
     if (found instanceof Map) return found;
-    throw new MemoryDiskError('ENOENT', `${path} is no directory`);
+    throw new MemoryDiskError('ENOENT', `${path} is not a directory`);
   }
 
   #find(path: string): MemoryFile | Directory | undefined {
@@ -103,25 +103,25 @@ function* filesIn(entry: MemoryFile | Directory): Iterable<MemoryFile> {
   else for (const inside of entry.values()) yield* filesIn(inside);
 }
 
-/** The pages of all files of one disk, counted. */
+/** Counts the pages of all files of a disk. */
 class Volume {
   #pages = 0;
 
-  constructor(readonly bytesMax: number) {}
+  constructor(readonly maxBytes: number) {}
 
   get freeBytes(): number {
-    return Math.max(0, this.bytesMax - this.#pages * PAGE_BYTES);
+    return Math.max(0, this.maxBytes - this.#pages * PAGE_BYTES);
   }
 
-  take(): Uint8Array {
+  allocate(): Uint8Array {
     if (this.freeBytes < PAGE_BYTES) {
-      throw new MemoryDiskError('ENOSPC', `the memory disk holds ${this.bytesMax} bytes at most (memory.bytesMax)`);
+      throw new MemoryDiskError('ENOSPC', `the memory disk is full at ${this.maxBytes} bytes; raise memory.maxBytes`);
     }
     this.#pages += 1;
     return new Uint8Array(PAGE_BYTES);
   }
 
-  giveBack(pages: number): void {
+  free(pages: number): void {
     this.#pages -= pages;
   }
 }
@@ -139,7 +139,7 @@ class MemoryFile implements DiskFile {
   async read(at: number, length: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(Math.max(0, Math.min(length, this.#size - at)));
     for (let done = 0; done < bytes.byteLength;) {
-      const [page, from] = placeOf(at + done);
+      const [page, from] = pageOf(at + done);
       const count = Math.min(PAGE_BYTES - from, bytes.byteLength - done);
       const held = this.#pages.get(page);
       if (held !== undefined) bytes.set(held.subarray(from, from + count), done);
@@ -156,7 +156,7 @@ class MemoryFile implements DiskFile {
     let to = at;
     for (const chunk of chunks) {
       for (let done = 0; done < chunk.byteLength;) {
-        const [page, from] = placeOf(to);
+        const [page, from] = pageOf(to);
         const count = Math.min(PAGE_BYTES - from, chunk.byteLength - done);
         this.#pageAt(page).set(chunk.subarray(done, done + count), from);
         done += count;
@@ -168,11 +168,11 @@ class MemoryFile implements DiskFile {
 
   async truncate(size: number): Promise<void> {
     if (size < this.#size) {
-      const [last, from] = placeOf(size);
-      const firstGone = from === 0 ? last : last + 1;
-      let gone = 0;
-      for (const page of this.#pages.keys()) if (page >= firstGone && this.#pages.delete(page)) gone += 1;
-      this.volume.giveBack(gone);
+      const [last, from] = pageOf(size);
+      const firstFreed = from === 0 ? last : last + 1;
+      let freed = 0;
+      for (const page of this.#pages.keys()) if (page >= firstFreed && this.#pages.delete(page)) freed += 1;
+      this.volume.free(freed);
       if (from > 0) this.#pages.get(last)?.fill(0, from);
     }
     this.#size = size;
@@ -182,21 +182,21 @@ class MemoryFile implements DiskFile {
 
   async close(): Promise<void> {}
 
-  /** Its name is gone, so nobody finds it again; whoever has it open must not use it any more. */
+  /** Frees the pages of a removed file. Open handles must not be used afterwards. */
   drop(): void {
-    this.volume.giveBack(this.#pages.size);
+    this.volume.free(this.#pages.size);
     this.#pages.clear();
     this.#size = 0;
   }
 
   #pageAt(page: number): Uint8Array {
     let held = this.#pages.get(page);
-    if (held === undefined) this.#pages.set(page, (held = this.volume.take()));
+    if (held === undefined) this.#pages.set(page, (held = this.volume.allocate()));
     return held;
   }
 }
 
-function placeOf(at: number): [page: number, from: number] {
+function pageOf(at: number): [page: number, from: number] {
   return [Math.floor(at / PAGE_BYTES), at % PAGE_BYTES];
 }
 

@@ -3,7 +3,7 @@ import { Bus, text, topic } from '@trunkline/bus';
 import { silentLogger, utf8 } from '@trunkline/kernel';
 import { CodecMissing, compression, nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import type { EmbeddedEngine } from './embedded-engine.js';
+import type { EmbeddedEngine } from './engine.js';
 import { embedded } from './embedded.js';
 
 // gzip stands in for zstd, so that these tests can write compressed records on every Node.

@@ -1,57 +1,62 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { KafkaOptions } from '@trunkline/engine-kafka';
 import type { Logger } from '@trunkline/kernel';
+import type { DeprecatedMemoryLimits } from './deprecated.js';
 
-/** What `embedded()` takes. */
+/** The options of `embedded()`. */
 export interface EmbeddedOptions {
   /** Where the logs are kept. Default `./.trunkline`. One process at a time may use a directory. */
   readonly dataDir?: string;
-  /** Keeps the logs in memory instead; they are gone when the engine closes. `bytesMax`, of each node: default 1 GiB. */
-  readonly memory?: boolean | { readonly bytesMax?: number };
-  /** Kafka's `listeners`: other clients look in here. Default `PLAINTEXT://127.0.0.1:0`, any free port. */
+  /** Keeps the logs in memory until the engine closes. `maxBytes` limits each node; default 1 GiB. */
+  readonly memory?: boolean | ({ readonly maxBytes?: number } & DeprecatedMemoryLimits);
+  /** Kafka's `listeners` setting, for other clients. Default `PLAINTEXT://127.0.0.1:0`, which picks a free port. */
   readonly listeners?: string;
-  /** Further settings of the broker, by Kafka's names: `{ 'num.partitions': '8' }`. */
+  /** Further broker settings under Kafka's names, such as `{ 'num.partitions': '8' }`. */
   readonly set?: Readonly<Record<string, string>>;
   /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
-  /** How the bus reads and writes; what is not said is as for `kafka()`. */
+  /** Options of the bus's Kafka client, with the same defaults as for `kafka()`. */
   readonly client?: Omit<KafkaOptions, 'brokers' | 'tls' | 'sasl' | 'logger'>;
 }
 
-/** What `embedded()` takes for more than one broker. */
+/** The options of `embedded()` for a cluster. */
 export interface EmbeddedClusterOptions extends EmbeddedOptions {
   /**
-   * Brokers, from 1 to 9; three is what a cluster in production has at least. The first three vote on the metadata. Each
-   * keeps its logs in a directory of its own, `node-1` and so on. A port in `listeners` is the first node's: the second
-   * takes the next one.
+   * The number of brokers, from 1 to 9. The first three are metadata voters. Each has its own subdirectory, `node-1`
+   * and so on. A port in `listeners` belongs to the first node, and each further node takes the next port.
    */
   readonly nodes: number;
 }
 
 const DATA_DIR = './.trunkline';
-const MEMORY_BYTES_MAX = 1_073_741_824;
+const DEFAULT_MEMORY_BYTES = 1_073_741_824;
 export const LISTENERS = 'PLAINTEXT://127.0.0.1:0';
 
-/** The options with their defaults. */
+/** The options with defaults applied. */
 export interface EmbeddedSettings {
   readonly dataDir: string;
-  /** Undefined: on disk. */
+  /** Undefined if the logs are on disk. */
   readonly memoryBytesMax: number | undefined;
   readonly values: ReadonlyMap<string, string>;
 }
 
 /**
- * Lays the options over the defaults. A broker for one process needs no 50 partitions to keep its groups in: each is a
- * directory with files of its own.
+ * Applies the defaults. The offsets topic gets 4 partitions instead of 50, because each is a directory with its own
+ * files.
  */
 export function embeddedSettings(options: EmbeddedOptions): EmbeddedSettings {
   const { dataDir, memory = false, listeners = LISTENERS, set = {} } = options;
   if (memory !== false && dataDir !== undefined) {
-    throw new TrunklineError('MISUSE', `embedded: dataDir is ${dataDir} and memory is set; give one of them`);
+    throw new TrunklineError('MISUSE', `embedded: set either dataDir or memory, not both (dataDir is ${dataDir})`);
   }
-  const bytesMax = typeof memory === 'object' ? (memory.bytesMax ?? MEMORY_BYTES_MAX) : MEMORY_BYTES_MAX;
+  const limits = typeof memory === 'object' ? memory : {};
+  const name = limits.maxBytes === undefined ? 'bytesMax' : 'maxBytes';
+  const bytesMax = limits[name] ?? DEFAULT_MEMORY_BYTES;
   if (!Number.isSafeInteger(bytesMax) || bytesMax < 1_048_576) {
-    throw new TrunklineError('MISUSE', `embedded: memory.bytesMax is ${bytesMax}; give a whole number from 1048576 up`);
+    throw new TrunklineError(
+      'MISUSE',
+      `embedded: memory.${name} must be an integer of at least 1048576, got ${bytesMax}`,
+    );
   }
   const inMemory = memory !== false;
   const dir = inMemory ? '/memory' : (dataDir ?? DATA_DIR);

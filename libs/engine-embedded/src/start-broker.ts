@@ -1,23 +1,45 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import { Broker, type BrokerOptions, ConfigFault, StartFault, brokerConfig } from '@trunkline/broker';
-import { asError } from '@trunkline/kernel';
-import { compression, crc32c, nodeRandom } from '@trunkline/platform';
+import { asError, type Disk } from '@trunkline/kernel';
+import { compression, crc32c, nodeRandom, NodeDisk, processLimits } from '@trunkline/platform';
 import { latestFirst } from './latest-first.js';
+import { MemoryDisk } from './memory-disk.js';
 
-/** The world of one broker; the rest is the same for all in this process. */
-export type BrokerWorld = Omit<BrokerOptions, 'config' | 'random' | 'crc32c' | 'compression' | 'defer' | 'handlers'>;
+/** The ports of one broker. The remaining ones are the same for all brokers in this process. */
+export type BrokerEnvironment = Omit<
+  BrokerOptions,
+  'config' | 'random' | 'crc32c' | 'compression' | 'defer' | 'handlers'
+>;
 
-/** Starts the product. Rejects with `MISUSE` for settings that cannot be, with `ENGINE_UNAVAILABLE` for a start that fails. */
-export async function startBroker(values: ReadonlyMap<string, string>, world: BrokerWorld): Promise<Broker> {
+/** Starts a broker. Rejects with `MISUSE` for an invalid setting, or with `ENGINE_UNAVAILABLE` if the start fails. */
+export async function startBroker(
+  values: ReadonlyMap<string, string>,
+  environment: BrokerEnvironment,
+): Promise<Broker> {
   try {
     const config = brokerConfig([{ origin: 'embedded', values }]);
-    return await Broker.start({ ...world, config, random: nodeRandom, crc32c, compression, defer: latestFirst() });
+    const resources = { heapBytes: processLimits().heapBytes };
+    return await Broker.start({
+      ...environment,
+      config,
+      resources,
+      random: nodeRandom,
+      crc32c,
+      compression,
+      defer: latestFirst(),
+    });
   } catch (reason) {
     throw asStartError(reason);
   }
 }
 
-/** A start's failure as the bus tells it. */
+/** Creates a broker's disk. On real files it leaves three quarters of the file descriptors to the application. */
+export function createDisk(memoryBytesMax: number | undefined): Disk {
+  if (memoryBytesMax !== undefined) return new MemoryDisk(memoryBytesMax);
+  return new NodeDisk({ descriptorsMax: Math.max(16, Math.floor(processLimits().descriptors / 4)) });
+}
+
+/** Translates a broker's start-up error to a bus error. */
 export function asStartError(reason: unknown): Error {
   if (reason instanceof ConfigFault) return new TrunklineError('MISUSE', reason.message, { cause: reason });
   if (reason instanceof StartFault) {
@@ -29,7 +51,7 @@ export function asStartError(reason: unknown): Error {
 
 const ANY_HOST = new Set(['', '0.0.0.0', '::']);
 
-/** `host:port` of a broker's first TCP listener; undefined: it has none. */
+/** The `host:port` of a broker's first TCP listener, if it has one. */
 export function bootstrapOf(broker: Broker): string | undefined {
   for (const { address } of broker.addresses) {
     if ('path' in address) continue;

@@ -7,29 +7,29 @@ type Accept = (link: Link) => void;
 interface Listening {
   readonly node: string;
   readonly accept: Accept;
-  /** By which everybody else comes in. */
+  /** The socket for external clients. */
   readonly socket: Listener | undefined;
 }
 
-/** The end of a link that belongs to no node. */
-const OUTSIDE = '';
+/** The name for a link's end that belongs to no node. */
+const EXTERNAL = '';
 
 /**
- * The network of a cluster in the process. Nodes reach each other over links of bytes, at addresses that stand for no
- * socket; everybody else comes in by a socket, or, from within the process, by a link as well.
+ * The network of an in-process cluster. Nodes connect to each other over in-process links, at addresses without a
+ * socket. Clients connect through a socket, or through a link if they are in this process.
  *
- * Nodes can be cut off from each other (silence both ways: what was sent arrives when the way is open again), and killed
- * (their links end, nobody listens at their addresses).
+ * A partition between two nodes holds back their traffic in both directions until it is healed. Killing a node closes
+ * its links and listeners.
  */
 export class ClusterNetwork {
   readonly #sockets = new NodeNetwork();
-  /** Who listens now, by address. */
+  /** The current listeners, by address. */
   readonly #listening = new Map<string, Listening>();
-  /** By node and the address that it asked for: the one it got, for all its lives. */
+  /** The bound address for each node and requested address. It is reused after a restart. */
   readonly #bound = new Map<string, Address>();
-  /** Addresses of sockets of this cluster's nodes, alive or not. */
-  readonly #ours = new Set<string>();
-  readonly #cuts = new Set<string>();
+  /** The socket addresses of all nodes, running or not. */
+  readonly #ownAddresses = new Set<string>();
+  readonly #partitions = new Set<string>();
   readonly #links = new Set<ClusterLink>();
 
   /** The network as a node sees it. */
@@ -44,12 +44,12 @@ export class ClusterNetwork {
   readonly clients: Network = {
     listen: (address) => this.#sockets.listen(address, (link) => link.destroy()),
     connect: (address, timeoutMs) =>
-      this.#ours.has(keyOf(address))
-        ? this.#connect(OUTSIDE, address, timeoutMs)
+      this.#ownAddresses.has(keyOf(address))
+        ? this.#connect(EXTERNAL, address, timeoutMs)
         : this.#sockets.connect(address, timeoutMs),
   };
 
-  /** The node is dead: its links end, and nobody listens at its addresses. Resolves when its ports are free. */
+  /** Closes a node's links and listeners. Resolves when its ports are free. */
   async kill(node: string): Promise<void> {
     const ended = [...this.#listening.entries()].filter(([, listening]) => listening.node === node);
     for (const [key] of ended) this.#listening.delete(key);
@@ -61,23 +61,23 @@ export class ClusterNetwork {
     await Promise.all(ended.map(async ([, { socket }]) => await socket?.close()));
   }
 
-  /** Nothing gets from one node to the other, either way, until {@link heal}. */
+  /** Blocks the traffic between two nodes in both directions, until {@link heal}. */
   partition(one: string, other: string): void {
-    this.#cuts.add(wayOf(one, other));
-    this.#silence();
+    this.#partitions.add(pairOf(one, other));
+    this.#applyPartitions();
   }
 
   heal(): void {
-    this.#cuts.clear();
-    this.#silence();
+    this.#partitions.clear();
+    this.#applyPartitions();
   }
 
-  #silence(): void {
-    for (const link of this.#links) link.silence(this.#cuts.has(wayOf(link.from, link.to)));
+  #applyPartitions(): void {
+    for (const link of this.#links) link.silence(this.#partitions.has(pairOf(link.from, link.to)));
   }
 
   async #listen(node: string, address: Address, accept: Accept): Promise<Listener> {
-    const socket = isInside(address) ? undefined : await this.#open(node, address);
+    const socket = isInternal(address) ? undefined : await this.#open(node, address);
     const bound = socket?.address ?? address;
     const key = keyOf(bound);
     const listening = { node, accept, socket };
@@ -89,21 +89,21 @@ export class ClusterNetwork {
     return { address: bound, close };
   }
 
-  /** A node that comes back has the port that it had. */
+  /** A restarted node gets its previous port. */
   async #open(node: string, address: Address): Promise<Listener> {
     const name = `${node} ${keyOf(address)}`;
     const socket = await this.#sockets.listen(this.#bound.get(name) ?? address, (link) => {
       this.#accept(link, socket.address);
     });
     this.#bound.set(name, socket.address);
-    this.#ours.add(keyOf(socket.address));
+    this.#ownAddresses.add(keyOf(socket.address));
     return socket;
   }
 
-  /** Somebody comes in by a socket. */
+  /** Accepts a socket connection. */
   #accept(link: Link, at: Address): void {
     const listening = this.#listening.get(keyOf(at));
-    if (listening !== undefined) return listening.accept(this.#end(link, listening.node, OUTSIDE));
+    if (listening !== undefined) return listening.accept(this.#track(link, listening.node, EXTERNAL));
     link.open({ data() {}, drained() {}, closed() {} });
     link.destroy();
   }
@@ -112,35 +112,35 @@ export class ClusterNetwork {
     const key = keyOf(address);
     const listening = this.#listening.get(key);
     if (listening === undefined) throw systemError('ECONNREFUSED', key);
-    if (this.#cuts.has(wayOf(from, listening.node))) {
+    if (this.#partitions.has(pairOf(from, listening.node))) {
       await new Promise<void>((resolve) => void nodeClock.after(timeoutMs, resolve));
       throw systemError('ETIMEDOUT', key);
     }
     const [ours, theirs] = inProcessLinks(IN_PROCESS_HOST, key, setImmediate);
-    const opened = from === OUTSIDE ? ours : this.#end(ours, from, listening.node);
-    listening.accept(this.#end(theirs, listening.node, from));
+    const opened = from === EXTERNAL ? ours : this.#track(ours, from, listening.node);
+    listening.accept(this.#track(theirs, listening.node, from));
     return opened;
   }
 
-  #end(link: Link, from: string, to: string): ClusterLink {
-    const end = new ClusterLink(link, from, to, (gone) => this.#links.delete(gone));
+  #track(link: Link, from: string, to: string): ClusterLink {
+    const end = new ClusterLink(link, from, to, (closed) => this.#links.delete(closed));
     this.#links.add(end);
     return end;
   }
 }
 
-/** Where a node listens for the others: a host that no resolver knows, and no socket. */
-export function insideAddress(node: string): { readonly host: string; readonly port: number } {
-  return { host: `${node}${INSIDE}`, port: 1 };
+/** A node's address for inter-broker traffic. Its host does not resolve, and it has no socket. */
+export function internalAddress(node: string): { readonly host: string; readonly port: number } {
+  return { host: `${node}${INTERNAL_SUFFIX}`, port: 1 };
 }
 
-const INSIDE = '.in-process';
+const INTERNAL_SUFFIX = '.in-process';
 
-function isInside(address: Address): boolean {
-  return 'host' in address && address.host.endsWith(INSIDE);
+function isInternal(address: Address): boolean {
+  return 'host' in address && address.host.endsWith(INTERNAL_SUFFIX);
 }
 
-function wayOf(one: string, other: string): string {
+function pairOf(one: string, other: string): string {
   return one < other ? `${one}|${other}` : `${other}|${one}`;
 }
 

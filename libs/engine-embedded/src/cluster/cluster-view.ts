@@ -1,31 +1,31 @@
 import type { Broker } from '@trunkline/broker';
 import { ApiError } from '@trunkline/kernel';
 
-/** What the brokers of a cluster say of it, by the newest metadata that any of them has. */
+/** The state of a cluster, according to the newest metadata that any of its brokers has. */
 export class ClusterView {
   constructor(private readonly brokers: () => readonly Broker[]) {}
 
-  /** The active controller. Undefined: an election is under way. */
+  /** The active controller, or undefined during an election. */
   get controller(): number | undefined {
     let newest: { readonly leaderId: number; readonly epoch: number } | undefined;
     for (const { parts } of this.brokers()) {
       const { role } = parts.metadata;
       if (newest === undefined || role.epoch > newest.epoch) newest = role;
     }
-    return known(newest?.leaderId);
+    return nodeIdOrUndefined(newest?.leaderId);
   }
 
-  /** Who leads a partition. Undefined: nobody now, or there is no such partition. */
+  /** The leader of a partition, or undefined if it has none or does not exist. */
   leaderOf(topic: string, partition: number): number | undefined {
-    return known(this.#newest?.parts.metadata.image.topics.byName(topic)?.partitions[partition]?.leader);
+    return nodeIdOrUndefined(this.#newest?.parts.metadata.image.topics.byName(topic)?.partitions[partition]?.leader);
   }
 
-  /** The replicas in sync. */
+  /** The in-sync replicas of a partition. */
   inSync(topic: string, partition: number): readonly number[] {
     return this.#newest?.parts.metadata.image.topics.byName(topic)?.partitions[partition]?.isr ?? [];
   }
 
-  /** The coordinator of a consumer group; a first question makes the topic of groups. Undefined: none now. */
+  /** The coordinator of a group, or undefined if there is none. The first lookup creates the offsets topic. */
   async coordinatorOf(group: string): Promise<number | undefined> {
     const broker = this.#newest;
     const listener = broker?.addresses[0]?.name;
@@ -38,16 +38,18 @@ export class ClusterView {
     }
   }
 
-  /** What is missing until every node is in and every replica in sync, for people. Undefined: nothing. */
-  missing(nodes: readonly number[]): string | undefined {
+  /** Describes why not every node is registered and every replica in sync. Undefined if they are. */
+  unhealthyReason(nodes: readonly number[]): string | undefined {
     const image = this.#newest?.parts.metadata.image;
-    if (image === undefined) return 'no node runs';
-    const out = nodes.filter((node) => ![...image.brokers.values()].some(({ id, fenced }) => id === node && !fenced));
-    if (out.length > 0) return `not in the cluster: ${out.join(', ')}`;
+    if (image === undefined) return 'no node is running';
+    const unregistered = nodes.filter(
+      (node) => ![...image.brokers.values()].some(({ id, fenced }) => id === node && !fenced),
+    );
+    if (unregistered.length > 0) return `fenced or not registered: ${unregistered.join(', ')}`;
     for (const { name, partitions } of image.topics) {
       for (const { index, leader, isr, replicas } of partitions) {
         if (leader < 0) return `${name}-${index} has no leader`;
-        if (isr.length < replicas.length) return `of ${name}-${index} only ${isr.join(', ')} are in sync`;
+        if (isr.length < replicas.length) return `the in-sync replicas of ${name}-${index} are only ${isr.join(', ')}`;
       }
     }
     return this.controller === undefined ? 'no controller is active' : undefined;
@@ -63,6 +65,6 @@ export class ClusterView {
   }
 }
 
-function known(id: number | undefined): number | undefined {
+function nodeIdOrUndefined(id: number | undefined): number | undefined {
   return id === undefined || id < 0 ? undefined : id;
 }

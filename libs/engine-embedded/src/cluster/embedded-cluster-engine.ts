@@ -1,9 +1,9 @@
-import { TrunklineError } from '@trunkline/bus';
-import { EmbeddedEngine } from '../embedded-engine.js';
+import { TrunklineError } from '@trunkline/bus/engine';
+import { EmbeddedEngine } from '../engine.js';
 import type { EmbeddedClusterOptions } from '../options.js';
 import { EmbeddedCluster } from './embedded-cluster.js';
 
-/** The bus on a cluster of its own in this process: it starts with the engine and ends with it. */
+/** An engine with its own in-process cluster, which starts and stops with the engine. */
 export class EmbeddedClusterEngine extends EmbeddedEngine {
   readonly #started: { cluster?: EmbeddedCluster };
 
@@ -17,10 +17,11 @@ export class EmbeddedClusterEngine extends EmbeddedEngine {
     this.#started = started;
   }
 
-  /** The nodes, to kill and to cut off. Throws `CLOSED` before the engine was started. */
+  /** The cluster, for crashing and partitioning its nodes. Throws `CLOSED` before the engine has started. */
   get cluster(): EmbeddedCluster {
     const { cluster } = this.#started;
-    if (cluster === undefined) throw new TrunklineError('CLOSED', 'the engine is not started: there is no cluster yet');
+    if (cluster === undefined)
+      throw new TrunklineError('CLOSED', 'the cluster does not exist until the engine has started');
     return cluster;
   }
 }

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import type { Delivery, Engine } from '@trunkline/bus';
+import type { Delivery, Engine } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { embedded } from '../embedded.js';
@@ -11,7 +11,7 @@ import { EmbeddedCluster } from './embedded-cluster.js';
 
 const message = (value: string) => ({ channel: 'jobs', value: utf8(value), headers: new Map() });
 
-/** Reads so many messages of `jobs` from its beginning. */
+/** Reads `count` messages of `jobs` from its start. */
 async function read(engine: Engine, group: string, count: number): Promise<readonly string[]> {
   const values: string[] = [];
   let done = (): void => {};
@@ -52,8 +52,8 @@ const startEngine = async (cluster: EmbeddedCluster): Promise<Engine> => {
   return engine;
 };
 
-describe('a cluster of brokers in the process', () => {
-  it('comes and goes with its engine, with three replicas of what is published', async () => {
+describe('an in-process cluster', () => {
+  it('starts and stops with its engine, and keeps three replicas', async () => {
     const engine = open(embedded({ nodes: 3, memory: true }));
     expect(() => engine.cluster).toThrow(/\[CLOSED\]/);
     await engine.start();
@@ -68,7 +68,7 @@ describe('a cluster of brokers in the process', () => {
     expect(cluster.running).toEqual([]);
   });
 
-  it('loses nothing when the leader is killed, and takes it in again', async () => {
+  it('loses nothing when the leader is killed and rejoins', async () => {
     const cluster = await startThree();
     const engine = await startEngine(cluster);
     await engine.publish([message('before')]);
@@ -78,12 +78,12 @@ describe('a cluster of brokers in the process', () => {
     await engine.publish([message('meanwhile')]);
     expect(cluster.leaderOf('jobs')).not.toBe(leader);
     await cluster.restart(leader);
-    await cluster.whole();
+    await cluster.waitUntilHealthy();
     await engine.publish([message('after')]);
     expect(await read(engine, 'g', 3)).toEqual(['after', 'before', 'meanwhile']);
   });
 
-  it('moves the leaders of a node away before it is stopped', async () => {
+  it('moves leadership away from a node before it stops', async () => {
     const cluster = await startThree();
     const engine = await startEngine(cluster);
     const leader = cluster.leaderOf('jobs') ?? 0;
@@ -92,40 +92,40 @@ describe('a cluster of brokers in the process', () => {
     await engine.publish([message('one')]);
   });
 
-  it('goes on while a follower is cut off, and is whole when it is healed', async () => {
+  it('keeps working while a follower is partitioned, and is healthy after healing', async () => {
     const cluster = await startThree();
     const engine = await startEngine(cluster);
-    const lonely = cluster.nodes.find((node) => node !== cluster.leaderOf('jobs')) ?? 0;
-    for (const node of cluster.nodes) if (node !== lonely) cluster.partition(lonely, node);
+    const isolated = cluster.nodes.find((node) => node !== cluster.leaderOf('jobs')) ?? 0;
+    for (const node of cluster.nodes) if (node !== isolated) cluster.partition(isolated, node);
     await engine.publish([message('one')]);
-    expect(cluster.inSync('jobs')).not.toContain(lonely);
-    await expect(cluster.whole(1)).rejects.toMatchObject({ code: 'TIMED_OUT' });
+    expect(cluster.inSync('jobs')).not.toContain(isolated);
+    await expect(cluster.waitUntilHealthy(1)).rejects.toMatchObject({ code: 'TIMED_OUT' });
     cluster.heal();
-    await cluster.whole();
+    await cluster.waitUntilHealthy();
     await engine.publish([message('two')]);
     expect(await read(engine, 'g', 2)).toEqual(['one', 'two']);
   });
 
-  it('gives a node with a wiped disk its place and its replicas again', async () => {
+  it('restores the replicas of a node with a wiped disk', async () => {
     const cluster = await startThree();
     const engine = await startEngine(cluster);
     await engine.publish([message('one')]);
     const leader = cluster.leaderOf('jobs') ?? 0;
     await cluster.crash(leader);
     await cluster.restart(leader, { wiped: true });
-    await cluster.whole();
+    await cluster.waitUntilHealthy();
     expect(cluster.inSync('jobs')).toHaveLength(3);
     expect(await read(engine, 'g', 1)).toEqual(['one']);
   });
 
-  it('is found by any Kafka client, at the same addresses after a restart', async () => {
+  it('is reachable by any Kafka client, at the same addresses after a restart', async () => {
     const cluster = await startThree();
     const { bootstrap } = cluster;
     await startEngine(cluster);
     for (const node of cluster.nodes) {
       await cluster.crash(node);
       await cluster.restart(node);
-      await cluster.whole();
+      await cluster.waitUntilHealthy();
     }
     expect(cluster.bootstrap).toBe(bootstrap);
     const other = open(kafka({ brokers: bootstrap.split(',') }));
@@ -134,7 +134,7 @@ describe('a cluster of brokers in the process', () => {
     expect(await read(other, 'g', 1)).toEqual(['one']);
   });
 
-  it('has nobody listening where a node is dead', async () => {
+  it('refuses connections to a crashed node', async () => {
     const cluster = await startThree();
     const [first = ''] = cluster.bootstrap.split(',');
     await cluster.crash(1);
@@ -145,7 +145,7 @@ describe('a cluster of brokers in the process', () => {
 });
 
 describe('a cluster on disk', () => {
-  it('keeps its messages from one process to the next, and leaves ports and directories free', async () => {
+  it('keeps its messages across a restart, and releases its ports and directories', async () => {
     const dataDir = await newDir();
     const before = await EmbeddedCluster.start({ nodes: 3, dataDir });
     const engine = await startEngine(before);
@@ -165,23 +165,23 @@ describe('a cluster on disk', () => {
   });
 });
 
-describe('a cluster refuses, in a sentence,', () => {
-  it('options that cannot be', () => {
+describe('a cluster rejects', () => {
+  it('invalid options', () => {
     expect(() => embedded({ nodes: 0 })).toThrow(/\[MISUSE\].*from 1 to 9/);
     expect(() => embedded({ nodes: 3, set: { 'node.id': '7' } })).toThrow(/\[MISUSE\].*node\.id.*of its own|its own/);
   });
 
-  it('a node that there is not, and acts after the end', async () => {
+  it('an unknown node, and operations after close', async () => {
     const cluster = await startThree();
     await expect(cluster.crash(4)).rejects.toMatchObject({ code: 'MISUSE' });
     await cluster.close();
     await expect(cluster.restart(1)).rejects.toMatchObject({ code: 'CLOSED' });
   });
 
-  it('ports that are taken, though no majority is left to wait for', async () => {
+  it('ports that are in use, without waiting for a majority', async () => {
     const servers = [createServer(), createServer()];
     const listen = (server: Server, port: number): Promise<void> =>
-      // Whoever else has the second port takes it just as well.
+      // If another process has the second port, it is in use all the same.
       new Promise((resolve) => server.once('error', () => resolve()).listen(port, '127.0.0.1', resolve));
     await listen(servers[0]!, 0);
     const { port } = servers[0]!.address() as AddressInfo;
@@ -191,7 +191,7 @@ describe('a cluster refuses, in a sentence,', () => {
     for (const server of servers) await new Promise((resolve) => server.close(resolve));
   });
 
-  it('a port that is taken, and leaves nothing running', async () => {
+  it('a port that is in use, and leaves nothing running', async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const taken = (server.address() as AddressInfo).port;

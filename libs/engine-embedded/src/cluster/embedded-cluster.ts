@@ -1,36 +1,42 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Broker } from '@trunkline/broker';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { Lane } from '@trunkline/kernel';
+import { SerialQueue } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { EmbeddedEngine, type EngineHost, clientOptions } from '../embedded-engine.js';
+import { EmbeddedEngine, type EngineHost, clientOptions } from '../engine.js';
 import type { EmbeddedClusterOptions } from '../options.js';
 import { bootstrapOf } from '../start-broker.js';
 import { ClusterNetwork } from './cluster-network.js';
-import { checkCluster, nameOf, nodeIds } from './cluster-settings.js';
+import { checkCluster, nodeName, nodeIds } from './cluster-settings.js';
 import { ClusterView } from './cluster-view.js';
 import { EmbeddedNode } from './embedded-node.js';
 
-const ACTS_MAX = 64;
-const LOOK_MS = 10;
-const WHOLE_MS_MAX = 30_000;
+const MAX_QUEUED_OPERATIONS = 64;
+const POLL_INTERVAL_MS = 10;
+const HEALTHY_TIMEOUT_MS = 30_000;
 
 /**
- * A cluster of brokers inside this process: the product itself, on disks or in memory, each with a listener on the
- * loopback, and with the faults of a cluster at hand.
+ * A cluster of real brokers in this process, on disk or in memory, with fault injection. Each node listens on the
+ * loopback interface.
  *
- * `embedded({ nodes: 3 })` has one of its own; start one by hand when several engines, or other clients, shall share it.
+ * `embedded({ nodes: 3 })` starts its own. Start one directly to share it among several engines or other clients.
+ *
+ * @example
+ * const cluster = await EmbeddedCluster.start({ nodes: 3, memory: true });
+ * await cluster.crash(1);
+ * await cluster.restart(1);
+ * await cluster.waitUntilHealthy();
  */
 export class EmbeddedCluster implements EngineHost {
-  /** The ids of all nodes, running or not: 1, 2, 3. */
+  /** The IDs of all nodes, running or not: 1, 2, 3 and so on. */
   readonly nodes: readonly number[];
   readonly isDurable: boolean;
   readonly #options: EmbeddedClusterOptions;
   readonly #network = new ClusterNetwork();
   readonly #nodes: ReadonlyMap<number, EmbeddedNode>;
   readonly #view = new ClusterView(() => this.#brokers());
-  /** What is done to nodes, one after the other for each. */
-  readonly #acts: ReadonlyMap<number, Lane>;
+  /** Serialises the operations on each node. */
+  readonly #queues: ReadonlyMap<number, SerialQueue>;
   #bootstrap: readonly string[] = [];
   #clusterId = '';
   #closing: Promise<void> | undefined;
@@ -41,12 +47,12 @@ export class EmbeddedCluster implements EngineHost {
     this.isDurable = (options.memory ?? false) === false;
     const runId = nodeRandom.uuid();
     this.#nodes = new Map(this.nodes.map((id) => [id, new EmbeddedNode(id, options, this.#network, runId)]));
-    this.#acts = new Map(this.nodes.map((id) => [id, new Lane(nameOf(id), ACTS_MAX)]));
+    this.#queues = new Map(this.nodes.map((id) => [id, new SerialQueue(nodeName(id), MAX_QUEUED_OPERATIONS)]));
   }
 
   /**
-   * Starts all nodes; resolves once every one of them is in. Rejects with `MISUSE` for settings that cannot be, with
-   * `ENGINE_UNAVAILABLE` when a directory is in use or cannot be written, or a port is taken; nothing is left running then.
+   * Starts all nodes, and resolves once each has joined. Rejects with `MISUSE` for an invalid setting, or with
+   * `ENGINE_UNAVAILABLE` if a directory is in use or not writable or a port is in use. Nothing is left running then.
    */
   static async start(options: EmbeddedClusterOptions): Promise<EmbeddedCluster> {
     checkCluster(options);
@@ -60,103 +66,112 @@ export class EmbeddedCluster implements EngineHost {
     return cluster;
   }
 
-  /** `host:port` of every node, with commas between, for any Kafka client on this machine. The same after a restart. */
+  /** The comma-separated `host:port` of every node, for any Kafka client on this machine. Restarts do not change it. */
   get bootstrap(): string {
     return this.#bootstrap.join(',');
   }
 
-  /** The nodes that run. */
+  /** The IDs of the running nodes. */
   get running(): readonly number[] {
     return this.nodes.filter((id) => this.#node(id).broker !== undefined);
   }
 
-  /** The active controller. Undefined: an election is under way. */
+  /** The active controller, or undefined during an election. */
   get controller(): number | undefined {
     return this.#view.controller;
   }
 
-  /** Who leads a partition of a channel. Undefined: nobody now, or there is no such partition. */
+  /** The leader of a partition, or undefined if it has none or does not exist. */
   leaderOf(channel: string, partition = 0): number | undefined {
     return this.#view.leaderOf(channel, partition);
   }
 
-  /** The replicas of a partition that are in sync: any of them may lead, and nothing is lost. */
+  /** The in-sync replicas of a partition. Any of them can become the leader without losing messages. */
   inSync(channel: string, partition = 0): readonly number[] {
     return this.#view.inSync(channel, partition);
   }
 
-  /** Who coordinates a consumer group. Undefined: nobody now. */
+  /** The coordinator of a consumer group, or undefined if there is none. */
   coordinatorOf(group: string): Promise<number | undefined> {
     return this.#view.coordinatorOf(group);
   }
 
-  /** One more engine on this cluster. Closing it leaves the cluster running. */
+  /** Creates an engine on this cluster. Closing it leaves the cluster running. */
   engine(): EmbeddedEngine {
     return new EmbeddedEngine(this.#options, async () => ({ host: this, end: async () => {} }));
   }
 
-  /** What an engine works with. */
+  /** Creates the Kafka engine that an embedded engine delegates to. */
   kafka(): KafkaEngine {
     return new KafkaEngine(clientOptions(this.#options, this.#bootstrap), { network: this.#network.clients });
   }
 
   /**
-   * Kills a node as SIGKILL does: nothing is said, nothing is written any more, its connections end. What was written and
-   * not synced stays, as in the page cache. No power cut. Does nothing when it does not run.
+   * Kills a node, like SIGKILL: it stops writing and its connections close. This is not a power failure: unsynced
+   * writes survive, as in the page cache. Does nothing if the node is not running.
    */
   crash(node: number): Promise<void> {
-    return this.#act(node, (it) => it.crash());
+    return this.#enqueue(node, (target) => target.crash());
   }
 
-  /** Ends a node in order, as SIGTERM does: its leaders move away first. Does nothing when it does not run. */
+  /** Stops a node gracefully, like SIGTERM: leadership moves away first. Does nothing if the node is not running. */
   stop(node: number): Promise<void> {
-    return this.#act(node, (it) => it.stop());
+    return this.#enqueue(node, (target) => target.stop());
   }
 
   /**
-   * Starts a node that does not run; one that runs is stopped first. Resolves once it is in the cluster again, which is
-   * before its replicas are in sync: see {@link whole}. `wiped`: on an empty disk.
+   * Starts a node, stopping it first if it is running. With `wiped`, it starts on an empty disk. Resolves once it has
+   * rejoined, which is before its replicas are in sync: see {@link waitUntilHealthy}.
    *
-   * Rejects with `ENGINE_UNAVAILABLE` when the cluster does not let it in, as without a majority of voters.
+   * Rejects with `ENGINE_UNAVAILABLE` if it cannot join, for example without a majority of voters.
    */
   restart(node: number, { wiped = false }: { readonly wiped?: boolean } = {}): Promise<void> {
-    return this.#act(node, async (it) => {
-      await it.stop();
-      if (wiped) await it.wipe();
-      await it.start({ clusterId: this.#clusterId, isNew: false });
+    return this.#enqueue(node, async (target) => {
+      await target.stop();
+      if (wiped) await target.wipe();
+      await target.start({ clusterId: this.#clusterId, isNew: false });
     });
   }
 
-  /** Cuts two nodes off from each other, until {@link heal}; what they say is late then, not lost. Clients reach both. */
+  /**
+   * Partitions two nodes from each other until {@link heal}. Their traffic is delayed, not lost. Clients reach both.
+   */
   partition(one: number, other: number): void {
-    this.#network.partition(nameOf(this.#node(one).id), nameOf(this.#node(other).id));
+    this.#network.partition(nodeName(this.#node(one).id), nodeName(this.#node(other).id));
   }
 
-  /** Ends all partitions. */
+  /** Heals all network partitions. */
   heal(): void {
     this.#network.heal();
   }
 
   /**
-   * Resolves when every node runs and is in, and every replica is in sync: the next node may die without a loss of
-   * service. Rejects with `TIMED_OUT`, which tells what is missing. `limitMs`: default 30,000.
+   * Resolves when every node has joined and every replica is in sync, so that another node can fail without an outage.
+   * After `timeoutMs` (default 30,000) it rejects with `TIMED_OUT` and the reason.
    */
-  async whole(limitMs = WHOLE_MS_MAX): Promise<void> {
-    const deadlineMs = nodeClock.monotonicMs() + limitMs;
+  async waitUntilHealthy(timeoutMs = HEALTHY_TIMEOUT_MS): Promise<void> {
+    const deadlineMs = nodeClock.monotonicMs() + timeoutMs;
     for (;;) {
-      const missing = this.#missing();
+      const missing = this.#unhealthyReason();
       if (missing === undefined) return;
       if (nodeClock.monotonicMs() >= deadlineMs) {
-        throw new TrunklineError('TIMED_OUT', `the cluster is not whole after ${limitMs} ms: ${missing}`);
+        throw new TrunklineError('TIMED_OUT', `the cluster is not healthy after ${timeoutMs} ms: ${missing}`);
       }
-      await new Promise<void>((resolve) => setTimeout(resolve, LOOK_MS));
+      await new Promise<void>((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
   }
 
-  /** Ends all nodes; those on disk in order. Sockets, files and timers are gone when it resolves. May be called twice. */
+  /**
+   * Stops all nodes, gracefully if they are on disk, and releases their sockets, files and timers. It is idempotent.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
+  }
+
+  /** @deprecated Use {@link waitUntilHealthy}. */
+  whole(timeoutMs?: number): Promise<void> {
+    return this.waitUntilHealthy(timeoutMs);
   }
 
   async #start(): Promise<void> {
@@ -164,43 +179,44 @@ export class EmbeddedCluster implements EngineHost {
     const found = await Promise.all(nodes.map((node) => node.clusterId()));
     const clusterId = found.find((id) => id !== undefined);
     this.#clusterId = clusterId ?? nodeRandom.uuid();
-    const belonging = { clusterId: this.#clusterId, isNew: clusterId === undefined };
-    // The first that cannot start ends it: the others may wait for a majority that will never be there.
-    await Promise.all(nodes.map((node) => node.start(belonging)));
+    const identity = { clusterId: this.#clusterId, isNew: clusterId === undefined };
+    // The first failure rejects immediately, because the other nodes may wait forever for a majority.
+    await Promise.all(nodes.map((node) => node.start(identity)));
     this.#bootstrap = this.#brokers().flatMap((broker) => bootstrapOf(broker) ?? []);
     if (this.#bootstrap.length === nodes.length) return;
-    throw new TrunklineError('MISUSE', 'embedded: listeners holds no TCP address; the bus needs one, on any free port');
+    throw new TrunklineError('MISUSE', 'embedded: listeners must include a TCP address; port 0 picks a free port');
   }
 
   async #close(): Promise<void> {
     this.heal();
-    await Promise.all(this.nodes.map((id) => this.#lane(id).idle()));
-    // All at once: whoever stays for last would wait for an election that nobody can win. Memory has nothing to put in order.
+    await Promise.all(this.nodes.map((id) => this.#queueOf(id).idle()));
+    // All nodes stop together, because the last one would wait for an election that cannot succeed. Nodes in memory
+    // have nothing to flush.
     await Promise.all([...this.#nodes.values()].map((node) => (this.isDurable ? node.stop() : node.crash())));
   }
 
-  #missing(): string | undefined {
+  #unhealthyReason(): string | undefined {
     const dead = this.nodes.filter((id) => this.#node(id).broker === undefined);
-    return dead.length > 0 ? `not running: ${dead.join(', ')}` : this.#view.missing(this.nodes);
+    return dead.length > 0 ? `not running: ${dead.join(', ')}` : this.#view.unhealthyReason(this.nodes);
   }
 
   #brokers(): readonly Broker[] {
     return [...this.#nodes.values()].flatMap(({ broker }) => broker ?? []);
   }
 
-  async #act(id: number, act: (node: EmbeddedNode) => Promise<void>): Promise<void> {
+  async #enqueue(id: number, operation: (node: EmbeddedNode) => Promise<void>): Promise<void> {
     const node = this.#node(id);
     if (this.#closing !== undefined) throw new TrunklineError('CLOSED', 'the cluster is closed');
-    await this.#lane(id).run(() => act(node));
+    await this.#queueOf(id).run(() => operation(node));
   }
 
-  #lane(id: number): Lane {
-    return this.#acts.get(id)!;
+  #queueOf(id: number): SerialQueue {
+    return this.#queues.get(id)!;
   }
 
   #node(id: number): EmbeddedNode {
     const node = this.#nodes.get(id);
     if (node !== undefined) return node;
-    throw new TrunklineError('MISUSE', `embedded: there is no node ${id}; there are ${this.nodes.join(', ')}`);
+    throw new TrunklineError('MISUSE', `embedded: node ${id} does not exist; the nodes are ${this.nodes.join(', ')}`);
   }
 }

@@ -1,16 +1,18 @@
 import { type Broker, firstDirectoryId, formatDirectory, readMetaProperties } from '@trunkline/broker';
 import { type Disk, type Logger, nodeId, silentLogger } from '@trunkline/kernel';
-import { NodeDisk, NodeLife, nodeClock, nodeRandom } from '@trunkline/platform';
-import { MemoryDisk } from '../memory-disk.js';
+import { NodeLife, nodeClock, nodeRandom } from '@trunkline/platform';
 import type { EmbeddedClusterOptions, EmbeddedSettings } from '../options.js';
-import { asStartError, startBroker } from '../start-broker.js';
+import { asStartError, createDisk, startBroker } from '../start-broker.js';
 import type { ClusterNetwork } from './cluster-network.js';
-import { nameOf, nodeSettings, votes } from './cluster-settings.js';
+import { nodeName, nodeSettings, isVoter } from './cluster-settings.js';
 
-/** Which cluster a node's directory is given to. */
-export interface Belonging {
+/** The cluster for which a node's directory is formatted. */
+export interface ClusterIdentity {
   readonly clusterId: string;
-  /** The cluster is new: its voters' directories are the first ones. Any later one is another replica (KIP-853). */
+  /**
+   * In a new cluster the voters get their initial directory IDs. A directory formatted later is a new replica
+   * (KIP-853).
+   */
   readonly isNew: boolean;
 }
 
@@ -19,7 +21,7 @@ interface Running {
   readonly life: NodeLife;
 }
 
-/** One node of a cluster in the process, through its lives. */
+/** One node of an in-process cluster, across its restarts. */
 export class EmbeddedNode {
   readonly id: number;
   readonly #options: EmbeddedClusterOptions;
@@ -30,7 +32,7 @@ export class EmbeddedNode {
   readonly #runId: string;
   #disk: Disk;
   #running: Running | undefined;
-  /** Of a node that is about to run. */
+  /** Set while the node is starting. */
   #starting: NodeLife | undefined;
 
   constructor(id: number, options: EmbeddedClusterOptions, network: ClusterNetwork, runId: string) {
@@ -40,25 +42,25 @@ export class EmbeddedNode {
     this.#settings = nodeSettings(options, id);
     this.#network = network;
     this.#logger = options.logger ?? silentLogger;
-    this.#disk = this.#newDisk();
+    this.#disk = createDisk(this.#settings.memoryBytesMax);
   }
 
-  /** Undefined: it does not run. */
+  /** Undefined if the node is not running. */
   get broker(): Broker | undefined {
     return this.#running?.broker;
   }
 
-  /** The cluster that its directory belongs to. Undefined: to none yet. */
+  /** The cluster ID in its directory, or undefined if that is not formatted. */
   async clusterId(): Promise<string | undefined> {
     await this.#disk.makeDir(this.#settings.dataDir);
     return (await readMetaProperties(this.#disk, this.#settings.dataDir))?.clusterId;
   }
 
-  /** Resolves once it serves and the cluster has let it in. */
-  async start(belonging: Belonging): Promise<void> {
-    await this.#format(belonging);
+  /** Resolves once the node has joined the cluster and serves requests. */
+  async start(identity: ClusterIdentity): Promise<void> {
+    await this.#format(identity);
     const life = new NodeLife();
-    const name = nameOf(this.id);
+    const name = nodeName(this.id);
     this.#starting = life;
     try {
       const broker = await startBroker(this.#settings.values, {
@@ -66,13 +68,13 @@ export class EmbeddedNode {
         network: this.#network.of(name),
         clock: life.clock(nodeClock),
         logger: this.#logger,
-        clusterId: belonging.clusterId,
+        clusterId: identity.clusterId,
         runId: this.#runId,
         onDefect: (defect) => {
           if (!life.ended) queueMicrotask(() => raise(defect));
         },
         onEnded: ({ message }) => {
-          this.#logger.error(`node ${this.id} ends: ${message}`);
+          this.#logger.error(`node ${this.id} stopped: ${message}`);
           void this.#network.kill(name);
           if (this.#running?.life === life) this.#running = undefined;
         },
@@ -87,45 +89,40 @@ export class EmbeddedNode {
     }
   }
 
-  /** In order: leaders move away first, everything is on disk. */
+  /** Stops gracefully: leadership moves away first, and all data is flushed. */
   async stop(): Promise<void> {
     const running = this.#running;
     this.#running = undefined;
     if (running === undefined) return;
     await running.broker.close();
-    await Promise.all([this.#network.kill(nameOf(this.id)), running.life.end()]);
+    await Promise.all([this.#network.kill(nodeName(this.id)), running.life.end()]);
   }
 
-  /** As by SIGKILL; in the middle of its start, too, which then never ends. */
+  /** Kills the node, like SIGKILL. A start in progress then never settles. */
   async crash(): Promise<void> {
     const life = this.#running?.life ?? this.#starting;
     this.#running = undefined;
     this.#starting = undefined;
     if (life === undefined) return;
-    await Promise.all([this.#network.kill(nameOf(this.id)), life.end()]);
+    await Promise.all([this.#network.kill(nodeName(this.id)), life.end()]);
   }
 
-  /** Empties the directory of a node that does not run. */
+  /** Empties the directory of a stopped node. */
   async wipe(): Promise<void> {
     if (this.#settings.memoryBytesMax === undefined) await this.#disk.remove(this.#settings.dataDir);
-    else this.#disk = this.#newDisk();
+    else this.#disk = createDisk(this.#settings.memoryBytesMax);
   }
 
-  async #format({ clusterId, isNew }: Belonging): Promise<void> {
+  async #format({ clusterId, isNew }: ClusterIdentity): Promise<void> {
     const id = nodeId(this.id);
     if ((await this.clusterId()) !== undefined) return;
-    const isFirst = isNew && votes(this.#options, this.id);
+    const isFirst = isNew && isVoter(this.#options, this.id);
     const directoryId = isFirst ? firstDirectoryId(clusterId, id) : nodeRandom.uuid();
     try {
       await formatDirectory(this.#disk, this.#settings.dataDir, { clusterId, nodeId: id, directoryId });
     } catch (reason) {
       throw asStartError(reason);
     }
-  }
-
-  #newDisk(): Disk {
-    const { memoryBytesMax } = this.#settings;
-    return memoryBytesMax === undefined ? new NodeDisk() : new MemoryDisk(memoryBytesMax);
   }
 }
 

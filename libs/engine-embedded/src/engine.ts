@@ -8,35 +8,37 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { type KafkaEngine, type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { type Logger, silentLogger } from '@trunkline/kernel';
 import type { EmbeddedOptions } from './options.js';
 import { logListening } from './start-log.js';
 
-/** What engines work on: a broker in this process, or several. */
+/** An in-process broker or cluster. */
 export interface EngineHost {
-  /** `host:port`, several with commas between. */
+  /** The comma-separated `host:port` of its brokers. */
   readonly bootstrap: string;
-  /** A client of it, over links that are no sockets. Not started. */
+  /** Creates an engine that connects over in-process links. It is not started. */
   kafka(): KafkaEngine;
 }
 
-/** A host to work on, and what to do when the engine needs it no more. */
-export interface Lease {
+/** A host, and how to release it when the engine closes. */
+export interface HostHandle {
   readonly host: EngineHost;
   end(): Promise<void>;
 }
 
-/** The options of the client inside of an engine. How many partitions a channel has is up to the broker's settings. */
+/** The options of the inner Kafka engine. By default the broker's settings decide the partition count. */
 export function clientOptions({ client, logger }: EmbeddedOptions, brokers: readonly string[]): KafkaOptions {
   return { partitions: 0, ...client, ...(logger !== undefined && { logger }), brokers };
 }
 
-/** A broker that is alone has no coordinator to look for; of several one may die, and groups find themselves anew. */
+/**
+ * A single broker always has its coordinator. In a cluster, groups need time to re-form after the coordinator fails.
+ */
 const EMPTY_GROUP_MS = { alone: 1_000, several: 10_000 };
 
-/** The bus on brokers in this process, spoken to as any other broker, but over links that are no sockets. */
+/** The engine for in-process brokers. It speaks the Kafka protocol over in-process links instead of sockets. */
 export class EmbeddedEngine implements Engine {
   readonly name = 'embedded';
   readonly isolatesDeliveries = true;
@@ -44,24 +46,24 @@ export class EmbeddedEngine implements Engine {
   readonly messageBytesMax: number;
   readonly emptyGroupMs: number;
   readonly #options: EmbeddedOptions;
-  readonly #lease: (logger: Logger) => Promise<Lease>;
-  #opened: { readonly lease: Lease; readonly engine: KafkaEngine } | undefined;
+  readonly #openHost: (logger: Logger) => Promise<HostHandle>;
+  #opened: { readonly handle: HostHandle; readonly engine: KafkaEngine } | undefined;
   #starting: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(options: EmbeddedOptions, lease: (logger: Logger) => Promise<Lease>) {
+  constructor(options: EmbeddedOptions, handle: (logger: Logger) => Promise<HostHandle>) {
     this.#options = options;
-    this.#lease = lease;
-    // Settings are checked now, not when the engine starts; where the broker will be is not known yet.
+    this.#openHost = handle;
+    // Validates the options now rather than at start. The address is a placeholder, and is never connected to.
     const { features, messageBytesMax } = kafka({ ...options.client, brokers: ['127.0.0.1:1'] });
     this.features = Object.freeze({ ...features, durable: (options.memory ?? false) === false });
     this.messageBytesMax = messageBytesMax;
     this.emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
   }
 
-  /** `host:port` for other clients; of several brokers, with commas between. Undefined before the start. */
+  /** The comma-separated `host:port` of the brokers, for other clients. Undefined before the engine has started. */
   get bootstrap(): string | undefined {
-    return this.#opened?.lease.host.bootstrap;
+    return this.#opened?.handle.host.bootstrap;
   }
 
   async start({ logger = silentLogger }: EngineStartOptions = {}): Promise<void> {
@@ -109,21 +111,21 @@ export class EmbeddedEngine implements Engine {
     try {
       await opened.engine.close();
     } finally {
-      await opened.lease.end();
+      await opened.handle.end();
     }
   }
 
   async #start(logger: Logger): Promise<void> {
-    const lease = await this.#lease(logger);
-    const engine = lease.host.kafka();
+    const handle = await this.#openHost(logger);
+    const engine = handle.host.kafka();
     try {
       await engine.start({ logger });
     } catch (reason) {
-      await lease.end();
+      await handle.end();
       throw reason;
     }
-    this.#opened = { lease, engine };
-    logListening(logger, lease.host.bootstrap, this.#options);
+    this.#opened = { handle, engine };
+    logListening(logger, handle.host.bootstrap, this.#options);
   }
 
   #engine(): KafkaEngine {
