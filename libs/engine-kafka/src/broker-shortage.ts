@@ -1,4 +1,4 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Cluster, KafkaError } from '@trunkline/client';
 
 /** The replicas of this topic list every broker that existed when the first consumer group joined. */

@@ -1,4 +1,4 @@
-import { type ChannelSpec, TrunklineError } from '@trunkline/bus';
+import { type ChannelSpec, TrunklineError } from '@trunkline/bus/engine';
 import { Admin, type Cluster, type KafkaError, type NewTopic, type TopicImage } from '@trunkline/client';
 import { type Logger, asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';

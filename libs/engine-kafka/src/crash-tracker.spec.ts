@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from '@jest/globals';
-import type { AssignedPartition, Delivery } from '@trunkline/bus';
+import type { AssignedPartition, Delivery } from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';

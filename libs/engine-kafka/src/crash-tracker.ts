@@ -1,4 +1,4 @@
-import type { AssignedPartition, Deliver, Delivery } from '@trunkline/bus';
+import type { AssignedPartition, Deliver, Delivery } from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
 import { MAX_RECORDED_OFFSETS, decodeCrashRecord, countCrashes, encodeCrashRecord } from './crash-record.js';

@@ -1,4 +1,4 @@
-import type { Delivery } from '@trunkline/bus';
+import type { Delivery } from '@trunkline/bus/engine';
 import type { FetchedRecord } from '@trunkline/client';
 
 /** Converts a record to a delivery. The key and value are views of the fetched bytes. */

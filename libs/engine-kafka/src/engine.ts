@@ -8,7 +8,7 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { type ClientPorts, KafkaClient, KafkaError, LinkNetwork, hasTransactions } from '@trunkline/client';
 import { type Link, type Logger, silentLogger } from '@trunkline/kernel';
 import {

@@ -1,4 +1,4 @@
-import { type ErrorCode, TrunklineError } from '@trunkline/bus';
+import { type ErrorCode, TrunklineError } from '@trunkline/bus/engine';
 import { KafkaError } from '@trunkline/client';
 import { asError } from '@trunkline/kernel';
 

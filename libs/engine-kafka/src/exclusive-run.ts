@@ -1,4 +1,4 @@
-import { Emptiness, within } from '@trunkline/bus';
+import { IdleWaiter, waitAtMost } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 
 /** Counts a subscription's deliveries in flight, including those that wait here. */
@@ -26,7 +26,7 @@ const NOTIFY_TIMEOUT_MS = 5_000;
 export class ExclusiveRun {
   readonly #counters = new Set<InFlightCounter>();
   readonly #waiters = new Set<Waiter>();
-  readonly #drained = new Emptiness(() => this.#running <= 1 || this.#owner?.() === false);
+  readonly #drained = new IdleWaiter(() => this.#running <= 1 || this.#owner?.() === false);
   /** Set while an exclusive run is pending or active. Returns whether its partition is still assigned. */
   #owner: (() => boolean) | undefined;
 
@@ -77,11 +77,11 @@ export class ExclusiveRun {
       this.wake();
     };
     try {
-      await within(this.clock, DRAIN_MS, this.#drained.wait());
+      await waitAtMost(this.clock, DRAIN_MS, this.#drained.wait());
       if (!isAssigned()) throw revokedError();
       const working = work();
-      if (!(await within(this.clock, MAX_EXCLUSIVE_MS, working))) {
-        await within(this.clock, NOTIFY_TIMEOUT_MS, onShared());
+      if (!(await waitAtMost(this.clock, MAX_EXCLUSIVE_MS, working))) {
+        await waitAtMost(this.clock, NOTIFY_TIMEOUT_MS, onShared());
         end();
       }
       await working;

@@ -1,4 +1,4 @@
-import { type AssignedPartition, type PendingRetry, type Progress, within } from '@trunkline/bus';
+import { type AssignedPartition, type PendingRetry, type Progress, waitAtMost } from '@trunkline/bus/engine';
 import {
   type Cluster,
   type GroupMetadata,
@@ -233,7 +233,7 @@ export class Membership implements TransactionalMember {
       done.push(partition);
     };
     const all = Promise.all(partitions.map(release));
-    while (!(await within(this.cluster.ports.clock, REVOKE_BATCH_MS, all))) releasePartitions(done.splice(0));
+    while (!(await waitAtMost(this.cluster.ports.clock, REVOKE_BATCH_MS, all))) releasePartitions(done.splice(0));
     await all;
   }
 

@@ -1,4 +1,4 @@
-import { TrunklineError } from '@trunkline/bus';
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { SaslOptions } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
 import type { TlsOptions } from '@trunkline/platform';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import type { Progress } from '@trunkline/bus';
+import type { Progress } from '@trunkline/bus/engine';
 import fc from 'fast-check';
 import { MAX_METADATA_LENGTH, decodeCrashRecord } from './crash-record.js';
 import { decodeProgress, withProgress } from './progress-codec.js';

@@ -1,4 +1,4 @@
-import type { PendingRetry, Progress } from '@trunkline/bus';
+import type { PendingRetry, Progress } from '@trunkline/bus/engine';
 import { MAX_METADATA_LENGTH, PREFIX, metadataFields } from './crash-record.js';
 
 /** If there are retries to record, finished ranges get at most this share of the available length. */

@@ -1,4 +1,4 @@
-import { type MessageHeaders, type OutgoingMessage, PublishCall, TrunklineError } from '@trunkline/bus';
+import { type MessageHeaders, type OutgoingMessage, PublishCall, TrunklineError } from '@trunkline/bus/engine';
 import { type Cluster, PRODUCER_DEFAULTS, Producer, type ProducerHeader } from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
 import type { KafkaSettings } from './options.js';

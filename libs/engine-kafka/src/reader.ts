@@ -1,4 +1,4 @@
-import type { AssignedPartition, HistoryWatch, PartitionDispatcher, Progress } from '@trunkline/bus';
+import type { AssignedPartition, HistoryWatch, PartitionDispatcher, Progress } from '@trunkline/bus/engine';
 import {
   type Cluster,
   FetchError,

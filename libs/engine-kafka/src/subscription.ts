@@ -9,7 +9,7 @@ import {
   type SubscriptionStatus,
   TrunklineError,
   historyOffset,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, offsetsFor } from '@trunkline/client';
 import { existingTopic } from './channels.js';
 import { CrashTracker } from './crash-tracker.js';

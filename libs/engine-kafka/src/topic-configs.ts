@@ -1,4 +1,4 @@
-import type { ChannelSpec } from '@trunkline/bus';
+import type { ChannelSpec } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
 

@@ -6,7 +6,7 @@ import {
   type PendingRetry,
   RedeliverAfter,
   TrunklineError,
-} from '@trunkline/bus';
+} from '@trunkline/bus/engine';
 import {
   type Cluster,
   type GroupMetadata,
