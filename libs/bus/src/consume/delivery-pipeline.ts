@@ -4,9 +4,10 @@ import { decodePayload } from '../core/decoding.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery, Failures } from '../core/engine.js';
 import { errorSummary } from '../core/error-text.js';
-import { type ErrorCode, Reject, RetryLater, TrunklineError } from '../core/error.js';
+import { type ErrorCode, Reject, RetryLater, TrunklineError, isStoreUnavailable } from '../core/error.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import type { Interceptor } from '../core/interceptor.js';
+import { positionOf } from '../core/log-position.js';
 import { DeliveredMessage, equalsAscii } from '../core/message.js';
 import type { HandledBy } from '../core/observer.js';
 import { type RetryPolicy, exponential, retryDelayMs } from '../core/retry.js';
@@ -28,7 +29,7 @@ export interface PipelineOptions {
   readonly rate: RateLimiter | undefined;
 }
 
-/** The maximum number of deliveries of one message, however often its handler throws `RetryLater`. */
+/** The maximum number of deliveries of one message, however often its handler throws `RetryLater`, outages aside. */
 const DELIVERIES_MAX = 1_000;
 
 /**
@@ -92,6 +93,7 @@ export class DeliveryPipeline {
     }
     if (this.#isExpired(delivery)) {
       consumer.counters.expired += 1;
+      consumer.blockers.clear(positionOf(delivery));
       return;
     }
     const message = new DeliveredMessage(delivery);
@@ -126,6 +128,7 @@ export class DeliveryPipeline {
       consumer.untrack(message);
     }
     consumer.counters.handled += 1;
+    if (delivery.attempt > 1) consumer.blockers.clear(positionOf(delivery));
   }
 
   #decode(delivery: Delivery): unknown {
@@ -163,7 +166,10 @@ export class DeliveryPipeline {
     const { retry } = this.#options;
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
     const attempts = (delivery.failures?.count ?? 0) + (requestedDelayMs === undefined ? 1 : 0);
-    const isLast = attempts >= retry.attempts || delivery.attempt >= DELIVERIES_MAX;
+    const isOutage = reason instanceof RetryLater && isStoreUnavailable(reason.cause);
+    if (isOutage) consumer.blockers.set(positionOf(delivery), reason.message, delivery);
+    else consumer.blockers.clear(positionOf(delivery));
+    const isLast = attempts >= retry.attempts || (delivery.attempt >= DELIVERIES_MAX && !isOutage);
     const isFinal =
       reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
     if (isFinal === true || isLast) {
@@ -212,17 +218,9 @@ function memoryOf({ memory }: Delivery): RedeliveryState | undefined {
   return memory as RedeliveryState | undefined;
 }
 
-function isStoreUnavailable(reason: unknown): reason is TrunklineError {
-  return reason instanceof TrunklineError && reason.code === 'STORE_UNAVAILABLE';
-}
-
 /** Errors that a retry with the same payload cannot fix. */
 const PERMANENT_CODES: readonly ErrorCode[] = ['INVALID_PAYLOAD', 'DECODE_FAILED', 'PAYLOAD_LOST', 'PAYLOAD_REMOVED'];
 
 function isPermanent(reason: unknown): boolean {
   return reason instanceof TrunklineError && PERMANENT_CODES.includes(reason.code);
-}
-
-function positionOf({ channel, partition, offset }: Delivery): string {
-  return `${channel}/${partition}/${offset}`;
 }

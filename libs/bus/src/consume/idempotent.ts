@@ -1,9 +1,9 @@
-import { asError } from '@trunkline/kernel';
 import type { Claim, DedupeStore } from '../core/dedupe-store.js';
-import { RetryLater } from '../core/error.js';
+import { RetryLater, TrunklineError } from '../core/error.js';
 import type { IdempotentOptions } from '../core/handler-options.js';
 import type { Interceptor } from '../core/interceptor.js';
-import type { Message } from '../core/message.js';
+import { type Message, DeliveredMessage } from '../core/message.js';
+import { errorMessage } from '../core/thrown-value.js';
 
 /**
  * Runs the handler for only one of several messages with the same key, and acknowledges the others. If the handler
@@ -14,6 +14,17 @@ import type { Message } from '../core/message.js';
 export function idempotent(options: IdempotentOptions & { readonly store: DedupeStore }): Interceptor {
   const { store, ttlMs } = options;
   const keyOf = options.key ?? idOf;
+  /** Outcomes that the store has not recorded. Until it has, their keys look as if a handler were still running. */
+  const unwritten = new Map<string, 'done' | 'release'>();
+  const write = async (key: string, outcome = unwritten.get(key)): Promise<void> => {
+    try {
+      await (outcome === 'done' ? store.done(key, ttlMs) : store.release(key));
+      unwritten.delete(key);
+    } catch (reason) {
+      if (outcome !== undefined && unwritten.size < UNWRITTEN_MAX) unwritten.set(key, outcome);
+      throw storeOutage(reason);
+    }
+  };
   return (next) => async (exchange) => {
     const id = keyOf(exchange.message, exchange.payload);
     if (id === undefined) return await next(exchange);
@@ -21,23 +32,33 @@ export function idempotent(options: IdempotentOptions & { readonly store: Dedupe
     const idKey = `${scope}/${id}`;
     const source = options.key === undefined ? foreignSource(exchange.message, id) : undefined;
     const key = source === undefined ? idKey : `${scope} ${JSON.stringify([source, id])}`;
+    if (unwritten.has(key)) await write(key);
     const claim = await claimKey(store, key, ttlMs, source === undefined ? undefined : idKey);
     if (claim === 'done') return undefined;
     if (claim === 'running')
-      throw new RetryLater(DUPLICATE_RUNNING_DELAY_MS, `a message with the same key is being handled`);
+      throw new RetryLater(DUPLICATE_RUNNING_DELAY_MS, 'a message with the same key is being handled');
     let result: unknown;
     try {
       result = await next(exchange);
     } catch (reason) {
-      await store.release(key);
+      // The handler's error takes precedence. If the store stays unavailable, the retry reports that.
+      await write(key, 'release').catch(() => {});
       throw reason;
     }
-    await store.done(key, ttlMs);
+    await write(key, 'done').catch((reason: unknown) => {
+      // Rejecting rolls a transaction back, so its handler has to run again.
+      const { message } = exchange;
+      if (message instanceof DeliveredMessage && message.delivery.transaction !== undefined)
+        unwritten.set(key, 'release');
+      throw reason;
+    });
     return result;
   };
 }
 
 const DUPLICATE_RUNNING_DELAY_MS = 500;
+/** Past this many unrecorded outcomes, a key stays claimed until its `ttlMs` has passed. */
+const UNWRITTEN_MAX = 100_000;
 /** The retry delay while the store is unavailable. An outage does not use up a message's attempts. */
 const STORE_RETRY_MS = 2_000;
 
@@ -57,8 +78,15 @@ async function claimKey(store: DedupeStore, key: string, ttlMs: number, legacyKe
     }
     return await store.claim(key, ttlMs);
   } catch (reason) {
-    throw new RetryLater(STORE_RETRY_MS, `what was handled cannot be asked for: ${asError(reason).message}`);
+    throw storeOutage(reason);
   }
+}
+
+function storeOutage(reason: unknown): RetryLater {
+  const detail = `the deduplication store is unavailable: ${errorMessage(reason)}`;
+  return new RetryLater(STORE_RETRY_MS, detail, {
+    cause: new TrunklineError('STORE_UNAVAILABLE', detail, { cause: reason }),
+  });
 }
 
 /** The `ce_source` of an event from another producer: CloudEvents ids are unique only within their source. */

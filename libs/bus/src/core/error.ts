@@ -196,3 +196,8 @@ export function tooLarge(channel: string, bytes: number, limit: number): Trunkli
     `${detail}, or set the claims option to store large payloads elsewhere`,
   );
 }
+
+/** Whether an error reports an outage of the claim store or deduplication store. */
+export function isStoreUnavailable(reason: unknown): reason is TrunklineError {
+  return reason instanceof TrunklineError && reason.code === 'STORE_UNAVAILABLE';
+}

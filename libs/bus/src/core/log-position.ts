@@ -9,3 +9,8 @@ export function isNewer({ offset, epoch = 0 }: LogPosition, known: LogPosition |
   const knownEpoch = known.epoch ?? 0;
   return epoch === knownEpoch ? offset > known.offset : epoch > knownEpoch;
 }
+
+/** `channel/partition/offset`, as logs and health name a message. */
+export function positionOf({ channel, partition, offset }: Delivery): string {
+  return `${channel}/${partition}/${offset}`;
+}

@@ -14,13 +14,14 @@ interface Offered {
 }
 
 /**
- * Iterates over the stored messages of a channel in partition order, at the reader's pace. Leaving the loop closes the
+ * Iterates over the stored messages of a channel in partition order, at the reader's pace. Leaving the loop, or aborting `signal`, closes the
  * subscription. Throws `ENGINE_UNAVAILABLE` if the engine is unreachable and delivers nothing for 30 seconds.
  */
 export async function* readHistory(
   { engine, clock }: { readonly engine: Engine; readonly clock: Clock },
   channel: string,
   mode: Omit<HistoryMode, 'kind'> = {},
+  signal?: AbortSignal,
 ): AsyncGenerator<Delivery, void, undefined> {
   const offered: Offered[] = [];
   let wake = (): void => {};
@@ -36,8 +37,10 @@ export async function* readHistory(
     hasEnded = true;
     wake();
   });
+  const onAbort = (): void => wake();
+  signal?.addEventListener('abort', onAbort);
   try {
-    for (;;) {
+    while (signal?.aborted !== true) {
       const next = offered.shift();
       if (next !== undefined) {
         yield next.delivery;
@@ -50,6 +53,7 @@ export async function* readHistory(
       if (!isAwake && state === 'failed') throw new TrunklineError('ENGINE_UNAVAILABLE', `${channel}: ${reason}`);
     }
   } finally {
+    signal?.removeEventListener('abort', onAbort);
     for (const { taken } of offered) taken();
     await subscription.close(0);
   }

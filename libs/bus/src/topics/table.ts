@@ -4,9 +4,10 @@ import { channelsOf } from '../core/channels.js';
 import type { Topic } from '../core/contract.js';
 import { type DecoderSettings, decodePayload } from '../core/decoding.js';
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError, unsupportedFeature } from '../core/error.js';
+import { TrunklineError, isStoreUnavailable, unsupportedFeature } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
-import { type LogPosition, isNewer } from '../core/log-position.js';
+import { type LogPosition, isNewer, positionOf } from '../core/log-position.js';
+import { errorMessage } from '../core/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
 export interface TableOptions {
@@ -35,8 +36,8 @@ export class Table<T> {
   readonly #maxKeys: number;
   #loading: Promise<void> | undefined;
   #isLoaded = false;
-  /** How often the topic was re-created. A record that was read before the last time is discarded. */
-  #generation = 0;
+  /** Aborted and replaced when the topic is re-created, which discards whatever was being read from the old one. */
+  #generation = new AbortController();
   #failure: TrunklineError | undefined;
 
   constructor(
@@ -62,7 +63,7 @@ export class Table<T> {
         isTable: true,
         recreated: () => this.#reset(),
       },
-      (delivery) => this.#apply(delivery),
+      (delivery) => this.#receive(delivery),
     );
   }
 
@@ -111,7 +112,11 @@ export class Table<T> {
   async #load(): Promise<void> {
     try {
       await this.consumer.ready(); // New records arrive from here on; stored ones are read next.
-      for await (const delivery of readHistory(this.deps, this.topic.name)) await this.#apply(delivery);
+      let signal: AbortSignal;
+      do {
+        signal = this.#generation.signal;
+        for await (const delivery of readHistory(this.deps, this.topic.name, {}, signal)) await this.#apply(delivery);
+      } while (signal.aborted);
       this.#isLoaded = true;
       for (const [key, { value }] of this.#rows) if (value === null) this.#rows.delete(key);
     } catch (reason) {
@@ -121,8 +126,23 @@ export class Table<T> {
   }
 
   #reset(): void {
-    this.#generation += 1;
+    this.#generation.abort();
+    this.#generation = new AbortController();
     this.#rows.clear();
+  }
+
+  /** Rejects while the record's payload cannot be fetched, so that the engine redelivers it. */
+  async #receive(delivery: Delivery): Promise<void> {
+    const { blockers, name } = this.consumer;
+    try {
+      await this.#apply(delivery);
+    } catch (reason) {
+      const error = errorMessage(reason);
+      blockers.set(positionOf(delivery), error, delivery);
+      this.deps.logger.warn(`${name}: cannot fetch a payload; retrying`, { place: positionOf(delivery), error });
+      throw reason;
+    }
+    if (delivery.attempt > 1) blockers.clear(positionOf(delivery));
   }
 
   async #apply(delivery: Delivery): Promise<void> {
@@ -133,10 +153,10 @@ export class Table<T> {
     try {
       if (delivery.value !== null) value = await decodePayload(this.topic.codec, delivery, this.deps);
     } catch (reason) {
-      const { channel, partition, offset } = delivery;
+      if (isStoreUnavailable(reason)) throw reason;
       const error = TrunklineError.from(reason, 'DECODE_FAILED').message;
       this.deps.logger.warn(`${this.consumer.name}: skipped a record that cannot be decoded`, {
-        place: `${channel}/${partition}/${offset}`,
+        place: positionOf(delivery),
         error,
       });
       return;
@@ -150,6 +170,7 @@ export class Table<T> {
     this.#rows.clear();
     const detail = `${this.consumer.name}: more than ${this.#maxKeys} keys; raise maxKeys if there is enough memory`;
     this.#failure ??= new TrunklineError('OVERLOADED', detail);
+    this.consumer.fail(this.#failure);
   }
 
   #check(): void {
