@@ -32,6 +32,7 @@ import { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import type { FoundDirectory } from './directories/log-directory.js';
 import { holdDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
 import { checkPartitions, requireMetadataDirectory } from './directories/partition-check.js';
+import { SpaceRetryDisk, spaceWaitLimitMs } from './directories/space-retry-disk.js';
 import { loggingMissingCodecs } from './missing-codecs.js';
 import { ActiveController } from './node/active-controller.js';
 import { ClusterLinks } from './node/cluster-links.js';
@@ -106,10 +107,10 @@ export class Broker {
   readonly #server: Server;
   readonly #opened: Opened;
   readonly #defer: Defer;
-  readonly #disk: DescriptorRetryDisk;
+  readonly #disks: readonly [DescriptorRetryDisk, SpaceRetryDisk];
 
   private constructor(
-    disk: DescriptorRetryDisk,
+    disks: readonly [DescriptorRetryDisk, SpaceRetryDisk],
     parts: Parts,
     server: Server,
     addresses: readonly BoundListener[],
@@ -121,7 +122,7 @@ export class Broker {
     this.addresses = addresses;
     this.#opened = opened;
     this.#defer = defer;
-    this.#disk = disk;
+    this.#disks = disks;
   }
 
   /**
@@ -132,11 +133,17 @@ export class Broker {
    */
   static async start(options: BrokerOptions): Promise<Broker> {
     const opened = new Opened();
-    const disk = new DescriptorRetryDisk(options.disk, options.clock, options.logger);
+    const spaceDisk = new SpaceRetryDisk(options.disk, options.clock, options.logger);
+    const disk = new DescriptorRetryDisk(spaceDisk, options.clock, options.logger);
     try {
       const compression = loggingMissingCodecs(options.compression, options.logger);
-      const broker = await start({ ...options, disk, compression }, opened, (...parts) => new Broker(disk, ...parts));
+      const broker = await start(
+        { ...options, disk, compression },
+        opened,
+        (...parts) => new Broker([disk, spaceDisk], ...parts),
+      );
       disk.retries = true;
+      spaceDisk.waitLimitMs = () => (opened.isClosing ? 0 : spaceWaitLimitMs(broker.parts));
       return broker;
     } catch (error) {
       await opened.close();
@@ -163,7 +170,7 @@ export class Broker {
   }
 
   /** What keeps this broker from storing or serving records; empty if it is healthy. For probes. */
-  readonly problems = (): readonly BrokerProblem[] => problemsOf(this.parts, this.#disk);
+  readonly problems = (): readonly BrokerProblem[] => problemsOf(this.parts, ...this.#disks);
 
   /** A connection inside the process, as a client's end of it: the same bytes as over a socket. */
   link(listenerName?: string): Link {

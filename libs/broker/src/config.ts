@@ -14,7 +14,7 @@ import { type ListenerConfig, ListenerFault, parseListeners } from './config/lis
 import { type SettingsSource, mergeSettings } from './config/merge-settings.js';
 import { ALIASES } from './config/setting-effects.js';
 import { settingWarnings } from './config/setting-warnings.js';
-import { SERVER_LIMITS, type ServerLimits } from './server/server-limits.js';
+import { REQUEST_HEAP_BYTES_MAX, SERVER_LIMITS, type ServerLimits } from './server/server-limits.js';
 
 export { ConfigFault, type ConfigProblem } from './config/config-fault.js';
 export { type SettingsSource, originOf } from './config/merge-settings.js';
@@ -221,7 +221,7 @@ function readLimits(
 function requestHeapBytesMax(integer: (name: string) => number): number {
   const configured = integer('trunkline.request.max.heap.bytes');
   if (configured >= 0) return configured;
-  return Math.max(SERVER_LIMITS.requestHeapBytesMax, integer('max.partitions') * HEAP_BYTES_PER_NAMED_PARTITION);
+  return Math.max(REQUEST_HEAP_BYTES_MAX, integer('max.partitions') * HEAP_BYTES_PER_NAMED_PARTITION);
 }
 
 function readOverrides(text: string, origin: string): ReadonlyMap<string, number> {

@@ -5,7 +5,7 @@ import type { LogDirectories } from './directories/log-directories.js';
 import type { Fetches } from './fetch/fetches.js';
 import type { MetadataEvents } from './figures/metadata-events.js';
 import type { GroupCoordinator } from './groups/group-coordinator.js';
-import type { Forwarding } from './handlers/forwarded.js';
+import type { Forwarding } from './handlers/forwarding.js';
 import type { ActiveController } from './node/active-controller.js';
 import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';

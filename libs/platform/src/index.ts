@@ -12,6 +12,7 @@ export * from './node-logger.js';
 export * from './node-network.js';
 export * from './node-random.js';
 export * from './node-version.js';
+export * from './process-limits.js';
 export * from './seeded-random.js';
 export * from './start-failure.js';
 export * from './text-file.js';

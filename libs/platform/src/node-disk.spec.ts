@@ -30,7 +30,7 @@ describe('syncs of much data', () => {
 
   it('take turns, let small ones pass, and keep their file open until it is their turn', async () => {
     const [first, second, small] = [await written('a', much), await written('b', much), await written('c', text('c'))];
-    let endFirst: fs.NoParamCallback | undefined;
+    let endFirst: ((error: Error | null) => void) | undefined;
     const hold = (_: number, told: fs.NoParamCallback): void => void (endFirst = told);
     const syncs = jest.spyOn(fs, 'fdatasync').mockImplementationOnce(hold as typeof fs.fdatasync);
     const outcomes = Promise.allSettled([first.sync(), second.sync(), second.close()]);

@@ -101,4 +101,3 @@ export class NodeLife {
     }
   }
 }
-export * from './process-limits.js';

@@ -18,17 +18,17 @@ export class ParkedFetches {
 
   constructor(private readonly partitionsMax: number) {}
 
-  add(fetch: ParkedFetch): void {
-    this.#partitionCount += fetch.partitionCount;
+  add(parked: ParkedFetch): void {
+    this.#partitionCount += parked.partitionCount;
     while (this.#partitionCount > this.partitionsMax && this.#fetches.size > 0) {
       const [oldest] = this.#fetches;
       this.remove(oldest!);
       oldest!.stop();
     }
-    this.#fetches.add(fetch);
+    this.#fetches.add(parked);
   }
 
-  remove(fetch: ParkedFetch): void {
-    if (this.#fetches.delete(fetch)) this.#partitionCount -= fetch.partitionCount;
+  remove(parked: ParkedFetch): void {
+    if (this.#fetches.delete(parked)) this.#partitionCount -= parked.partitionCount;
   }
 }

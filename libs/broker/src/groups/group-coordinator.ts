@@ -217,7 +217,7 @@ export class GroupCoordinator {
   #logRejection(groupId: string): void {
     this.#rejections.warn(
       `a request of group "${printable(groupId, 100)}" was rejected because it would exceed the memory for groups; ` +
-        'delete unused groups, or raise the heap size or trunkline.group.state.max.bytes',
+        'delete unused groups, or raise --max-old-space-size or trunkline.group.state.max.bytes',
       { ...this.memory },
     );
   }

@@ -1,14 +1,7 @@
 import { ApiError, InvariantViolated } from '@trunkline/kernel';
-import type { AnyApi } from '@trunkline/protocol';
 import type { Parts } from '../parts.js';
 import type { AnyHandler } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
-
-/** Whom a request that changes metadata may be handed to. */
-export interface Forwarding {
-  /** What the active controller answers to a client's request of this version. Rejects with an ApiError. */
-  forward(api: AnyApi, request: unknown, context: RequestContext): Promise<unknown>;
-}
 
 /** A handler whose requests are answered by the active controller, whichever broker a client asks (KIP-590). */
 export interface ForwardedHandler extends AnyHandler {

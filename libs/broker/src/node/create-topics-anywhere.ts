@@ -2,7 +2,7 @@ import { ApiError } from '@trunkline/kernel';
 import type { CreateTopics as MakeTopics, MetadataManager, NewTopic } from '@trunkline/metadata';
 import { CreateTopics, errorName } from '@trunkline/protocol';
 import type { Asked } from '../peers/peers.js';
-import type { Forwarding } from '../handlers/forwarded.js';
+import type { Forwarding } from '../handlers/forwarding.js';
 import type { ActiveController } from './active-controller.js';
 
 type Answer = { readonly topics: readonly { name: string; errorCode: number; errorMessage: string | null }[] };

@@ -9,7 +9,7 @@ import {
   encodeRequest,
   errorName,
 } from '@trunkline/protocol';
-import type { Forwarding } from '../handlers/forwarded.js';
+import type { Forwarding } from '../handlers/forwarding.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { RequestContext } from '../server/request-context.js';
 

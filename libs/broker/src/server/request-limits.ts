@@ -1,5 +1,6 @@
 import { READ_LIMITS, type ReadLimits } from '@trunkline/protocol';
 import type { AnyHandler } from './handler.js';
+import { REQUEST_HEAP_BYTES_MAX } from './server-limits.js';
 
 /** The heap that a typical handler needs for one topic, partition or group of a request, its response included. */
 const ELEMENT_HEAP_BYTES = 512;
@@ -11,6 +12,9 @@ export const SMALL_ELEMENT_HEAP_BYTES = 128;
 export const LARGE_ELEMENT_HEAP_BYTES = 1400;
 
 /** The limits under which a handler's requests are decoded, so that handling one takes about `heapBytesMax` at most. */
-export function requestReadLimits({ elementHeapBytes }: AnyHandler, heapBytesMax: number): ReadLimits {
+export function requestReadLimits(
+  { elementHeapBytes }: AnyHandler,
+  heapBytesMax: number = REQUEST_HEAP_BYTES_MAX,
+): ReadLimits {
   return { ...READ_LIMITS, decodedBytesMax: heapBytesMax, elementBytes: elementHeapBytes ?? ELEMENT_HEAP_BYTES };
 }

@@ -44,7 +44,7 @@ export interface RouterOptions {
   readonly metrics: BrokerMetrics;
   readonly logger: Logger;
   /** trunkline.request.max.heap.bytes */
-  readonly requestHeapBytesMax: number;
+  readonly requestHeapBytesMax: number | undefined;
   /** The estimated heap of all requests in flight. */
   readonly heap: MemoryBudget;
   /** Hears of a broken invariant: the process, or the simulated node, has to end. */

@@ -1,9 +1,12 @@
+/** The default of `ServerLimits.requestHeapBytesMax`. */
+export const REQUEST_HEAP_BYTES_MAX = 32 * 1024 * 1024;
+
 /** What strangers may take of this process. Kafka's names where they exist. */
 export interface ServerLimits {
   /** socket.request.max.bytes */
   readonly requestBytesMax: number;
-  /** trunkline.request.max.heap.bytes: the estimated heap of one decoded request and its response */
-  readonly requestHeapBytesMax: number;
+  /** trunkline.request.max.heap.bytes: the estimated heap of one decoded request and its response. Default: 32 MiB. */
+  readonly requestHeapBytesMax?: number;
   /** queued.max.request.bytes: all connections together; Infinity: no limit */
   readonly queuedRequestBytesMax: number;
   /**
@@ -40,7 +43,7 @@ export interface ServerLimits {
 /** Kafka's defaults where it has some; real ones where Kafka has none. */
 export const SERVER_LIMITS: ServerLimits = Object.freeze({
   requestBytesMax: 104_857_600,
-  requestHeapBytesMax: 33_554_432,
+  requestHeapBytesMax: REQUEST_HEAP_BYTES_MAX,
   queuedRequestBytesMax: 268_435_456,
   queuedResponseBytesMax: 268_435_456,
   connectionsMax: 10_000,

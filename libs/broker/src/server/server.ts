@@ -218,7 +218,7 @@ export class Server implements ConnectionHost {
       }
     };
     shed(this.budget, 'requests', 0.5, 'incomplete or parked requests, and queued.max.request.bytes is reached');
-    shed(this.router.heap, 'heap', 0.5, 'heap for a parked request, and the heap for requests is exhausted');
+    shed(this.router.heap, 'heap', 0.5, 'a decoded, parked request, and the memory for decoded requests is exhausted');
     shed(this.answers, 'responses', 2, 'unread responses, and trunkline.queued.max.response.bytes is exceeded');
   }
 
