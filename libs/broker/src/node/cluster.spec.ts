@@ -186,7 +186,7 @@ describe('a node that does not belong', () => {
   it('is refused with the directory of another cluster', async () => {
     cluster = await startTestCluster({ nodes: 2 });
     await cluster.stopNode(2);
-    await expect(cluster.restart(2, { clusterId: 'AnotherAnotherAnotherA' })).rejects.toThrow(/shall be in cluster/);
+    await expect(cluster.restart(2, { clusterId: 'AnotherAnotherAnotherA' })).rejects.toThrow(/is configured for cluster/);
     expect(await brokersAt(1)).toEqual([1]);
   });
 
