@@ -82,7 +82,7 @@ export class PartitionChangeSet {
     const text = (name: string): string => topicConfigText(configs, statics, topic.name, name) ?? '';
     const rules: TopicRules = {
       minIsr: Number(text('min.insync.replicas')),
-      isUncleanAllowed: text('unclean.leader.election.enable').toLowerCase() === 'true',
+      isUncleanAllowed: text('unclean.leader.election.enable').trim().toLowerCase() === 'true',
       isActive: (id) => {
         if (this.pending.going?.has(id) === true) return false;
         return brokers.isActive(id) || this.pending.coming === id;

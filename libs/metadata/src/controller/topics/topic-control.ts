@@ -189,7 +189,7 @@ export class TopicControl {
       if ('name' in target) throw new ApiError('UNKNOWN_TOPIC_OR_PARTITION', `There is no topic ${target.name}`);
       throw new ApiError('UNKNOWN_TOPIC_ID', `There is no topic with id ${target.topicId}`);
     }
-    if (brokerConfigText(this.configs, this.statics, 'delete.topic.enable')?.toLowerCase() === 'false') {
+    if (brokerConfigText(this.configs, this.statics, 'delete.topic.enable')?.trim().toLowerCase() === 'false') {
       throw new ApiError('TOPIC_DELETION_DISABLED', 'Topics cannot be deleted: delete.topic.enable is false');
     }
     if (INTERNAL_TOPICS.has(topic.name)) {
