@@ -7,6 +7,7 @@ import { Brokers } from './nodes/brokers.js';
 import { MIN_ISR, decideConfigs, definitionsOf, type ConfigAlteration } from './config-decisions.js';
 import { withBrokerFacts } from '../config/broker-facts.js';
 import type { StaticBrokerConfig } from '../config/effective.js';
+import { ConfigBudget } from './config-budget.js';
 import { Configs } from './configs.js';
 import { Controllers, type ControllerRegistration } from './nodes/controllers.js';
 import {
@@ -162,12 +163,15 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     validation: ValidateOnlyOptions = {},
   ): Decision<MetadataRecord, readonly ConfigOutcome[]> {
     const records: ConfigRecord[] = [];
+    const budget = new ConfigBudget(this.#configs, this.options.statics);
     const response = alterations.map((alteration): ConfigOutcome => {
       const { resource } = alteration;
       try {
         definitionsOf(resource.type);
         this.#checkResource(resource);
-        records.push(...decideConfigs(alteration, this.#configs, this.#staticsFor(resource)));
+        const changes = decideConfigs(alteration, this.#configs, this.#staticsFor(resource));
+        budget.reserve(changes);
+        records.push(...changes);
         return { resource, error: undefined };
       } catch (reason) {
         return { resource, error: asRejection(reason) };

@@ -1,5 +1,6 @@
 import { ApiError, asError, type Decision, type Random, type Uuid } from '@trunkline/kernel';
 import type { Brokers } from '../nodes/brokers.js';
+import { ConfigBudget } from '../config-budget.js';
 import { decideConfigs } from '../config-decisions.js';
 import { brokerConfigText, type StaticBrokerConfig } from '../../config/effective.js';
 import { brokerNumber } from '../../config/topic-config.js';
@@ -67,11 +68,15 @@ export class TopicControl {
   create(requested: readonly NewTopic[]): Decision<MetadataRecord, readonly CreateTopicOutcome[]> {
     const records: MetadataRecord[] = [];
     const taken = new Map<string, readonly string[]>();
+    const budget = new ConfigBudget(this.configs, this.statics);
     const load = this.topics.load.copy();
     let partitionsLeft = this.#partitionsLeft();
     const response = requested.map((topic): CreateTopicOutcome => {
       try {
         const created = this.#createOne(topic, taken, partitionsLeft, load);
+        // Internal topics are exempt, so that a full budget cannot block consumer groups.
+        if (!INTERNAL_TOPICS.has(topic.name))
+          budget.reserve(created.records.filter((record) => record.kind === 'config'));
         partitionsLeft -= created.outcome.partitionCount;
         const key = similarityKey(topic.name);
         taken.set(key, [...(taken.get(key) ?? []), topic.name]);
