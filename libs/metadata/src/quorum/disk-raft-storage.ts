@@ -24,7 +24,7 @@ import {
   type VotersAt,
 } from '@trunkline/raft';
 import { RecordBatch } from '@trunkline/records';
-import { parentOf, removeUnfinished } from '../storage/metadata-files.js';
+import { prepareLogDirectory } from '../storage/metadata-files.js';
 import { controlBatch, controlOf } from './control-batches.js';
 import { readHardState, writeHardState } from './hard-state-file.js';
 import { LogSegments } from './log-segments.js';
@@ -72,9 +72,7 @@ export class DiskRaftStorage implements RaftStorage {
 
   async open(): Promise<StoredRaft> {
     const { disk, dir } = this.options;
-    await disk.makeDir(dir);
-    await disk.syncDir(parentOf(dir)); // Makes the directory's own entry durable.
-    await removeUnfinished(disk, dir);
+    await prepareLogDirectory(disk, dir);
     this.#hardState = await readHardState(disk, dir);
     await this.#snapshots.open();
     await this.#loadNewest();

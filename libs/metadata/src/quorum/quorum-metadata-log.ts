@@ -22,11 +22,11 @@ import {
   type Role,
   type SnapshotId,
 } from '@trunkline/raft';
-import { RecordBatch, buildBatch } from '@trunkline/records';
+import { RecordBatch } from '@trunkline/records';
 import type { ControllerRole, MetadataLog, MetadataSink } from '../storage/metadata-log.js';
-import { encodeRecord } from '../storage/record-codec.js';
+import { decodeBatch, encodeBatch } from '../storage/record-codec.js';
 import type { MetadataRecord } from '../records.js';
-import { encodeSnapshot, recordsIn, type SnapshotControl } from '../storage/snapshot.js';
+import { encodeSnapshot, type SnapshotControl } from '../storage/snapshot.js';
 import { quorumVersionValue, votersValue } from './control-batches.js';
 import type { DiskRaftStorage } from './disk-raft-storage.js';
 
@@ -92,13 +92,8 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
   async append(records: readonly MetadataRecord[]): Promise<void> {
     if (this.#epoch === undefined) throw new ApiError('NOT_CONTROLLER', 'this node does not lead the metadata quorum');
     const { crc32c, clock } = this.#options;
-    const timestampMs = clock.nowMs();
-    const values = records.map((record) => ({ value: encodeRecord(record), timestampMs }));
-    await this.#opened.propose(
-      this.#epoch,
-      records.length,
-      buildBatch(values, { crc32c, baseOffset: 0, leaderEpoch: 0 }),
-    );
+    // The storage sets the real base offset and epoch when it appends the batch.
+    await this.#opened.propose(this.#epoch, records.length, encodeBatch(records, 0, clock.nowMs(), crc32c));
   }
 
   async writeSnapshot(records: Iterable<MetadataRecord>, endOffset: Offset): Promise<void> {
@@ -128,7 +123,7 @@ export class QuorumMetadataLog implements MetadataLog, RaftListener {
 
   async committed(batches: readonly LogBatch[]): Promise<void> {
     for (const batch of batches) {
-      const records = batch.control === undefined ? recordsIn(RecordBatch.parse(batch.bytes)) : [];
+      const records = batch.control === undefined ? decodeBatch(RecordBatch.parse(batch.bytes)) : [];
       await this.#listening.committed(records, endOf(batch));
     }
   }

@@ -11,23 +11,21 @@ import {
   type Offset,
 } from '@trunkline/kernel';
 import { readWhole, replaceFile } from '@trunkline/log';
-import { buildBatch } from '@trunkline/records';
 import {
   inventory,
   logName,
-  parentOf,
+  prepareLogDirectory,
   readCleanEnd,
   removeCleanEnd,
-  removeUnfinished,
   snapshotName,
   writeCleanEnd,
   type Inventory,
 } from './metadata-files.js';
 import type { MetadataLog, MetadataSink } from './metadata-log.js';
-import { encodeRecord } from './record-codec.js';
+import { decodeBatch, encodeBatch } from './record-codec.js';
 import type { MetadataRecord } from '../records.js';
 import { scanLog, type Scanned } from './scan.js';
-import { decodeSnapshot, encodeSnapshot, recordsIn } from './snapshot.js';
+import { decodeSnapshot, encodeSnapshot } from './snapshot.js';
 
 export interface DiskMetadataLogOptions {
   readonly disk: Disk;
@@ -69,9 +67,7 @@ export class DiskMetadataLog implements MetadataLog {
   async open(sink: MetadataSink): Promise<void> {
     const { disk, dir } = this.options;
     this.#sink = sink;
-    await disk.makeDir(dir);
-    await disk.syncDir(parentOf(dir)); // Makes the directory's own entry durable.
-    await removeUnfinished(disk, dir);
+    await prepareLogDirectory(disk, dir);
     const found = await inventory(disk, dir);
     const restoredTo = await this.#restore(found, sink);
     const isNew = found.logs.length === 0 && restoredTo === 0;
@@ -89,11 +85,7 @@ export class DiskMetadataLog implements MetadataLog {
     if (this.#failed !== undefined) throw this.#failed;
     const { crc32c, clock } = this.options;
     const { file, sink } = this.#opened;
-    const timestampMs = clock.nowMs();
-    const bytes = buildBatch(
-      records.map((record) => ({ value: encodeRecord(record), timestampMs })),
-      { crc32c, baseOffset: this.#endOffset, leaderEpoch: 0 },
-    );
+    const bytes = encodeBatch(records, this.#endOffset, clock.nowMs(), crc32c);
     try {
       await file.write(this.#endByte, [bytes]);
       await file.sync();
@@ -185,7 +177,7 @@ export class DiskMetadataLog implements MetadataLog {
     if (!clean && last !== undefined) await rewrite(file, bytes, scanned.endByte - last.sizeBytes, scanned.endByte);
     for (const batch of scanned.batches) {
       if (batch.nextOffset <= restoredTo) continue;
-      const records = await this.#orDamaged(path, async () => recordsIn(batch));
+      const records = await this.#orDamaged(path, async () => decodeBatch(batch));
       await sink.committed(records, batch.nextOffset);
       this.#bytesSinceSnapshot += batch.sizeBytes;
     }

@@ -66,9 +66,12 @@ export async function noteTorn(disk: Disk, dir: string, endOffset: number): Prom
 }
 
 /**
- * Removes half-written snapshots and markers. Other temporary files are overwritten on their next use, or are foreign.
+ * Creates a log directory durably if it is missing, and removes half-written snapshots and markers. Other temporary
+ * files are overwritten on their next use, or belong to another program.
  */
-export async function removeUnfinished(disk: Disk, dir: string): Promise<void> {
+export async function prepareLogDirectory(disk: Disk, dir: string): Promise<void> {
+  await disk.makeDir(dir);
+  await disk.syncDir(parentOf(dir));
   for (const name of await disk.list(dir)) {
     if (!name.endsWith(TEMPORARY)) continue;
     const finished = name.slice(0, -TEMPORARY.length);

@@ -1,5 +1,6 @@
-import { ApiError, concatBytes, type NodeId } from '@trunkline/kernel';
+import { ApiError, concatBytes, type NodeId, type Crc32c } from '@trunkline/kernel';
 import * as wire from '@trunkline/protocol';
+import { buildBatch, type RecordBatch } from '@trunkline/records';
 import {
   CONFIG_RESOURCE_TYPES,
   LEADER_RECOVERY_STATES,
@@ -204,6 +205,25 @@ export function decodeRecord(bytes: Uint8Array): MetadataRecord {
   const record = known.read(reader, version);
   if (reader.remaining > 0) throw reader.refuse(`${reader.remaining} trailing bytes`);
   return record;
+}
+
+/** Encodes records as one batch of the metadata log, with leader epoch 0. */
+export function encodeBatch(
+  records: readonly MetadataRecord[],
+  baseOffset: number,
+  timestampMs: number,
+  crc32c: Crc32c,
+): Uint8Array {
+  const values = records.map((record) => ({ value: encodeRecord(record), timestampMs }));
+  return buildBatch(values, { crc32c, baseOffset, leaderEpoch: 0 });
+}
+
+/** Decodes the metadata records of a batch. */
+export function decodeBatch(batch: RecordBatch): readonly MetadataRecord[] {
+  return [...batch.records()].map(({ value, offset }) => {
+    if (value === null) throw new ApiError('CORRUPT_MESSAGE', `the record at offset ${offset} has no value`);
+    return decodeRecord(value);
+  });
 }
 
 function nodes(ids: readonly number[]): readonly NodeId[] {

@@ -1,9 +1,9 @@
 import { ApiError, concatBytes, type Crc32c, type NodeId } from '@trunkline/kernel';
 import { SnapshotFooterRecord, SnapshotHeaderRecord, encodeBody } from '@trunkline/protocol';
-import { CONTROL_TYPES, RecordBatch, batchesIn, buildBatch, controlTypeOf } from '@trunkline/records';
+import { CONTROL_TYPES, batchesIn, buildBatch, controlTypeOf } from '@trunkline/records';
 import { partitionRecordOf } from '../image/record-conversions.js';
 import type { LoadedImage } from '../image/image-loader.js';
-import { decodeRecord, encodeRecord } from './record-codec.js';
+import { decodeBatch, encodeRecord } from './record-codec.js';
 import type { MetadataRecord } from '../records.js';
 
 /** The maximum number of records per snapshot batch. */
@@ -83,21 +83,13 @@ export function decodeSnapshot(bytes: Uint8Array, crc32c: Crc32c): readonly Meta
     if (!batch.checksumHolds(crc32c))
       throw new ApiError('CORRUPT_MESSAGE', `the checksum at byte ${at} does not match`);
     if (batch.isControl) controls.push(controlTypeOf(batch));
-    else records.push(...recordsIn(batch));
+    else records.push(...decodeBatch(batch));
     at += batch.sizeBytes;
   }
   if (at < bytes.byteLength || controls[0] !== 'SNAPSHOT_HEADER' || controls.at(-1) !== 'SNAPSHOT_FOOTER') {
     throw new ApiError('CORRUPT_MESSAGE', `it ends at byte ${at} of ${bytes.byteLength} without its footer`);
   }
   return records;
-}
-
-/** The metadata records of a batch. */
-export function recordsIn(batch: RecordBatch): readonly MetadataRecord[] {
-  return [...batch.records()].map(({ value, offset }) => {
-    if (value === null) throw new ApiError('CORRUPT_MESSAGE', `the record at offset ${offset} has no value`);
-    return decodeRecord(value);
-  });
 }
 
 /** The key of a control record: an int16 version, 0, and its type. */
