@@ -91,7 +91,7 @@ describe('a test bus in memory', () => {
     expect(shop.log.slice(2)).toEqual(['late, attempt 2', 'bad, attempt 2']);
     expect(await bus.deadLetters(SendEmail)).toEqual([]);
     await bus.time.advance(60_000);
-    expect(mails.calls.map(({ payload, attempt, outcome }) => `${payload} ${attempt} ${outcome}`)).toEqual([
+    expect(mails.calls.map(({ payload, attempt, outcome }) => `${String(payload)} ${attempt} ${outcome}`)).toEqual([
       'late 1 failed',
       'bad 1 failed',
       'late 2 done',

@@ -65,7 +65,7 @@ describe.each([
     };
     await startMicroservices([module()], {
       onApplicationBootstrap: hook('bootstrap'),
-      onModuleDestroy: async () => void (await publishFromOutside()),
+      onModuleDestroy: publishFromOutside,
     });
     await app.init();
     expect(server.health().status).toBe('up');

@@ -62,6 +62,7 @@ function runFilters(
 ): Observable<unknown> {
   const error = unwrap(exception);
   const isEvent = events.has(context);
+  const defaultFilter = chain.catch.bind(chain);
   const invoke = async (): Promise<unknown> => {
     const result = isOutcome(error)
       ? withFilters(chain, filtersOfOutcomes(chain)).invokeCustomFilters(error, host)
@@ -69,7 +70,7 @@ function runFilters(
     return result || undefined; // Nest takes any falsy result to mean that the error was not handled.
   };
   return new Observable((subscriber) => {
-    const useDefault = (): void => subscriber.add(chain.catch(exception, host).subscribe(subscriber));
+    const useDefault = (): void => subscriber.add(defaultFilter(exception, host).subscribe(subscriber));
     const onFilterError = (thrown: unknown): void => {
       // A plain Error that a filter throws for a request is a response to the caller.
       const isResponse = !isEvent && thrown instanceof Error && thrown.constructor === Error;
