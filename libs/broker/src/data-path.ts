@@ -60,7 +60,7 @@ function producerBudgetOf({ limits, logger, clock }: DataPathOptions): ProducerB
   return new ProducerBudget(limits.producerEntriesMax, (count) => {
     log.warn(
       `the state of ${count} recently active producers was evicted, so their retries may be stored twice; ` +
-        `reuse producers, or raise the heap size or trunkline.producer.state.max.entries (${limits.producerEntriesMax})`,
+        `reuse producers, or raise --max-old-space-size or trunkline.producer.state.max.entries (${limits.producerEntriesMax})`,
     );
   });
 }

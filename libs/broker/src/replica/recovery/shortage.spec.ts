@@ -15,15 +15,18 @@ import {
 import { type Asking, createTopic, directories, produce, valuesOf } from '../../../test/log-dirs-world.js';
 import { TestPartition } from '../../../test/repair-world.js';
 
-/** While `code` is set, every write fails except those of the metadata log. */
+/** While `code` is set, every write fails, except those of the metadata log if `sparesMetadata`. */
 class FullDisk extends NodeDisk {
   code: string | undefined;
+  sparesMetadata = true;
+  metadataFailures = 0;
 
   override async open(path: string): Promise<DiskFile> {
     const file = await super.open(path);
     const [write, writeNow] = [file.write.bind(file), file.writeNow.bind(file)];
     const check = (): void => {
-      if (this.code === undefined || path.includes('__cluster_metadata')) return;
+      if (this.code === undefined || (this.sparesMetadata && path.includes('__cluster_metadata'))) return;
+      if (path.includes('__cluster_metadata')) this.metadataFailures += 1;
       throw Object.assign(new Error(`${this.code}: simulated`), { code: this.code });
     };
     file.write = async (...args) => (check(), write(...args));
@@ -64,6 +67,26 @@ describe('a single broker whose disk was full', () => {
     expect([await produce(ask, 't', 0, 'b'), await produce(ask, 'u', 0, 'c')]).toEqual(['NONE', 'NONE']);
     expect(await valuesOf(ask, 't', 0)).toEqual(['a', 'b']);
     expect(broker.broker.problems()).toEqual([]);
+  });
+
+  it('completes a metadata change that was waiting for space, and can be stopped during such a wait', async () => {
+    const disk = new FullDisk();
+    disk.sparesMetadata = false;
+    broker = await startTestBroker({ disk });
+    disk.code = 'ENOSPC';
+    const created = createTopic(ask, 't', 1).then(() => 'created', String);
+    await until('it is not ready', () => !broker!.broker.ready);
+    expect(broker.broker.problems()).toMatchObject([{ severity: 'unavailable' }]);
+    disk.code = undefined;
+    expect([await created, await produce(ask, 't', 0, 'a'), broker.broker.ready]).toEqual(['created', 'NONE', true]);
+
+    disk.code = 'ENOSPC';
+    const abandoned = createTopic(ask, 'u', 1).then(() => 'created', String);
+    await until('it is not ready', () => !broker!.broker.ready);
+    await broker.broker.close().catch(() => {}); // It cannot record its shutdown.
+    expect(await abandoned).not.toBe('created');
+    scratch = broker.dataDir;
+    broker = undefined;
   });
 
   it('coordinates groups again', async () => {
@@ -139,6 +162,20 @@ describe('a cluster in which the disk of a leader was full', () => {
     const values = await valuesOf(partition.at(partition.state.leader), 't', 0);
     expect(values.filter((value) => value !== 'rejected')).toEqual(partition.acknowledged);
     await until('it has the same', async () => (await valuesOf(partition.at(2), 't', 0)).join() === values.join());
+  });
+
+  it('takes the replica back, and reports it only once, if the metadata log had no space either', async () => {
+    const [partition, disk] = await start([2, 1, 3], 2);
+    const { leaderEpoch } = partition.state;
+    disk.sparesMetadata = false;
+    disk.code = 'ENOSPC';
+    await produce(partition.at(2), 't', 0, 'rejected');
+    await partition.inSync(1, 3);
+    await until('the metadata log has retried for several recovery rounds', () => disk.metadataFailures > 5);
+    expect(partition.state.leaderEpoch).toBe(leaderEpoch + 1);
+    disk.code = undefined;
+    await partition.inSync(1, 2, 3);
+    expect(cluster!.ended).toEqual([]);
   });
 
   it('keeps the last in-sync replica as the leader, in a new leader epoch', async () => {
