@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { MemoryEngine, VirtualClock } from '@trunkline/engine-memory';
-import { nodeRandom } from '@trunkline/platform';
+import { MemoryEngine } from '@trunkline/engine-memory';
+import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
 import type { ClaimCheck } from '../core/claims.js';
 import { text } from '../core/codec.js';
