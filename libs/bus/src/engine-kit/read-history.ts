@@ -43,8 +43,11 @@ export async function* readHistory(
     while (signal?.aborted !== true) {
       const next = offered.shift();
       if (next !== undefined) {
-        yield next.delivery;
-        next.taken();
+        try {
+          yield next.delivery;
+        } finally {
+          next.taken();
+        }
         continue;
       }
       if (hasEnded) return;
