@@ -71,13 +71,13 @@ async function serve(command, argv, port, dir, options = {}) {
   };
 }
 
-export async function startBroker(flush, settings = {}) {
+export async function startBroker(flush, settings = {}, program = 'apps/broker/bin/trunkline-broker.js') {
   const port = await freePort();
   const dir = folder('broker');
   const all = { flush, 'http.listener': 'off', 'num.partitions': 1, ...settings };
   const set = Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
   const listeners = `PLAINTEXT://127.0.0.1:${port}`;
-  const argv = ['apps/broker/bin/trunkline-broker.js', 'start', '--listeners', listeners, '--data-dir', dir, ...set];
+  const argv = [program, 'start', '--listeners', listeners, '--data-dir', dir, ...set];
   return serve(process.execPath, argv, port, dir);
 }
 

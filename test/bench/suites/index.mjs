@@ -11,6 +11,7 @@ import { librarySteadySuite, librarySuite } from './library.mjs';
 import { overheadSuite } from './overhead.mjs';
 import { queueSuite } from './queue.mjs';
 import { redisSuite } from './redis.mjs';
+import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
 import { startSuite } from './start.mjs';
 
@@ -20,6 +21,7 @@ export const suites = {
   rolls: rollsSuite,
   library: librarySuite,
   'library-steady': librarySteadySuite,
+  release: releaseSuite,
   queue: queueSuite,
   overhead: overheadSuite,
   client: clientSuite,
