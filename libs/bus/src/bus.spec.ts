@@ -12,15 +12,15 @@ import { HEADER } from './core/headers.js';
 import type { Message } from './core/message.js';
 import { fixed } from './core/retry.js';
 
-/** A memory engine whose doings a test may bend. */
-class BentEngine extends MemoryEngine {
+/** A memory engine that records its calls and can reject selected messages. */
+class RecordingEngine extends MemoryEngine {
   readonly batches: (readonly OutgoingMessage[])[] = [];
   readonly subscriptions: SubscriptionOptions[] = [];
-  refuse: (message: OutgoingMessage) => boolean = () => false;
+  shouldReject: (message: OutgoingMessage) => boolean = () => false;
 
   override async publish(messages: readonly OutgoingMessage[]): Promise<void> {
     this.batches.push(messages);
-    if (messages.some((message) => this.refuse(message))) throw new TrunklineError('ENGINE_UNAVAILABLE', 'bent');
+    if (messages.some((message) => this.shouldReject(message))) throw new TrunklineError('ENGINE_UNAVAILABLE', 'injected failure');
     await super.publish(messages);
   }
 
@@ -36,41 +36,41 @@ function lacking(feature: keyof EngineFeatures): Engine {
   return engine;
 }
 
-const busOf = (engine: Engine, options: Partial<BusOptions> = {}): Bus =>
+const createBus = (engine: Engine, options: Partial<BusOptions> = {}): Bus =>
   new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, ...options });
 
-/** Requests that nobody answers stay open. */
-const PATIENT = { responderAbsenceMs: 60_000 };
+/** Keeps requests without a responder pending. */
+const WAIT_FOR_RESPONDERS = { responderAbsenceMs: 60_000 };
 
 const Placed = topic('orders.placed', json<{ id: string }>(), { partitions: 1 });
 const Ask = call('ask', { request: text(), reply: text() });
 const Rows = call.stream('rows', { request: text(), item: text() });
 
-describe('a bus refuses at start-up', () => {
-  const bus = (): Bus => busOf(new MemoryEngine());
+describe('a bus rejects at start-up', () => {
+  const bus = (): Bus => createBus(new MemoryEngine());
 
-  it('a service without a proper name', () => {
-    expect(() => busOf(new MemoryEngine(), { service: 'my shop' })).toThrow(
-      '[MISUSE] service "my shop": a name is 1 to 150 of',
+  it('an invalid service name', () => {
+    expect(() => createBus(new MemoryEngine(), { service: 'my shop' })).toThrow(
+      '[MISUSE] service "my shop": a name must have 1 to 150 characters',
     );
   });
 
-  it('a second responder of a call', () => {
+  it('a second responder for a call', () => {
     const shop = bus();
-    shop.respond(Ask, (question) => question);
-    expect(() => shop.respond(Ask, (question) => question)).toThrow(
-      '[MISUSE] respond ask: registered twice in the service shop; a call has one responder in a service',
+    shop.respond(Ask, (request) => request);
+    expect(() => shop.respond(Ask, (request) => request)).toThrow(
+      '[MISUSE] respond ask: registered twice in the service shop; a service can have only one responder per call',
     );
   });
 
-  it('two contracts of one name that differ', () => {
+  it('two different contracts with one name', () => {
     const shop = bus();
-    shop.respond(Ask, (question) => question);
-    expect(() => shop.respond(call('ask', { request: json<string>(), reply: text() }), (question) => question)).toThrow(
-      '[MISUSE] ask: carries text/plain -> text/plain in one place and application/json -> text/plain in another; use one contract value, or another name',
+    shop.respond(Ask, (request) => request);
+    expect(() => shop.respond(call('ask', { request: json<string>(), reply: text() }), (request) => request)).toThrow(
+      '[MISUSE] ask: carries text/plain -> text/plain in one place and application/json -> text/plain in another; share one contract definition, or rename one of them',
     );
     expect(() => shop.respondStream(call.stream('ask', { request: text(), item: text() }), () => [])).toThrow(
-      'ask: is a call in one place and a call with a stream in another',
+      'ask: is a call in one place and a streaming call in another',
     );
   });
 
@@ -87,48 +87,48 @@ describe('a bus refuses at start-up', () => {
     shop.subscribe(Placed, () => {});
     shop.subscribe(Placed, () => {}, { group: 'second' });
     expect(() => shop.subscribe(Placed, () => {})).toThrow(
-      'subscribe orders.placed: registered twice in the service shop; give one of them a group',
+      'subscribe orders.placed: registered twice in the service shop; set the group option on one of them',
     );
     expect(() => shop.subscribe(Placed, () => {}, { group: 'g', broadcast: true })).toThrow(
       'broadcast and group cannot be combined',
     );
   });
 
-  it('what its engine lacks', async () => {
-    const ordered = busOf(lacking('orderedByKey'));
+  it('a feature that its engine lacks', async () => {
+    const ordered = createBus(lacking('orderedByKey'));
     expect(() => ordered.subscribe(Placed, () => {}, { order: 'key' })).toThrow(
-      "[UNSUPPORTED] subscribe orders.placed: the engine memory lacks orderedByKey, which order: 'key' needs",
+      "[UNSUPPORTED] subscribe orders.placed: order: 'key' needs the orderedByKey feature, which the memory engine lacks",
     );
-    expect(() => busOf(lacking('replay')).subscribe(Placed, () => {}, { from: 'earliest' })).toThrow('lacks replay');
-    const withoutInbox = busOf(lacking('partitionedBroadcast'));
+    expect(() => createBus(lacking('replay')).subscribe(Placed, () => {}, { from: 'earliest' })).toThrow('needs the replay feature');
+    const withoutInbox = createBus(lacking('partitionedBroadcast'));
     withoutInbox.respondStream(Rows, () => []);
     await expect(withoutInbox.start()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
     expect(withoutInbox.health()).toMatchObject({ status: 'down', state: 'failed' });
     await withoutInbox.close();
-    const asking = busOf(lacking('partitionedBroadcast'));
-    await asking.start();
-    await expect(asking.request(Ask, 'x')).rejects.toMatchObject({
+    const caller = createBus(lacking('partitionedBroadcast'));
+    await caller.start();
+    await expect(caller.request(Ask, 'x')).rejects.toMatchObject({
       code: 'UNSUPPORTED',
       detail: expect.stringContaining('partitionedBroadcast'),
     });
-    await asking.close();
+    await caller.close();
   });
 
-  it('options without sense', () => {
+  it('invalid options', () => {
     const shop = bus();
     expect(() => shop.subscribe(Placed, () => {}, { concurrency: 0 })).toThrow(
-      'subscribe orders.placed: concurrency is 0',
+      'subscribe orders.placed: concurrency must be an integer from 1 to 10000, got 0',
     );
     expect(() => shop.subscribe(Placed, () => {}, { group: 'no good' })).toThrow('group "shop.no good"');
-    expect(() => shop.subscribe(Placed, () => {}, { retry: { attempts: 0 } })).toThrow('retry.attempts is 0');
-    expect(() => shop.subscribe(Placed, () => {}, { idempotent: { ttlMs: 0 } })).toThrow('idempotent.ttlMs is 0');
-    expect(() => busOf(new MemoryEngine(), { limits: { concurrency: -1 } })).toThrow(
+    expect(() => shop.subscribe(Placed, () => {}, { retry: { attempts: 0 } })).toThrow('retry.attempts must be an integer from 1 to 100, got 0');
+    expect(() => shop.subscribe(Placed, () => {}, { idempotent: { ttlMs: 0 } })).toThrow('idempotent.ttlMs must be at least 1, got 0');
+    expect(() => createBus(new MemoryEngine(), { limits: { concurrency: -1 } })).toThrow(
       'limits.concurrency must be an integer from 1 to 10000, got -1',
     );
   });
 });
 
-describe('the client of the engine', () => {
+describe("the engine's native client", () => {
   class Client {}
   class WithClient extends MemoryEngine {
     readonly client = new Client();
@@ -137,9 +137,9 @@ describe('the client of the engine', () => {
     }
   }
 
-  it('is there from the start to the end', async () => {
+  it('is available from start until close', async () => {
     const engine = new WithClient();
-    const bus = busOf(engine);
+    const bus = createBus(engine);
     expect(() => bus.native()).toThrow('[CLOSED] native: the bus of shop has not started; await bus.start() first');
     await bus.start();
     const client: Client = bus.native(Client);
@@ -149,18 +149,18 @@ describe('the client of the engine', () => {
     expect(() => bus.native(Client)).toThrow('[CLOSED] native: the bus of shop is closed');
   });
 
-  it('is refused where there is none, or another', async () => {
-    const [without, other] = [busOf(new MemoryEngine()), busOf(new WithClient())];
+  it('is rejected if the engine has none, or one of another class', async () => {
+    const [without, other] = [createBus(new MemoryEngine()), createBus(new WithClient())];
     await Promise.all([without.start(), other.start()]);
-    expect(() => without.native()).toThrow('[UNSUPPORTED] native: the engine memory stands on no client; use one that');
-    expect(() => other.native(Map)).toThrow('[MISUSE] native: the client of the engine memory is no Map; its');
+    expect(() => without.native()).toThrow('[UNSUPPORTED] native: the memory engine has no underlying client; only the kafka');
+    expect(() => other.native(Map)).toThrow('[MISUSE] native: the client of the memory engine is not a Map; see');
     await Promise.all([without.close(), other.close()]);
   });
 });
 
 describe('a bus', () => {
-  it('sends nothing before it started nor after it closed, and says so', async () => {
-    const shop = busOf(new MemoryEngine());
+  it('rejects sends before start and after close, with the reason', async () => {
+    const shop = createBus(new MemoryEngine());
     await expect(shop.publish(Placed, { id: '1' })).rejects.toThrow(
       '[CLOSED] orders.placed: the bus of shop has not started; await bus.start() first',
     );
@@ -169,13 +169,13 @@ describe('a bus', () => {
     await shop.close();
     await expect(shop.publish(Placed, { id: '1' })).rejects.toThrow('the bus of shop is closed');
     await shop.close();
-    await expect(shop.start()).resolves.toBeUndefined(); // the start that there was
+    await expect(shop.start()).resolves.toBeUndefined(); // Returns the result of the first start.
     expect(() => shop.subscribe(Placed, () => {})).toThrow('CLOSED');
   });
 
-  it('sends what one turn brought in one call, and asks for a channel once', async () => {
-    const engine = new BentEngine();
-    const shop = busOf(engine);
+  it('publishes the sends of one tick in one batch', async () => {
+    const engine = new RecordingEngine();
+    const shop = createBus(engine);
     await shop.start();
     await shop.publish(Placed, { id: '0' });
     await Promise.all(Array.from({ length: 100 }, (_, index) => shop.publish(Placed, { id: String(index) })));
@@ -183,25 +183,25 @@ describe('a bus', () => {
     await shop.close();
   });
 
-  it('takes handlers after its start, which say when they read', async () => {
-    const shop = busOf(new MemoryEngine());
+  it('accepts handlers after start, and reports when they are ready', async () => {
+    const shop = createBus(new MemoryEngine());
     await shop.start();
     const seen: string[] = [];
-    const lane = shop.subscribe(Placed, ({ id }) => void seen.push(id));
-    await lane.ready();
+    const handler = shop.subscribe(Placed, ({ id }) => void seen.push(id));
+    await handler.ready();
     await shop.publish(Placed, { id: 'late' });
-    await until('it came', () => seen.length === 1);
-    await lane.close(1_000);
+    await until('the event is handled', () => seen.length === 1);
+    await handler.close(1_000);
     expect(shop.health().lanes).toEqual([]);
-    shop.respond(Ask, (question) => question.toUpperCase());
+    shop.respond(Ask, (request) => request.toUpperCase());
     expect(await shop.request(Ask, 'hello')).toBe('HELLO');
     await shop.close();
   });
 
-  it('tells how its lanes and its inbox are', async () => {
-    const shop = busOf(new MemoryEngine());
+  it('reports the health of its handlers and its inbox', async () => {
+    const shop = createBus(new MemoryEngine());
     shop.subscribe(Placed, () => {});
-    shop.respond(Ask, (question) => question);
+    shop.respond(Ask, (request) => request);
     expect(shop.health()).toMatchObject({
       status: 'down',
       state: 'new',
@@ -223,7 +223,7 @@ describe('a bus', () => {
     expect(shop.health().status).toBe('down');
   });
 
-  it('is red when a subscription failed, whatever the others do', async () => {
+  it('is down if any subscription has failed', async () => {
     const engine = new MemoryEngine();
     const subscribe = engine.subscribe.bind(engine);
     engine.subscribe = async (...given) => {
@@ -233,9 +233,9 @@ describe('a bus', () => {
       }
       return subscription;
     };
-    const shop = busOf(engine);
+    const shop = createBus(engine);
     shop.subscribe(Placed, () => {});
-    shop.respond(Ask, (question) => question);
+    shop.respond(Ask, (request) => request);
     await shop.start();
     expect(shop.health()).toMatchObject({
       status: 'down',
@@ -244,10 +244,10 @@ describe('a bus', () => {
     await shop.close();
   });
 
-  it('costs a request two messages and no more', async () => {
-    const engine = new BentEngine();
-    const shop = busOf(engine);
-    shop.respond(Ask, (question) => question);
+  it('sends exactly two messages for a request', async () => {
+    const engine = new RecordingEngine();
+    const shop = createBus(engine);
+    shop.respond(Ask, (request) => request);
     await shop.start();
     await shop.request(Ask, 'warm');
     engine.batches.length = 0;
@@ -256,25 +256,25 @@ describe('a bus', () => {
     await shop.close();
   });
 
-  it('sends in one call what answers that came together led to', async () => {
-    const engine = new BentEngine();
-    const bus = busOf(engine);
-    bus.respond(Ask, (question) => question);
+  it('batches the requests that follow replies which arrived together', async () => {
+    const engine = new RecordingEngine();
+    const bus = createBus(engine);
+    bus.respond(Ask, (request) => request);
     await bus.start();
     await bus.request(Ask, 'opens the inbox');
     engine.batches.length = 0;
-    const askThrice = async (): Promise<void> => {
+    const requestThreeTimes = async (): Promise<void> => {
       for (let round = 0; round < 3; round++) await bus.request(Ask, 'again');
     };
-    await Promise.all(Array.from({ length: 30 }, askThrice));
+    await Promise.all(Array.from({ length: 30 }, requestThreeTimes));
     expect(engine.batches.map((batch) => batch.length)).toEqual([30, 30, 30, 30, 30, 30]);
     await bus.close();
   });
 
-  it('refuses more requests and streams than it may hold', async () => {
-    const shop = busOf(new MemoryEngine(), { limits: { maxPendingRequests: 2, maxOpenStreams: 1, ...PATIENT } });
+  it('rejects requests and streams over its limits', async () => {
+    const shop = createBus(new MemoryEngine(), { limits: { maxPendingRequests: 2, maxOpenStreams: 1, ...WAIT_FOR_RESPONDERS } });
     await shop.start();
-    const asked = [shop.request(Ask, 'a'), shop.request(Ask, 'b')].map((each) =>
+    const pending = [shop.request(Ask, 'a'), shop.request(Ask, 'b')].map((each) =>
       each.catch((reason: unknown) => reason),
     );
     await expect(shop.request(Ask, 'c')).rejects.toMatchObject({
@@ -290,49 +290,49 @@ describe('a bus', () => {
     await first.return?.();
     expect(await waiting).toEqual({ done: true, value: undefined });
     await shop.close();
-    expect(await Promise.all(asked)).toMatchObject([{ code: 'CLOSED' }, { code: 'CLOSED' }]);
+    expect(await Promise.all(pending)).toMatchObject([{ code: 'CLOSED' }, { code: 'CLOSED' }]);
   });
 
-  it('rejects a delivery whose dead letter cannot be written, and runs the handler no further', async () => {
-    const engine = new BentEngine();
+  it('retries a dead letter that cannot be written without running the handler again', async () => {
+    const engine = new RecordingEngine();
     const clock = new ManualClock();
     const store = new MemoryStore();
-    const bent = new BentEngine({ clock, store });
-    const shop = busOf(bent, { clock, retry: { attempts: 2, backoff: fixed(10) } });
+    const failing = new RecordingEngine({ clock, store });
+    const shop = createBus(failing, { clock, retry: { attempts: 2, backoff: fixed(10) } });
     let runs = 0;
     const dead: Message[] = [];
-    const lane = shop.subscribe(Placed, () => {
+    const handler = shop.subscribe(Placed, () => {
       runs += 1;
       throw new Error('never');
     });
-    shop.subscribe(topic('orders.placed.orders.placed.shop.dead', bytes()), () => {}); // another channel of a like name
+    shop.subscribe(topic('orders.placed.orders.placed.shop.dead', bytes()), () => {}); // A different channel with a similar name.
     shop.subscribe(topic('orders.placed.shop.dead', bytes()), (_, message) => void dead.push(message));
     await shop.start();
-    bent.refuse = ({ channel }) => channel === 'orders.placed.shop.dead';
+    failing.shouldReject = ({ channel }) => channel === 'orders.placed.shop.dead';
     await shop.publish(Placed, { id: '1' });
-    await until('it failed to write the dead letter a few times', () => {
+    await until('several dead-letter writes have failed', () => {
       clock.advance(60_000);
-      return bent.batches.flat().filter(({ channel }) => channel.endsWith('.dead')).length >= 4;
+      return failing.batches.flat().filter(({ channel }) => channel.endsWith('.dead')).length >= 4;
     });
     expect(runs).toBe(2);
-    expect(lane.health()).toMatchObject({ deadLettered: 0, retried: 1 });
-    bent.refuse = () => false;
-    await until('it is written', () => {
+    expect(handler.health()).toMatchObject({ deadLettered: 0, retried: 1 });
+    failing.shouldReject = () => false;
+    await until('the dead letter is written', () => {
       clock.advance(60_000);
       return dead.length === 1;
     });
     expect(runs).toBe(2);
     expect(dead[0]?.header(HEADER.errorAttempts)).toBe('2');
-    await until('it is counted', () => lane.health().deadLettered === 1);
+    await until('the dead letter is counted', () => handler.health().deadLettered === 1);
     const closing = shop.close();
     clock.advance(1);
     await closing;
     await engine.close();
   });
 
-  it('runs interceptors around handlers and sends, its own outside', async () => {
+  it('runs interceptors around sends and handlers, with those of the bus outermost', async () => {
     const seen: string[] = [];
-    const shop = busOf(new MemoryEngine(), {
+    const shop = createBus(new MemoryEngine(), {
       interceptors: [
         (next) => async (exchange) => (
           seen.push(`bus ${exchange.kind} ${String(exchange.payload)}`),
@@ -349,23 +349,23 @@ describe('a bus', () => {
     });
     shop.respond(
       Ask,
-      (question, message) => {
+      (request, message) => {
         seen.push(`handler ${message.header('traceparent')}`);
-        return question;
+        return request;
       },
       {
         interceptors: [
-          (next) => async (exchange) => (seen.push('lane'), await next({ ...exchange, payload: 'changed' })),
+          (next) => async (exchange) => (seen.push('handler interceptor'), await next({ ...exchange, payload: 'changed' })),
         ],
       },
     );
     await shop.start();
     expect(await shop.request(Ask, 'x')).toBe('changed');
-    expect(seen).toEqual(['send request x', 'bus respond x', 'lane', 'handler 00-1']);
+    expect(seen).toEqual(['send request x', 'bus respond x', 'handler interceptor', 'handler 00-1']);
     await shop.close();
   });
 
-  it('opens its inbox once, and begins anew when that failed', async () => {
+  it('opens its inbox again after a failed attempt', async () => {
     const engine = new MemoryEngine();
     const ensure = engine.ensure.bind(engine);
     let failures = 1;
@@ -375,8 +375,8 @@ describe('a bus', () => {
       }
       await ensure(specs);
     };
-    const shop = busOf(engine);
-    shop.respond(Ask, (question) => question);
+    const shop = createBus(engine);
+    shop.respond(Ask, (request) => request);
     await shop.start();
     await expect(shop.request(Ask, 'x')).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
     expect(shop.health().status).toBe('down');

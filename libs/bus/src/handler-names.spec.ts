@@ -17,8 +17,8 @@ it('finds every handler by the name that health shows', () => {
     bus.subscribe(Orders, () => {}, { broadcast: true }),
   ];
   const names = bus.health().lanes.map(({ name }) => name);
-  expect(names.map((name) => handlers.indexOf(bus.lane(name)!))).toEqual([0, 1, 2, 3, 4, 5, 6]);
+  expect(names.map((name) => handlers.indexOf(bus.handler(name)!))).toEqual([0, 1, 2, 3, 4, 5, 6]);
   expect(names.slice(0, 3)).toEqual(['subscribe prices', 'subscribe flags', 'work shop.report.schedule']);
   expect(names.slice(4)).toEqual(['subscribe orders mail', 'subscribe orders', 'subscribe orders broadcast']);
-  expect(bus.lane('schedule report') === handlers[2]).toBe(true);
+  expect(bus.handler('schedule report') === handlers[2]).toBe(true);
 });

@@ -6,35 +6,35 @@ import { call } from '../core/contract.js';
 const Ask = call('ask', { request: text(), reply: text() });
 const Count = call.stream('count', { request: text(), item: text() });
 
-/** Time stands still here: what is refused is refused at once. */
-describe('in memory, a call', () => {
-  let world: BusWorld;
+/** The clock never advances here, so each rejection is immediate. */
+describe('a call on the memory engine', () => {
+  let harness: BusWorld;
   beforeEach(() => {
-    world = new BusWorld();
+    harness = new BusWorld();
   });
-  afterEach(() => world.close());
+  afterEach(() => harness.close());
 
-  it('without a responder is refused at once', async () => {
-    const caller = world.bus('caller');
+  it('is rejected immediately if it has no responder', async () => {
+    const caller = harness.bus('caller');
     await caller.start();
     await expect(caller.request(Ask, 'you')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
     await expect(caller.requestStream(Count, 'you').next()).rejects.toMatchObject({ code: 'NO_RESPONDER' });
-    const responder = world.bus('responder');
-    const lane = responder.respond(Ask, (question) => `${question}!`);
+    const responder = harness.bus('responder');
+    const handler = responder.respond(Ask, (request) => `${request}!`);
     await responder.start();
     await expect(caller.request(Ask, 'you')).resolves.toBe('you!');
-    await lane.close(0);
+    await handler.close(0);
     await expect(caller.request(Ask, 'you')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
   });
 
-  it('is answered by a responder that starts with its caller', async () => {
-    const caller = world.bus('caller');
+  it('reaches a responder that starts together with its caller', async () => {
+    const caller = harness.bus('caller');
     const starting = caller.start();
-    const answer = caller.request(Ask, 'you');
-    const responder = world.bus('responder');
+    const reply = caller.request(Ask, 'you');
+    const responder = harness.bus('responder');
     for (let at = 0; at < 30; at++) responder.respond(call(`other.${at}`, { request: text(), reply: text() }), String);
-    responder.respond(Ask, (question) => `${question}!`);
+    responder.respond(Ask, (request) => `${request}!`);
     await Promise.all([starting, responder.start()]);
-    await expect(answer).resolves.toBe('you!');
+    await expect(reply).resolves.toBe('you!');
   });
 });

@@ -4,12 +4,12 @@ import { z } from 'zod';
 import { json, schema } from '../core/codec.js';
 import { call, queue, topic } from '../core/contract.js';
 
-let world: BusWorld;
-beforeEach(() => void (world = new BusWorld()));
-afterEach(() => world.close());
+let harness: BusWorld;
+beforeEach(() => void (harness = new BusWorld()));
+afterEach(() => harness.close());
 
-it.each([false, true])('calls carry undefined and null apart (validateOnSend: %p)', async (validateOnSend) => {
-  const bus = world.bus('shop', { validateOnSend });
+it.each([false, true])('calls distinguish undefined from null (validateOnSend: %p)', async (validateOnSend) => {
+  const bus = harness.bus('shop', { validateOnSend });
   const Echo = call('echo', { request: json<null | undefined>(), reply: json<null | undefined>() });
   const Cancel = call('cancel', { request: json<number>(), reply: schema(z.void()) });
   const Scan = call.stream('scan', { request: json<void>(), item: json<void>() });
@@ -27,7 +27,7 @@ it.each([false, true])('calls carry undefined and null apart (validateOnSend: %p
 });
 
 it('a reader that does not know the marker gets JSON null', async () => {
-  const [responder, caller] = [world.bus('shop'), world.bus('front')];
+  const [responder, caller] = [harness.bus('shop'), harness.bus('front')];
   const unaware = { ...json<unknown>(), decodeUndefined: undefined };
   responder.respond(call('cancel', { request: json<number>(), reply: json<void>() }), () => {});
   await Promise.all([responder.start(), caller.start()]);
@@ -36,7 +36,7 @@ it('a reader that does not know the marker gets JSON null', async () => {
 });
 
 it('events and jobs still need a payload', async () => {
-  const bus = world.bus();
+  const bus = harness.bus();
   await bus.start();
   await expect(bus.publish(topic('events', json()), undefined)).rejects.toThrow('[ENCODE_FAILED]');
   await expect(bus.enqueue(queue('jobs', json()), undefined)).rejects.toThrow('[ENCODE_FAILED]');

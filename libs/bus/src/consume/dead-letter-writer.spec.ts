@@ -9,9 +9,9 @@ import { Reject, TrunklineError } from '../core/error.js';
 
 const Jobs = queue('jobs', text(), { partitions: 1, retry: { attempts: 1 } });
 
-let world: BusWorld;
-beforeEach(() => void (world = new BusWorld()));
-afterEach(() => world.close());
+let harness: BusWorld;
+beforeEach(() => void (harness = new BusWorld()));
+afterEach(() => harness.close());
 
 async function lettersOf(bus: Bus) {
   const letters = [];
@@ -25,7 +25,7 @@ function fail(): never {
 
 /** An engine whose server rejects the dead letters for which `rejection` returns an error. */
 function engineWith(rejection: (letter: OutgoingMessage) => Error | undefined) {
-  const engine = new MemoryEngine({ store: world.store, clock: world.clock });
+  const engine = new MemoryEngine({ store: harness.store, clock: harness.clock });
   const publish = engine.publish.bind(engine);
   engine.publish = async (messages) => {
     const error = messages.map((each) => (each.channel.endsWith('.dead') ? rejection(each) : undefined)).find(Boolean);
@@ -63,20 +63,20 @@ describe('a thrown value', () => {
     ['undefined', () => undefined, 'undefined'],
     ['a revoked proxy', revoked, 'cannot be inspected'],
   ])('becomes a readable dead letter and error reply: %s', async (_, create, reason) => {
-    const bus = world.bus();
+    const bus = harness.bus();
     const Charge = call('charge', { request: json<null>(), reply: json<null>() });
     const handler = (): never => {
       throw create();
     };
-    const lane = bus.work(Jobs, handler);
+    const worker = bus.work(Jobs, handler);
     bus.respond(Charge, handler);
     await bus.start();
     await bus.enqueue(Jobs, 'a');
     const reply = bus.request(Charge, null, { timeoutMs: 50 }).catch((error: unknown) => error);
-    await world.pass(100);
+    await harness.pass(100);
     expect(await lettersOf(bus)).toMatchObject([{ error: { text: expect.stringContaining(reason) } }]);
     expect(await reply).toMatchObject({ remote: { text: expect.stringContaining(reason) } });
-    expect(lane.health()).toMatchObject({ state: 'running', deadLettered: 1 });
+    expect(worker.health()).toMatchObject({ state: 'running', deadLettered: 1 });
   });
 });
 
@@ -86,19 +86,19 @@ describe('a large message', () => {
     (value?.byteLength ?? 0) > 50_000 ? new TrunklineError('MESSAGE_TOO_LARGE', 'max.message.bytes') : undefined;
 
   async function failLargeJob(options: object, handler: (job: string) => void = fail) {
-    const [sender, worker] = [world.bus('front'), world.bus('shop', options)];
+    const [sender, worker] = [harness.bus('front'), harness.bus('shop', options)];
     worker.work(Jobs, handler);
     await Promise.all([sender.start(), worker.start()]);
     await sender.enqueue(Jobs, large);
-    await world.pass(10);
+    await harness.pass(10);
     return worker;
   }
 
   it('is kept complete and can be redriven, although it exceeds the send limit of the worker', async () => {
-    const engine = new MemoryEngine({ store: world.store, clock: world.clock, messageBytesMax: 1_000 });
+    const engine = new MemoryEngine({ store: harness.store, clock: harness.clock, messageBytesMax: 1_000 });
     const bus = await failLargeJob({ engine, limits: { maxPendingSendBytes: 2_000 } });
     expect(await bus.deadLetters('jobs.workers').redrive()).toMatchObject({ redriven: 1 });
-    await world.pass(1_000); // The send buffer is full until the redrive is acknowledged, so the first write is retried.
+    await harness.pass(1_000); // The send buffer is full until the redrive is acknowledged, so the first write is retried.
     expect((await lettersOf(bus)).map(({ value }) => value?.byteLength)).toEqual([100_000, 100_000]);
   });
 
@@ -114,7 +114,7 @@ describe('a large message', () => {
       if (lengths.push(job.length) === 1) fail();
     });
     await bus.deadLetters('jobs.workers').redrive();
-    await world.pass(10);
+    await harness.pass(10);
     expect(lengths).toEqual([100_000, 100_000]);
   });
 
@@ -128,26 +128,26 @@ describe('a large message', () => {
 });
 
 it('redrives a message that has as many headers as the limit allows', async () => {
-  const bus = world.bus();
+  const bus = harness.bus();
   bus.work(Jobs, fail);
   await bus.start();
   await bus.enqueue(Jobs, 'a', { headers: Object.fromEntries(Array.from({ length: 94 }, (_, at) => [`h${at}`, ''])) });
-  await world.pass(10);
+  await harness.pass(10);
   await bus.deadLetters('jobs.workers').redrive();
-  await world.pass(10);
+  await harness.pass(10);
   expect((await lettersOf(bus))[1]).toMatchObject({ redrives: 1, error: { code: 'REJECTED' } });
 });
 
 it('reports health as down while a dead letter cannot be written', async () => {
   let rejection: Error | undefined = new TrunklineError('ENGINE_REFUSED', 'not authorized');
-  const bus = world.bus('shop', { engine: engineWith(() => rejection) });
+  const bus = harness.bus('shop', { engine: engineWith(() => rejection) });
   bus.work(Jobs, fail);
   await bus.start();
   await bus.enqueue(Jobs, 'a');
-  await world.pass(600_000);
+  await harness.pass(600_000);
   const reason = 'the dead letter of jobs/0/0 cannot be written: [ENGINE_REFUSED] not authorized';
   expect(bus.health()).toMatchObject({ status: 'down', lanes: [{ state: 'failed', reason }] });
   rejection = undefined;
-  await world.pass(30_000);
+  await harness.pass(30_000);
   expect(bus.health()).toMatchObject({ status: 'up', lanes: [{ state: 'running', deadLettered: 1 }] });
 });

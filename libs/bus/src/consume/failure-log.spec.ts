@@ -13,15 +13,15 @@ import { every } from '../queues/recurrence.js';
 const once = { retry: { attempts: 1 } };
 const Jobs = queue('jobs', json<number>(), { partitions: 1, retry: { attempts: 3, backoff: fixed(10) } });
 
-let world: BusWorld;
+let harness: BusWorld;
 let logger: RecordingLogger;
 let bus: Bus;
 beforeEach(() => {
-  world = new BusWorld();
+  harness = new BusWorld();
   logger = new RecordingLogger();
-  bus = world.bus('shop', { logger });
+  bus = harness.bus('shop', { logger });
 });
-afterEach(() => world.close());
+afterEach(() => harness.close());
 
 function fail(): never {
   throw new Error('smtp is down', { cause: new RangeError('no route') });
@@ -36,7 +36,7 @@ async function deadLetters(): Promise<DeadLetter[]> {
 async function runJob(): Promise<void> {
   await bus.start();
   await bus.enqueue(Jobs, 1);
-  await world.pass(100);
+  await harness.pass(100);
 }
 
 it('logs each failed attempt, and the stack once with the dead letter', async () => {
@@ -83,7 +83,7 @@ it('dead-letters a thrown value that has neither a stack nor a string form', asy
 it('reads a dead letter that was stored without a stack', async () => {
   await bus.start();
   expect(await deadLetters()).toEqual([]);
-  const engine = new MemoryEngine({ store: world.store, clock: world.clock });
+  const engine = new MemoryEngine({ store: harness.store, clock: harness.clock });
   await engine.start();
   const headers = new Map([['tl-error-text', utf8('old')]]);
   await engine.publish([{ channel: 'jobs.workers.dead', value: utf8('1'), headers }]);
@@ -96,7 +96,7 @@ it('does not pass the stack on to a redriven message', async () => {
   bus.work(Jobs, (_, message) => void (stacks.push(message.header('tl-error-stack')) === 1 && fail()), once);
   await runJob();
   await bus.deadLetters('jobs.workers').redrive();
-  await world.pass(100);
+  await harness.pass(100);
   expect(stacks).toEqual([undefined, undefined]);
 });
 
@@ -112,7 +112,7 @@ it('logs every message of a failed batch, and its stack once', async () => {
   bus.work(Jobs, fail, { ...once, order: 'none', batch: { size: 3 } });
   await bus.start();
   await Promise.all([1, 2, 3].map((job) => bus.enqueue(Jobs, job)));
-  await world.pass(100);
+  await harness.pass(100);
   expect(new Set(logger.lines.map(({ fields }) => fields['messageId'])).size).toBe(3);
   expect(logger.lines.filter(({ fields }) => 'stack' in fields)).toHaveLength(1);
 });
@@ -123,7 +123,7 @@ it('logs failures of subscribers and schedules', async () => {
   bus.schedule('sweep', every(60_000), fail, once);
   await bus.start();
   await bus.publish(Placed, 1);
-  await world.pass(61_000);
+  await harness.pass(61_000);
   expect(logger.messages('error')).toEqual([
     'subscribe placed: message dead-lettered after attempt 1 failed: Error: smtp is down',
     'work shop.sweep.schedule: message dead-lettered after attempt 1 failed: Error: smtp is down',
@@ -158,7 +158,7 @@ it('does not log a stream that its caller leaves early', async () => {
   });
   await bus.start();
   for await (const _ of bus.requestStream(Many, 1)) break;
-  await world.pass(100);
+  await harness.pass(100);
   expect(bus.health().openStreams).toBe(0);
   expect(logger.lines).toEqual([]);
 });

@@ -12,14 +12,14 @@ function exchange(headers: Record<string, string>): Exchange {
   return { kind: 'work', channel: 'q', payload: 0, message, signal: new AbortController().signal };
 }
 
-function setUp(handler: Next, keysMax?: number) {
+function setUp(handler: Next, maxKeys?: number) {
   const clock = new ManualClock();
-  const store = new MemoryDedupeStore(clock, keysMax);
+  const store = new MemoryDedupeStore(clock, maxKeys);
   return { clock, store, run: idempotent({ ttlMs: 1_000, store })(handler) };
 }
 
 describe('an idempotent handler', () => {
-  it('handles one of several messages with one id, within the time it remembers', async () => {
+  it('handles only one of several messages with the same id within ttlMs', async () => {
     let runs = 0;
     const { clock, run } = setUp(async () => void runs++);
     for (const header of ['tl-dedupe-id', 'tl-dedupe-id', 'ce_id']) await run(exchange({ [header]: 'one' }));
@@ -44,7 +44,7 @@ describe('an idempotent handler', () => {
     expect(runs).toBe(2);
   });
 
-  it('asks for more time while its twin runs', async () => {
+  it('postpones a message while its duplicate is running', async () => {
     let finish = (): void => {};
     const { run } = setUp(() => new Promise<void>((resolve) => (finish = resolve)));
     const first = run(exchange({ ce_id: 'one' }));
@@ -55,7 +55,7 @@ describe('an idempotent handler', () => {
     await expect(run(exchange({ ce_id: 'one' }))).resolves.toBeUndefined();
   });
 
-  it('tells events with the same id apart by their source', async () => {
+  it('distinguishes events with the same id by their source', async () => {
     let runs = 0;
     const { run } = setUp(async () => void runs++);
     for (const source of ['/a', '/b', '/a', '/b']) await run(exchange({ ce_id: '1', ce_source: source }));

@@ -7,13 +7,13 @@ import { queue } from '../core/contract.js';
 import type { Engine } from '../core/engine.js';
 
 const Jobs = queue('jobs', text());
-/** More than attempts, and than processes that may die with a job. */
-const REFUSALS = 8;
+/** More than the retry policy's attempts, and more than the crash limit. */
+const REJECTIONS = 8;
 
-/** Its handler is through, and the engine could not commit that: a broker was away. */
-function refusing(engine: Engine, refusals: number): void {
+/** Fails the commit after the handler has succeeded, as an unreachable broker does. */
+function rejectCommits(engine: Engine, rejections: number): void {
   const subscribe = engine.subscribe.bind(engine);
-  let left = refusals;
+  let left = rejections;
   engine.subscribe = (options, deliver) =>
     subscribe(options, async (delivery) => {
       await deliver(delivery);
@@ -21,18 +21,18 @@ function refusing(engine: Engine, refusals: number): void {
     });
 }
 
-describe('a job whose acknowledgement the engine refuses', () => {
-  it('is delivered again, and is no dead letter however often that happens', async () => {
+describe('a job whose acknowledgement the engine rejects', () => {
+  it('is redelivered and never dead-lettered', async () => {
     const [clock, store] = [new VirtualClock(), new MemoryStore()];
     const engine = new MemoryEngine({ store, clock });
-    refusing(engine, REFUSALS);
+    rejectCommits(engine, REJECTIONS);
     const bus = new Bus({ service: 'worker', engine, clock, random: nodeRandom });
     const attempts: number[] = [];
     bus.work(Jobs, (_, { attempt }) => void attempts.push(attempt));
     await bus.start();
     await bus.enqueue(Jobs, 'a');
     await clock.pass(120_000);
-    expect(attempts).toEqual(Array.from({ length: REFUSALS + 1 }, (_, at) => at + 1));
+    expect(attempts).toEqual(Array.from({ length: REJECTIONS + 1 }, (_, at) => at + 1));
     expect(store.partitionsOf('jobs.workers.dead')[0]?.endOffset).toBe(0);
     await bus.close();
   });

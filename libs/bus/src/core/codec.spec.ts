@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { type Codec, acceptsContentType, bytes, invalidPayload, json, schema, text } from './codec.js';
 import { TrunklineError } from './error.js';
 
-const utf8 = (said: string): Uint8Array => new TextEncoder().encode(said);
+const utf8 = (input: string): Uint8Array => new TextEncoder().encode(input);
 
 async function thrown(run: () => unknown): Promise<unknown> {
   try {
@@ -15,7 +15,7 @@ async function thrown(run: () => unknown): Promise<unknown> {
 }
 
 describe('codecs', () => {
-  it('bring back what they wrote', async () => {
+  it('decode what they encoded', async () => {
     const order = { id: 'ö', total: 1.5, lines: [null, true] };
     const codec = json<typeof order>();
     expect(await codec.decode(codec.encode(order))).toEqual(order);
@@ -24,12 +24,12 @@ describe('codecs', () => {
     expect(bytes().decode(bytes().encode(raw))).toBe(raw);
   });
 
-  it('name what JSON cannot say', async () => {
+  it('reject a value that JSON cannot represent', async () => {
     const codec = json<() => void>();
     expect(await thrown(() => codec.encode(() => {}))).toMatchObject({ code: 'ENCODE_FAILED' });
   });
 
-  it('refuse text that is not UTF-8', async () => {
+  it('reject text that is not UTF-8', async () => {
     expect(await thrown(() => text().decode(Uint8Array.of(0xc3, 0x28)))).toMatchObject({ name: 'TypeError' });
   });
 
@@ -40,13 +40,13 @@ describe('codecs', () => {
     }
   });
 
-  it('make no object with a prototype of the sender’s choice', async () => {
+  it('do not let a sender choose the prototype of an object', async () => {
     const read = await json<Record<string, unknown>>().decode(utf8('{"__proto__":{"admin":true}}'));
     expect(Reflect.get({}, 'admin')).toBeUndefined();
     expect(Object.getPrototypeOf(read)).toBe(Object.prototype);
   });
 
-  it('validate by a standard schema, and convert', async () => {
+  it('validate and convert with a Standard Schema', async () => {
     const codec = schema(z.object({ at: z.coerce.date(), size: z.number().int().default(1) }));
     expect(await codec.decode(codec.encode({ at: '2026-11-22T00:00:00Z' }))).toEqual({
       at: new Date('2026-11-22'),
@@ -56,7 +56,7 @@ describe('codecs', () => {
     expect(error).toMatchObject({ code: 'INVALID_PAYLOAD', details: [{ path: 'size' }] });
   });
 
-  it('validate by a standard schema that takes its time', async () => {
+  it('validate with an asynchronous Standard Schema', async () => {
     const codec = schema(z.object({ id: z.string().refine(async (id) => id !== 'taken', 'is taken') }));
     expect(await codec.decode(utf8('{"id":"free"}'))).toEqual({ id: 'free' });
     const error = await thrown(() => codec.decode(utf8('{"id":"taken"}')));

@@ -4,7 +4,7 @@ import { call, queue, topic } from './contract.js';
 import { exponential, fixed, retryDelayMs } from './retry.js';
 
 describe('contracts', () => {
-  it('carry a name, a codec and what was asked for', () => {
+  it('hold their name, codec and options', () => {
     const codec = json<number>();
     expect(topic('orders.placed', codec)).toEqual({
       kind: 'topic',
@@ -37,37 +37,37 @@ describe('contracts', () => {
     'x'.repeat(151),
     'a.inbox',
     'b.control',
-  ])('refuse the name "%s", and say what a name is', (name) => {
+  ])('reject the invalid name "%s"', (name) => {
     expect(() => topic(name, text())).toThrow(/^\[MISUSE\] topic "/);
   });
 
-  it('refuse what is not bounded, with the value and what is allowed', () => {
+  it('reject options out of range, and report the value and the range', () => {
     const codec = text();
     expect(() => queue('q', codec, { retry: { attempts: 101 } })).toThrow(
-      'queue q: retry.attempts is 101; give a whole number from 1 to 100',
+      'queue q: retry.attempts must be an integer from 1 to 100, got 101',
     );
     expect(() => queue('q', codec, { retry: { attempts: Infinity } })).toThrow('MISUSE');
     expect(() => exponential(1_000, 10)).toThrow('0 <= firstMs <= maxMs');
-    expect(() => call('c', { request: codec, reply: codec, timeoutMs: 0 })).toThrow('call c: timeoutMs is 0');
-    expect(() => topic('t', codec, { partitions: 0 })).toThrow('partitions is 0');
-    expect(() => topic('t', codec, { retentionMs: 1.5 })).toThrow('retentionMs is 1.5');
+    expect(() => call('c', { request: codec, reply: codec, timeoutMs: 0 })).toThrow('call c: timeoutMs must be from 1 to 86400000 (one day), got 0');
+    expect(() => topic('t', codec, { partitions: 0 })).toThrow('partitions must be an integer from 1 to 10000, got 0');
+    expect(() => topic('t', codec, { retentionMs: 1.5 })).toThrow('retentionMs must be a positive integer, got 1.5');
   });
 });
 
-describe('the pause between two attempts', () => {
-  const dice = (part: number) => ({
+describe('the retry delay', () => {
+  const fixedRandom = (part: number) => ({
     below: (limit: number) => Math.floor((limit - 1) * part),
     uuid: () => '' as never,
   });
 
   it('doubles up to its limit', () => {
-    const most = [1, 2, 3, 4, 10, 100].map((attempt) => retryDelayMs(exponential(100, 500), attempt, dice(1)));
-    expect(most).toEqual([100, 200, 400, 500, 500, 500]);
+    const delays = [1, 2, 3, 4, 10, 100].map((attempt) => retryDelayMs(exponential(100, 500), attempt, fixedRandom(1)));
+    expect(delays).toEqual([100, 200, 400, 500, 500, 500]);
   });
 
-  it('is between half of it and all of it', () => {
-    expect(retryDelayMs(fixed(100), 1, dice(0))).toBe(50);
-    expect(retryDelayMs(fixed(100), 9, dice(1))).toBe(100);
-    expect(retryDelayMs(fixed(0), 1, dice(1))).toBe(0);
+  it('is reduced by up to half by jitter', () => {
+    expect(retryDelayMs(fixed(100), 1, fixedRandom(0))).toBe(50);
+    expect(retryDelayMs(fixed(100), 9, fixedRandom(1))).toBe(100);
+    expect(retryDelayMs(fixed(0), 1, fixedRandom(1))).toBe(0);
   });
 });

@@ -12,9 +12,9 @@ const exchange: Exchange = {
 };
 
 describe('interceptors', () => {
-  it('wrap what comes next, the first one outermost', async () => {
+  it('wrap the handler, the first one outermost', async () => {
     const seen: string[] = [];
-    const noting =
+    const recording =
       (name: string): Interceptor =>
       (next) =>
       async (given) => {
@@ -23,13 +23,13 @@ describe('interceptors', () => {
         seen.push(`${name} out`);
         return result;
       };
-    const run = compose([noting('a'), noting('b')], async ({ payload }) => payload);
+    const run = compose([recording('a'), recording('b')], async ({ payload }) => payload);
     expect(await run(exchange)).toBe(3);
     expect(seen).toEqual(['a in', 'b in', 'b out', 'a out']);
   });
 });
 
-describe('a time limit', () => {
+describe('the timeout interceptor', () => {
   it('fails the attempt and aborts its signal', async () => {
     const clock = new ManualClock();
     let reason: unknown;
@@ -44,12 +44,12 @@ describe('a time limit', () => {
     clock.advance(100);
     await expect(result).rejects.toMatchObject({
       code: 'TIMED_OUT',
-      message: expect.stringContaining('q: the handler took over 100 ms'),
+      message: expect.stringContaining('q: the handler timed out after 100 ms'),
     });
     expect(reason).toMatchObject({ code: 'TIMED_OUT' });
   });
 
-  it('leaves a quick handler alone, and no timer behind', async () => {
+  it('returns the result of a fast handler and cancels its timer', async () => {
     const clock = new ManualClock();
     expect(await timeout(100, clock)(async () => 5)(exchange)).toBe(5);
     expect(clock.pending).toBe(0);

@@ -9,7 +9,7 @@ import type { Progress } from './progress.js';
 /** A process that reads one partition. The log and the clock outlive it. */
 class Reader {
   readonly running = new Map<number, { readonly delivery: Delivery; readonly settle: (failure?: Error) => void }>();
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   readonly partition: AssignedPartition;
   readonly #dispatcher: PartitionDispatcher;
 
@@ -33,9 +33,9 @@ class Reader {
           this.running.set(delivery.offset, { delivery, settle });
         }),
       events: {
-        full: () => void this.told.push('full'),
-        moved: ({ position: at }) => void this.told.push(`moved to ${at}`),
-        progressed: () => void this.told.push('progressed'),
+        full: () => void this.events.push('full'),
+        moved: ({ position: at }) => void this.events.push(`moved to ${at}`),
+        progressed: () => void this.events.push('progressed'),
       },
       ...options,
     });
@@ -58,7 +58,7 @@ class Reader {
     await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** In order, as far as that goes: what runs does not finish. */
+  /** Restarts gracefully, except that running deliveries do not finish. */
   async restart(): Promise<Reader> {
     const released = this.partition.release(0);
     this.clock.advance(0);
@@ -67,8 +67,8 @@ class Reader {
   }
 }
 
-describe('whoever has a partition next', () => {
-  it('repeats nothing that was finished behind an unfinished message', async () => {
+describe('the next owner of a partition', () => {
+  it('skips messages that were finished after an unfinished one', async () => {
     const first = new Reader(new ManualClock());
     first.offer(0, 1, 2, 4, 5);
     for (const offset of [1, 2, 5]) await first.end(offset);
@@ -79,18 +79,18 @@ describe('whoever has a partition next', () => {
       ],
       retries: [],
     });
-    expect(first.told).toEqual(['progressed', 'progressed', 'progressed']);
+    expect(first.events).toEqual(['progressed', 'progressed', 'progressed']);
     const second = await first.restart();
     second.offer(0, 1, 2, 4);
     expect(second.offsets).toEqual([0, 4]);
-    expect(second.partition.progress).toEqual(first.partition.progress); // Also what it has not read yet.
+    expect(second.partition.progress).toEqual(first.partition.progress); // Includes the offsets that it has not read yet.
     second.offer(5, 6);
     expect(second.offsets).toEqual([0, 4, 6]);
     await second.end(0);
-    expect(second.told).toEqual(['moved to 4']);
+    expect(second.events).toEqual(['moved to 4']);
   });
 
-  it('goes on with the attempt, the pause and the failures', async () => {
+  it('continues with the attempt, delay and failure count of a retry', async () => {
     const clock = new ManualClock();
     const first = new Reader(clock);
     first.offer(0, 1);
@@ -106,10 +106,10 @@ describe('whoever has a partition next', () => {
     expect(second.running.get(0)?.delivery).toMatchObject({ attempt: 2, failures });
     const third = await second.restart();
     third.offer(0);
-    expect(third.running.get(0)?.delivery.attempt).toBe(2); // It was not through.
+    expect(third.running.get(0)?.delivery.attempt).toBe(2); // The second attempt was interrupted.
   });
 
-  it('hears of what failed while the partition was let go, and not of what had to stop for that', async () => {
+  it('counts a failure during the release as an attempt, but not an interruption', async () => {
     const clock = new ManualClock();
     const first = new Reader(clock);
     first.offer(0, 1);
@@ -121,7 +121,7 @@ describe('whoever has a partition next', () => {
   });
 });
 
-it('messages that are finished hold up their partition only when there are very many', async () => {
+it('finished messages fill the look-ahead only at lookAheadSpanMax', async () => {
   const reader = new Reader(new ManualClock(), 0, undefined, { lookAheadMax: 5, lookAheadSpanMax: 50 });
   for (let offset = 0; offset < 49; offset++) {
     reader.offer(offset);
@@ -140,7 +140,7 @@ const step: fc.Arbitrary<Step> = fc.record({
   which: fc.nat(9),
 });
 
-it('whatever finishes in whatever order, over restarts every message is finished once, and none is skipped', async () => {
+it('finishes every message exactly once across graceful restarts, in any order of completion', async () => {
   const run = async (gaps: readonly number[], steps: readonly Step[]): Promise<void> => {
     let end = 0;
     const log = gaps.map((gap) => (end += 1 + gap) - 1);
@@ -150,7 +150,7 @@ it('whatever finishes in whatever order, over restarts every message is finished
     const settle = async (which: number, isFinished: boolean): Promise<void> => {
       const offset = reader.offsets[which % reader.running.size];
       if (offset === undefined) return;
-      expect(reader.running.get(offset)?.delivery.attempt).toBe(attempts.get(offset)); // Never one that is finished.
+      expect(reader.running.get(offset)?.delivery.attempt).toBe(attempts.get(offset)); // A finished message has no entry, so this also fails if it runs again.
       if (isFinished) attempts.delete(offset);
       else attempts.set(offset, attempts.get(offset)! + 1);
       await reader.end(offset, isFinished ? undefined : new RedeliverAfter(10));

@@ -31,27 +31,27 @@ function setUp(options: Partial<DispatcherOptions>) {
   return { clock, dispatcher, partition, end };
 }
 
-describe('a dispatcher says for how long a message has kept others waiting', () => {
-  it('with its key, or for its place', async () => {
+describe('stalledMs of a dispatcher', () => {
+  it('counts while a message blocks its key or the last concurrency slot', async () => {
     const { clock, dispatcher, partition, end } = setUp({});
     partition.offer(delivery(0, 'a'));
     await clock.pass(1_000);
-    expect(dispatcher.stalledMs).toBe(0); // It is alone.
+    expect(dispatcher.stalledMs).toBe(0); // No other message is waiting.
     partition.offer(delivery(1, 'a'));
     expect(dispatcher.stalledMs).toBe(1_000);
     await end(0);
     expect(dispatcher.stalledMs).toBe(0);
     partition.offer(delivery(2, 'b'));
     await clock.pass(500);
-    expect(dispatcher.stalledMs).toBe(0); // Two run, and nobody waits.
+    expect(dispatcher.stalledMs).toBe(0); // Two are running and none is waiting.
     partition.offer(delivery(3, 'c'));
     expect(dispatcher.stalledMs).toBe(500);
     await end(1, new RedeliverAfter(10_000));
     await clock.pass(200);
-    expect(dispatcher.stalledMs).toBe(0); // A pause is no standstill.
+    expect(dispatcher.stalledMs).toBe(0); // A retry delay is not a stall.
   });
 
-  it('in its partition, when no more is read before it is finished', async () => {
+  it('counts while a running message keeps the look-ahead full', async () => {
     const { clock, dispatcher, partition, end } = setUp({ order: 'none', concurrency: 4, lookAheadSpanMax: 3 });
     for (let offset = 0; offset < 3; offset++) partition.offer(delivery(offset, null));
     await end(1);
@@ -60,7 +60,7 @@ describe('a dispatcher says for how long a message has kept others waiting', () 
     expect([partition.full, dispatcher.stalledMs]).toEqual([true, 700]);
   });
 
-  it('in its partition, when no more is read before another attempt', async () => {
+  it('counts while a retried message keeps the look-ahead full', async () => {
     const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 3 });
     for (let offset = 0; offset < 3; offset++) partition.offer(delivery(offset, 'a'));
     await clock.pass(100);
@@ -68,14 +68,14 @@ describe('a dispatcher says for how long a message has kept others waiting', () 
     await clock.pass(700);
     expect([partition.full, dispatcher.stalledMs]).toEqual([true, 800]);
     await clock.pass(60_000);
-    await end(0, new RedeliverAfter(60_000)); // In vain: they wait on.
+    await end(0, new RedeliverAfter(60_000)); // The retry fails, so the others keep waiting.
     expect(dispatcher.stalledMs).toBe(60_800);
     await clock.pass(60_000);
     await end(0);
     expect([partition.full, dispatcher.stalledMs]).toEqual([true, 0]);
   });
 
-  it('in one partition, though there is enough to do in another', async () => {
+  it('counts for one partition although another one is making progress', async () => {
     const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 2 });
     for (let offset = 0; offset < 2; offset++) partition.offer(delivery(offset, 'a'));
     await end(0, new RedeliverAfter(60_000));
@@ -85,7 +85,7 @@ describe('a dispatcher says for how long a message has kept others waiting', () 
     expect(dispatcher.stalledMs).toBe(700);
   });
 
-  it('and not while messages wait for their turn at a rate', async () => {
+  it('does not count while messages wait for a rate-limit permit', async () => {
     const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 2 });
     for (let offset = 0; offset < 2; offset++) partition.offer(delivery(offset, 'a'));
     await end(0, new RedeliverAfter(1, { until: (again) => clock.after(60_000, again) }));

@@ -5,7 +5,7 @@ import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 
-/** A delivery under way that the test settles. */
+/** A running delivery that the test settles. */
 interface Running {
   readonly delivery: Delivery;
   readonly acknowledge: () => void;
@@ -27,16 +27,16 @@ function delivery(offset: number, key: string | null = null, partition = 0, byte
   };
 }
 
-async function turn(): Promise<void> {
+async function nextTick(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
 function setUp(options: Partial<DispatcherOptions> = {}) {
   const clock = new ManualClock();
   const running: Running[] = [];
-  const told: string[] = [];
-  const tell = (what: string) => (partition: AssignedPartition) =>
-    void told.push(`${what} ${partition.partition}${what === 'moved' ? ` to ${partition.position}` : ''}`);
+  const emitted: string[] = [];
+  const record = (what: string) => (partition: AssignedPartition) =>
+    void emitted.push(`${what} ${partition.partition}${what === 'moved' ? ` to ${partition.position}` : ''}`);
   const dispatcher = new PartitionDispatcher({
     order: 'key',
     concurrency: 4,
@@ -51,7 +51,7 @@ function setUp(options: Partial<DispatcherOptions> = {}) {
         };
         running.push(entry);
       }),
-    events: { full: tell('full'), ready: tell('ready'), moved: tell('moved'), lost: tell('lost') },
+    events: { full: record('full'), ready: record('ready'), moved: record('moved'), lost: record('lost') },
     ...options,
   });
   const offsets = (): number[] => running.map((entry) => entry.delivery.offset);
@@ -60,32 +60,32 @@ function setUp(options: Partial<DispatcherOptions> = {}) {
     if (found === undefined) throw new Error(`offset ${offset} is not running`);
     return found;
   };
-  return { clock, running, told, dispatcher, offsets, at };
+  return { clock, running, emitted, dispatcher, offsets, at };
 }
 
 describe('a partition dispatcher', () => {
-  it('runs messages of one key one after the other, and others side by side', async () => {
+  it('runs messages with the same key one at a time, and others concurrently', async () => {
     const { dispatcher, offsets, at } = setUp();
     const partition = dispatcher.assign('c', 0, 0);
     for (const [offset, key] of ['a', 'a', 'b', null].entries()) partition.offer(delivery(offset, key));
     expect(offsets()).toEqual([0, 2, 3]);
     at(0).acknowledge();
-    await turn();
+    await nextTick();
     expect(offsets()).toEqual([2, 3, 1]);
   });
 
-  it('starts no more than its concurrency, in the order of the offsets', async () => {
+  it('starts messages in offset order, up to its concurrency', async () => {
     const { dispatcher, offsets, at } = setUp({ concurrency: 2, order: 'none' });
     const partition = dispatcher.assign('c', 0, 0);
     for (let offset = 0; offset < 5; offset++) partition.offer(delivery(offset, 'same'));
     expect(offsets()).toEqual([0, 1]);
     at(1).acknowledge();
-    await turn();
+    await nextTick();
     expect(offsets()).toEqual([0, 2]);
     expect(dispatcher.inFlight).toBe(2);
   });
 
-  it('runs a partition in order when asked to, and two partitions side by side', () => {
+  it('runs each partition serially in the order partition, and two partitions concurrently', () => {
     const { dispatcher, running } = setUp({ order: 'partition' });
     for (const index of [0, 1]) {
       const partition = dispatcher.assign('c', index, 0);
@@ -99,109 +99,109 @@ describe('a partition dispatcher', () => {
   });
 
   it('commits no further than the first unfinished message', async () => {
-    const { dispatcher, at, told } = setUp();
+    const { dispatcher, at, emitted } = setUp();
     const partition = dispatcher.assign('c', 0, 10);
     for (const offset of [10, 11, 13]) partition.offer(delivery(offset));
     at(11).acknowledge();
     at(13).acknowledge();
-    await turn();
+    await nextTick();
     expect(partition.position).toBe(10);
     at(10).acknowledge();
-    await turn();
+    await nextTick();
     expect(partition.position).toBe(14);
-    expect(told).toEqual(['moved 0 to 14']);
+    expect(emitted).toEqual(['moved 0 to 14']);
   });
 
-  it('passes what is not to be delivered once it is told so', () => {
-    const { dispatcher, told } = setUp();
+  it('advances its position past offsets without a message', () => {
+    const { dispatcher, emitted } = setUp();
     const partition = dispatcher.assign('c', 0, 5);
     partition.advance(9);
     expect(partition.position).toBe(9);
     partition.offer(delivery(9));
     partition.advance(20);
     expect(partition.position).toBe(9);
-    expect(told).toEqual(['moved 0 to 9']);
+    expect(emitted).toEqual(['moved 0 to 9']);
   });
 
-  it('delivers a rejected message again after the pause that was named, without holding up other keys', async () => {
+  it('redelivers a rejected message after the requested delay, without blocking other keys', async () => {
     const { dispatcher, clock, offsets, at } = setUp({ concurrency: 1 });
     const partition = dispatcher.assign('c', 0, 0);
     for (const [offset, key] of ['a', 'a', 'b'].entries()) partition.offer(delivery(offset, key));
     at(0).reject(new RedeliverAfter(5_000));
-    await turn();
-    expect(offsets()).toEqual([2]); // its key waits, and its place is free
+    await nextTick();
+    expect(offsets()).toEqual([2]); // Its key is blocked, but its concurrency slot is free.
     at(2).acknowledge();
-    await turn();
+    await nextTick();
     clock.advance(4_999);
     expect(offsets()).toEqual([]);
     clock.advance(1);
     expect(offsets()).toEqual([0]);
     expect(at(0).delivery.attempt).toBe(2);
     at(0).acknowledge();
-    await turn();
+    await nextTick();
     expect(offsets()).toEqual([1]);
     expect(partition.position).toBe(1);
   });
 
-  it('gives an attempt what the last one left, and nothing of another assignment', async () => {
+  it('passes memory to the next attempt, but not to another assignment', async () => {
     const { dispatcher, clock, running } = setUp();
     const memories = (): unknown[] => running.map((entry) => entry.delivery.memory);
     const partition = dispatcher.assign('c', 0, 0);
     partition.offer(delivery(0));
     running[0]!.reject(new RedeliverAfter(10, { memory: 'failed once' }));
-    await turn();
+    await nextTick();
     clock.advance(10);
     expect(memories()).toEqual(['failed once']);
-    const late = running[0]!; // Still under way when its partition goes, and comes back.
+    const late = running[0]!; // Still running when its partition is revoked and assigned again.
     partition.revoke();
     dispatcher.assign('c', 0, 0).offer(delivery(0));
     late.reject(new RedeliverAfter(10, { memory: 'failed twice' }));
-    await turn();
+    await nextTick();
     expect(memories()).toEqual([undefined]);
-    running[0]!.reject(new Error('of its own'));
-    await turn();
+    running[0]!.reject(new Error('unexpected error'));
+    await nextTick();
     clock.advance(60_000);
     expect(memories()).toEqual([undefined]);
   });
 
-  it('doubles its own pause up to a limit when none is named', async () => {
+  it('doubles its own backoff up to a limit if no delay is requested', async () => {
     const { dispatcher, clock, offsets, at } = setUp({ redeliverFirstMs: 100, redeliverMaxMs: 300 });
     const partition = dispatcher.assign('c', 0, 0);
     partition.offer(delivery(0));
-    for (const pauseMs of [100, 200, 300, 300]) {
+    for (const delayMs of [100, 200, 300, 300]) {
       at(0).reject();
-      await turn();
-      clock.advance(pauseMs - 1);
+      await nextTick();
+      clock.advance(delayMs - 1);
       expect(offsets()).toEqual([]);
       clock.advance(1);
       expect(offsets()).toEqual([0]);
     }
   });
 
-  it('asks to stop fetching when too many messages are unfinished, and to go on at half', async () => {
-    const { dispatcher, told, at, offsets } = setUp({ concurrency: 8, lookAheadMax: 4, order: 'none' });
+  it('pauses fetching when the look-ahead is full, and resumes at half', async () => {
+    const { dispatcher, emitted, at, offsets } = setUp({ concurrency: 8, lookAheadMax: 4, order: 'none' });
     const partition = dispatcher.assign('c', 0, 0);
     for (let offset = 0; offset < 4; offset++) partition.offer(delivery(offset));
-    expect(told).toEqual(['full 0']);
+    expect(emitted).toEqual(['full 0']);
     expect(partition.full).toBe(true);
     at(3).acknowledge();
     at(2).acknowledge();
-    await turn();
-    expect(told).toEqual(['full 0']);
+    await nextTick();
+    expect(emitted).toEqual(['full 0']);
     at(1).acknowledge();
-    await turn();
-    expect(told).toEqual(['full 0', 'ready 0']); // What is finished holds up nobody.
+    await nextTick();
+    expect(emitted).toEqual(['full 0', 'ready 0']); // Finished messages do not count.
     expect(offsets()).toEqual([0]);
   });
 
-  it('shares its bytes among its partitions', () => {
-    const { dispatcher, told } = setUp({ lookAheadBytesMax: 100 });
+  it('divides its byte limit among its partitions', () => {
+    const { dispatcher, emitted } = setUp({ lookAheadBytesMax: 100 });
     const first = dispatcher.assign('c', 0, 0);
     dispatcher.assign('c', 1, 0);
     first.offer(delivery(0, null, 0, 49));
-    expect(told).toEqual([]);
+    expect(emitted).toEqual([]);
     first.offer(delivery(1, null, 0, 1));
-    expect(told).toEqual(['full 0']);
+    expect(emitted).toEqual(['full 0']);
   });
 
   it('starts nothing while it is paused', () => {
@@ -214,8 +214,8 @@ describe('a partition dispatcher', () => {
     expect(offsets()).toEqual([0]);
   });
 
-  it('ignores what comes late from a revoked partition, and does not wait for it', async () => {
-    const { dispatcher, offsets, at, told } = setUp({ concurrency: 1 });
+  it('ignores late results of a revoked partition, and does not wait for them', async () => {
+    const { dispatcher, offsets, at, emitted } = setUp({ concurrency: 1 });
     const revoked = dispatcher.assign('c', 0, 0);
     revoked.offer(delivery(0));
     revoked.offer(delivery(1));
@@ -225,47 +225,47 @@ describe('a partition dispatcher', () => {
     expect(await released).toBe(0);
     const kept = dispatcher.assign('c', 1, 0);
     kept.offer(delivery(0, null, 1));
-    expect(dispatcher.inFlight).toBe(1); // it runs, so it counts
+    expect(dispatcher.inFlight).toBe(1); // The revoked delivery is still running.
     late.acknowledge();
-    await turn();
+    await nextTick();
     expect(offsets()).toEqual([0]);
     expect(revoked.position).toBe(0);
-    expect(told).toEqual(['lost 0']);
+    expect(emitted).toEqual(['lost 0']);
     revoked.offer(delivery(2));
     expect(dispatcher.inFlight).toBe(1);
   });
 
-  it('releases a partition when what runs is through, and says how far it came', async () => {
+  it('releases a partition when its running deliveries finish, and returns the position', async () => {
     const { dispatcher, at, offsets } = setUp({ concurrency: 2, order: 'none' });
     const partition = dispatcher.assign('c', 0, 0);
     for (let offset = 0; offset < 4; offset++) partition.offer(delivery(offset));
     const released = partition.release(1_000);
     at(0).acknowledge();
-    await turn();
+    await nextTick();
     expect(offsets()).toEqual([1]);
     at(1).acknowledge();
     expect(await released).toBe(2);
   });
 
-  it('releases a partition at the deadline, whatever runs, and says so', async () => {
-    const { dispatcher, clock, at, told } = setUp();
+  it('releases a partition at the deadline, and reports running deliveries as lost', async () => {
+    const { dispatcher, clock, at, emitted } = setUp();
     const partition = dispatcher.assign('c', 0, 7);
     partition.offer(delivery(7));
     const released = partition.release(1_000);
     clock.advance(1_000);
     expect(await released).toBe(7);
-    expect(told).toEqual(['lost 0']);
+    expect(emitted).toEqual(['lost 0']);
     at(7).acknowledge();
-    await turn();
+    await nextTick();
     expect(partition.position).toBe(7);
   });
 
-  it('drains: what runs finishes and counts, what waits for another attempt stays unfinished', async () => {
+  it('drains running deliveries, and leaves pending retries unfinished', async () => {
     const { dispatcher, clock, at, offsets } = setUp({ concurrency: 2, order: 'none' });
     const partition = dispatcher.assign('c', 0, 0);
     for (let offset = 0; offset < 3; offset++) partition.offer(delivery(offset));
     at(1).reject();
-    await turn();
+    await nextTick();
     const drained = dispatcher.drain(1_000);
     at(0).acknowledge();
     at(2).acknowledge();
@@ -275,7 +275,7 @@ describe('a partition dispatcher', () => {
     expect(partition.position).toBe(1);
   });
 
-  it('takes nothing more while it drains or releases, and its position passes nothing that it did not take', async () => {
+  it('ignores offers during a drain or release, and does not advance past them', async () => {
     const { dispatcher, at } = setUp();
     const [drained, released] = [dispatcher.assign('c', 0, 0), dispatcher.assign('c', 1, 0)];
     for (const partition of [drained, released]) partition.offer(delivery(0, 'a', partition.partition));
@@ -286,13 +286,13 @@ describe('a partition dispatcher', () => {
     drained.offer(delivery(1));
     drained.advance(2);
     at(0).acknowledge();
-    await turn();
+    await nextTick();
     at(0).acknowledge();
     expect(await draining).toBe(true);
     expect([drained.position, await releasing]).toEqual([1, 1]);
   });
 
-  it('says when a drain was not through in time', async () => {
+  it('reports a drain that missed its deadline', async () => {
     const { dispatcher, clock } = setUp();
     dispatcher.assign('c', 0, 0).offer(delivery(0));
     const drained = dispatcher.drain(50);
@@ -301,7 +301,7 @@ describe('a partition dispatcher', () => {
   });
 });
 
-/** What a random run does next. */
+/** One step of a random run. */
 type Step =
   | { readonly kind: 'offer'; readonly partition: number; readonly key: number; readonly gap: number }
   | { readonly kind: 'settle'; readonly which: number; readonly ok: boolean }
@@ -318,28 +318,28 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('time' as const) }) },
 );
 
-describe('a partition dispatcher, whatever happens', () => {
-  it('keeps order per key and concurrency, never commits an unfinished message, loses none and repeats none unasked', async () => {
+describe('a partition dispatcher under random operations', () => {
+  it('keeps key order and concurrency, never commits an unfinished message, loses none, and repeats only rejected ones', async () => {
     const run = async (steps: readonly Step[], concurrency: number): Promise<void> => {
       const { dispatcher, clock, running } = setUp({ concurrency, lookAheadMax: 1_000, redeliverFirstMs: 10 });
       const partitions = [0, 1, 2].map((index) => dispatcher.assign('c', index, 0));
       const next = [0, 0, 0];
       const offered = [0, 1, 2].map(
-        () => new Map<number, { key: string | null; done: boolean; asked: number; begun: number }>(),
+        () => new Map<number, { key: string | null; done: boolean; rejections: number; started: number }>(),
       );
       const revoked = new Set<number>();
-      const begun = new Set<Running>();
+      const started = new Set<Running>();
       const check = (): void => {
         expect(running.length).toBeLessThanOrEqual(concurrency);
         for (const entry of running) {
-          if (begun.has(entry)) continue;
-          begun.add(entry);
+          if (started.has(entry)) continue;
+          started.add(entry);
           const { partition, offset, attempt } = entry.delivery;
           const known = offered[partition]?.get(offset);
           if (known === undefined) throw new Error(`${partition}/${offset} was never offered`);
-          known.begun += 1;
-          expect(known.begun).toBe(known.asked + 1); // no run that nobody asked for
-          expect(attempt).toBe(known.begun);
+          known.started += 1;
+          expect(known.started).toBe(known.rejections + 1); // Each repeated run follows a rejection.
+          expect(attempt).toBe(known.started);
           for (const [other, { key, done }] of offered[partition] ?? []) {
             if (other < offset && key !== null && key === known.key) expect(done).toBe(true);
           }
@@ -354,7 +354,7 @@ describe('a partition dispatcher, whatever happens', () => {
         const known = offered[entry.delivery.partition]?.get(entry.delivery.offset);
         if (known !== undefined && !revoked.has(entry.delivery.partition)) {
           if (ok) known.done = true;
-          else known.asked += 1;
+          else known.rejections += 1;
         }
         if (ok) entry.acknowledge();
         else entry.reject();
@@ -363,7 +363,7 @@ describe('a partition dispatcher, whatever happens', () => {
         if (each.kind === 'offer' && !revoked.has(each.partition)) {
           const offset = (next[each.partition] ?? 0) + each.gap;
           const key = each.key === 4 ? null : `key ${each.key}`;
-          offered[each.partition]?.set(offset, { key, done: false, asked: 0, begun: 0 });
+          offered[each.partition]?.set(offset, { key, done: false, rejections: 0, started: 0 });
           next[each.partition] = offset + 1;
           partitions[each.partition]?.offer(delivery(offset, key, each.partition));
         } else if (each.kind === 'settle' && running.length > 0) {
@@ -375,14 +375,14 @@ describe('a partition dispatcher, whatever happens', () => {
         } else if (each.kind === 'time') {
           clock.advance(20);
         }
-        await turn();
+        await nextTick();
         check();
       }
       for (let round = 0; running.length > 0 || clock.pending > 0; round++) {
         expect(round).toBeLessThan(10_000);
         for (const entry of running.slice()) settle(entry, true);
         clock.advance(20_000);
-        await turn();
+        await nextTick();
         check();
       }
       for (const [index, messages] of offered.entries()) {

@@ -36,18 +36,18 @@ class FlakyEngine extends MemoryEngine {
   }
 }
 
-let world: BusWorld;
+let harness: BusWorld;
 let engine: FlakyEngine;
 let logger: RecordingLogger;
 beforeEach(() => {
-  world = new BusWorld();
-  engine = new FlakyEngine({ store: world.store, clock: world.clock });
+  harness = new BusWorld();
+  engine = new FlakyEngine({ store: harness.store, clock: harness.clock });
   logger = new RecordingLogger();
 });
-afterEach(() => world.close());
+afterEach(() => harness.close());
 
 const create = (limits: LimitOptions = {}): Bus =>
-  world.bus('shop', { engine, logger, limits, connectInBackground: true });
+  harness.bus('shop', { engine, logger, limits, connectInBackground: true });
 
 it.each(['start', 'ensure', 'broadcast', 'history', 'group'])('is down while %s fails, then recovers', async (step) => {
   engine.failing.clear();
@@ -55,7 +55,7 @@ it.each(['start', 'ensure', 'broadcast', 'history', 'group'])('is down while %s 
   const bus = create();
   bus.respond(Double, (n) => 2 * n);
   await bus.start();
-  await world.pass(90_000);
+  await harness.pass(90_000);
   expect(bus.health()).toMatchObject({
     status: 'down',
     state: 'starting',
@@ -64,7 +64,7 @@ it.each(['start', 'ensure', 'broadcast', 'history', 'group'])('is down while %s 
   expect(logger.messages('warn')).toHaveLength(2);
 
   engine.failing.clear();
-  await world.pass(5_000);
+  await harness.pass(5_000);
   expect(bus.health()).toMatchObject({ status: 'up', lanes: [{ state: 'running' }] });
   expect(bus.health()).not.toHaveProperty('reason');
   expect(logger.messages('info')).toEqual(['Connected to the memory engine']);
@@ -77,13 +77,13 @@ it('holds sends in order, and never sends one that it has rejected', async () =>
   bus.work(Jobs, (n) => void seen.push(n));
   await bus.start();
   const early = Promise.allSettled([bus.enqueue(Jobs, 0, { key: 'k' })]);
-  await world.pass(20_000);
+  await harness.pass(20_000);
   const reason = { code: 'ENGINE_UNAVAILABLE', message: expect.stringMatching(/jobs: not sent .*start failed/) };
   expect(await early).toMatchObject([{ reason }]);
 
   const held = Promise.all([1, 2, 3].map((n) => bus.enqueue(Jobs, n, { key: 'k' })));
   engine.failing.clear();
-  await world.pass(5_000);
+  await harness.pass(5_000);
   await held;
   expect(seen).toEqual([1, 2, 3]);
 });
@@ -99,7 +99,7 @@ it('ends a wait at the timeout of a request, at its signal, at the limit and on 
     bus.enqueue(Jobs, 2),
   ]);
   abort.abort();
-  await world.pass(100);
+  await harness.pass(100);
   await bus.close();
   const codes = ['ENGINE_UNAVAILABLE', 'ABORTED', 'CLOSED', 'OVERLOADED'];
   expect(await sends).toMatchObject(codes.map((code) => ({ reason: { code } })));
@@ -109,14 +109,14 @@ it.each(['start', 'group'])('closes without waiting while %s fails', async (step
   engine.failing.clear();
   engine.failing.add(step);
   const bus = create();
-  const lane = bus.work(Jobs, () => {});
+  const worker = bus.work(Jobs, () => {});
   await bus.start();
-  await world.pass(1_000);
-  await lane.close(10_000); // The clock does not move, so any wait would be endless.
+  await harness.pass(1_000);
+  await worker.close(10_000); // The clock does not move, so any wait would be endless.
   await bus.drain(10_000);
   expect(bus.health().state).toBe('closed');
   expect(logger.messages('error')).toEqual([]);
-  expect(world.clock.pending).toBe(0);
+  expect(harness.clock.pending).toBe(0);
 });
 
 it('fails start-up for a feature that the engine is known to lack', async () => {
@@ -127,21 +127,21 @@ it('fails start-up for a feature that the engine is known to lack', async () => 
 
 it('stops at an error that no retry can fix, and reports it', async () => {
   const bus = create();
-  const lane = bus.work(Jobs, () => {});
+  const worker = bus.work(Jobs, () => {});
   await bus.start();
   engine.code = 'UNSUPPORTED';
-  await world.pass(1_000);
+  await harness.pass(1_000);
   expect(bus.health()).toMatchObject({
     status: 'down',
     state: 'failed',
     reason: expect.stringContaining('start failed'),
   });
   expect(logger.messages('error')).toEqual([expect.stringContaining('will not be retried')]);
-  await expect(lane.ready()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+  await expect(worker.ready()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
 });
 
 it('starts as usual on an engine that cannot retry its start', async () => {
-  const bus = world.bus('shop', { connectInBackground: true });
+  const bus = harness.bus('shop', { connectInBackground: true });
   await bus.start();
   expect(bus.health().status).toBe('up');
 });

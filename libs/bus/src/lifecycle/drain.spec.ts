@@ -26,33 +26,33 @@ function abortOf(signal: AbortSignal): Promise<unknown> {
 }
 
 describe('a drain', () => {
-  it('lets handlers finish what they are about, sends and requests included', async () => {
+  it('lets running handlers finish, including their sends and requests', async () => {
     const { bus } = setUp();
     const other = bus('other');
-    other.respond(Ask, (question) => question.toUpperCase());
+    other.respond(Ask, (request) => request.toUpperCase());
     const seen: number[] = [];
     other.subscribe(Done, (number) => void seen.push(number));
     await other.start();
     const shop = bus();
-    let go = (): void => {};
-    let began = false;
+    let finish = (): void => {};
+    let hasStarted = false;
     shop.work(Job, async (number) => {
-      began = true;
-      await new Promise<void>((resolve) => (go = resolve));
-      const answer = await shop.request(Ask, 'x');
-      await shop.publish(Done, number + answer.length);
+      hasStarted = true;
+      await new Promise<void>((resolve) => (finish = resolve));
+      const reply = await shop.request(Ask, 'x');
+      await shop.publish(Done, number + reply.length);
     });
     await shop.start();
     await shop.enqueue(Job, 1);
-    await until('it runs', () => began);
+    await until('the handler is running', () => hasStarted);
     const drained = shop.drain(5_000);
-    go();
+    finish();
     await drained;
-    await until('its event came', () => seen.length === 1);
+    await until('its event is handled', () => seen.length === 1);
     await other.close();
   });
 
-  it('aborts at its deadline what still runs, and leaves it to another with all its attempts', async () => {
+  it('aborts handlers at its deadline, and leaves their messages to another process with all attempts', async () => {
     const { bus } = setUp();
     const shop = bus();
     let reason: unknown;
@@ -62,20 +62,20 @@ describe('a drain', () => {
     });
     await shop.start();
     await shop.enqueue(Job, 7);
-    await until('it runs', () => shop.health().lanes[0]?.inFlight === 1);
+    await until('the handler is running', () => shop.health().lanes[0]?.inFlight === 1);
     await shop.drain(30);
-    await until('the handler heard of it', () => reason !== undefined);
+    await until('the signal is aborted', () => reason !== undefined);
     expect(reason).toMatchObject({ code: 'CLOSED' });
     const next = bus();
     const attempts: number[] = [];
     next.work(Job, (_, { attempt }) => void attempts.push(attempt));
     await next.start();
-    await until('another has it', () => attempts.length === 1);
+    await until('another process has the job', () => attempts.length === 1);
     expect(attempts).toEqual([1]);
     await next.close();
   });
 
-  it('ends open streams at its deadline with an error that their callers read', async () => {
+  it('ends open streams at its deadline with an error that reaches their callers', async () => {
     const { bus } = setUp();
     const [front, back] = [bus('front'), bus('back')];
     back.respondStream(Rows, async function* (_, { signal }) {
@@ -93,7 +93,7 @@ describe('a drain', () => {
     await front.close();
   });
 
-  it('leaves no request unanswered that another responder can answer', async () => {
+  it('leaves an unfinished request to another responder', async () => {
     const { bus } = setUp();
     const [front, first, second] = [bus('front'), bus('back'), bus('back')];
     let isStuck = false;
@@ -102,42 +102,42 @@ describe('a drain', () => {
       return await new Promise<string>(() => {});
     });
     await Promise.all([front.start(), first.start()]);
-    const asked = front.request(Ask, 'x', { timeoutMs: 10_000 });
-    await until('it runs', () => isStuck);
-    second.respond(Ask, (question) => `${question} by the second`);
+    const pending = front.request(Ask, 'x', { timeoutMs: 10_000 });
+    await until('the handler is running', () => isStuck);
+    second.respond(Ask, (request) => `${request} by the second`);
     const starting = second.start();
     await first.drain(20);
     await starting;
-    expect(await asked).toBe('x by the second');
+    expect(await pending).toBe('x by the second');
     await Promise.all([front.close(), second.close()]);
   });
 
-  it('waits for requests and streams of its own, until its deadline', async () => {
+  it('waits for its own requests until its deadline', async () => {
     const { bus } = setUp();
     const [front, back] = [bus('front'), bus('back')];
-    back.respond(Ask, async (question) => {
+    back.respond(Ask, async (request) => {
       await new Promise((resolve) => setImmediate(resolve));
-      return question;
+      return request;
     });
     const Never = call('never', { request: text(), reply: text() });
     back.respond(Never, () => new Promise<string>(() => {}));
     await Promise.all([front.start(), back.start()]);
     await front.request(Ask, 'warm');
-    const asked = front.request(Ask, 'x');
-    const nobody = front.request(Never, 'x').catch((reason: unknown) => reason);
+    const pending = front.request(Ask, 'x');
+    const unanswered = front.request(Never, 'x').catch((reason: unknown) => reason);
     await front.drain(100);
-    expect(await asked).toBe('x');
-    expect(await nobody).toMatchObject({ code: 'CLOSED' });
+    expect(await pending).toBe('x');
+    expect(await unanswered).toMatchObject({ code: 'CLOSED' });
     await back.close();
   });
 });
 
 describe('a handler', () => {
-  it('sees the signal of a time limit that is around it', async () => {
+  it('receives the signal of a timeout interceptor', async () => {
     const { bus } = setUp();
     const shop = bus();
     const reasons: unknown[] = [];
-    const lane = shop.work(
+    const worker = shop.work(
       Job,
       async (_, { signal }) => {
         reasons.push(await abortOf(signal));
@@ -146,7 +146,7 @@ describe('a handler', () => {
     );
     await shop.start();
     await shop.enqueue(Job, 1);
-    await until('both attempts timed out', () => lane.health().deadLettered === 1);
+    await until('both attempts timed out', () => worker.health().deadLettered === 1);
     expect(reasons).toMatchObject([{ code: 'TIMED_OUT' }, { code: 'TIMED_OUT' }]);
     await shop.close();
   });

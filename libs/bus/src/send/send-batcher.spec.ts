@@ -13,93 +13,93 @@ const message = (channel: string, bytes = 1): OutgoingMessage => ({
 
 function setUp(limits: LimitOptions = {}) {
   const batches: string[][] = [];
-  const answers: { resolve(): void; reject(reason: Error): void }[] = [];
+  const publishes: { resolve(): void; reject(reason: Error): void }[] = [];
   const engine = {
     publish: (messages: readonly OutgoingMessage[]) => {
       batches.push(messages.map(({ channel }) => channel));
-      return new Promise<void>((resolve, reject) => answers.push({ resolve, reject }));
+      return new Promise<void>((resolve, reject) => publishes.push({ resolve, reject }));
     },
   };
-  const outbox = new SendBatcher(engine, { ...DEFAULT_BUS_LIMITS, ...limits });
-  return { batches, answers, outbox };
+  const batcher = new SendBatcher(engine, { ...DEFAULT_BUS_LIMITS, ...limits });
+  return { batches, publishes, batcher };
 }
 
-async function turn(): Promise<void> {
+async function nextTick(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
-describe('an outbox', () => {
-  it('sends what one turn of the event loop brought in one call', async () => {
-    const { batches, answers, outbox } = setUp();
-    const sends = [outbox.send(message('a')), outbox.send(message('b'))];
-    void Promise.resolve().then(() => sends.push(outbox.send(message('later in the turn'))));
-    await turn();
-    const [first] = answers;
+describe('a send batcher', () => {
+  it('publishes the sends of one event-loop tick in one call', async () => {
+    const { batches, publishes, batcher } = setUp();
+    const sends = [batcher.send(message('a')), batcher.send(message('b'))];
+    void Promise.resolve().then(() => sends.push(batcher.send(message('later in the tick'))));
+    await nextTick();
+    const [first] = publishes;
     first?.resolve();
     await Promise.all(sends.slice(0, 2));
     expect(batches[0]?.slice(0, 2)).toEqual(['a', 'b']);
-    void outbox.send(message('next'));
-    await turn();
+    void batcher.send(message('next'));
+    await nextTick();
     expect(batches.at(-1)).toEqual(['next']);
   });
 
-  it('fails only those that failed, when the engine knows which', async () => {
-    const { answers, outbox } = setUp();
-    const sends = ['a', 'b', 'c'].map((channel) => outbox.send(message(channel)));
-    await turn();
-    const refused = new TrunklineError('ENGINE_REFUSED', 'b does not exist');
-    answers[0]?.reject(new PublishFailed(new Map([[1, refused]])));
+  it('rejects only the failed messages if the engine identifies them', async () => {
+    const { publishes, batcher } = setUp();
+    const sends = ['a', 'b', 'c'].map((channel) => batcher.send(message(channel)));
+    await nextTick();
+    const rejection = new TrunklineError('ENGINE_REFUSED', 'b does not exist');
+    publishes[0]?.reject(new PublishFailed(new Map([[1, rejection]])));
     const [a, b, c] = await Promise.allSettled(sends);
     expect([a?.status, b?.status, c?.status]).toEqual(['fulfilled', 'rejected', 'fulfilled']);
-    expect(b).toMatchObject({ reason: refused });
+    expect(b).toMatchObject({ reason: rejection });
   });
 
-  it('fails all of them when it does not', async () => {
-    const { answers, outbox } = setUp();
-    const sends = ['a', 'b'].map((channel) => outbox.send(message(channel)));
-    await turn();
-    answers[0]?.reject(new Error('connection lost'));
+  it('rejects all messages otherwise', async () => {
+    const { publishes, batcher } = setUp();
+    const sends = ['a', 'b'].map((channel) => batcher.send(message(channel)));
+    await nextTick();
+    publishes[0]?.reject(new Error('connection lost'));
     for (const result of await Promise.allSettled(sends)) {
       expect(result).toMatchObject({
         reason: { code: 'ENGINE_UNAVAILABLE', retriable: true, cause: { message: 'connection lost' } },
       });
     }
-    await outbox.idle();
+    await batcher.idle();
   });
 
-  it('refuses a message that is too large, and names the limit and its setting', async () => {
-    const { outbox, batches } = setUp({ maxMessageBytes: 10 });
-    await expect(outbox.send(message('orders', 11))).rejects.toMatchObject({
+  it('rejects a message that is too large, and names the limit and its setting', async () => {
+    const { batcher, batches } = setUp({ maxMessageBytes: 10 });
+    await expect(batcher.send(message('orders', 11))).rejects.toMatchObject({
       code: 'MESSAGE_TOO_LARGE',
-      detail: expect.stringMatching(/^orders: 11 bytes, over the limit of 10 bytes; raise limits\.messageBytesMax/),
+      detail: expect.stringMatching(/^orders: 11 bytes, over the limit of 10 bytes; raise limits\.maxMessageBytes/),
     });
-    void outbox.send(message('orders', 10));
-    await turn();
+    void batcher.send(message('orders', 10));
+    await nextTick();
     expect(batches).toEqual([['orders']]);
   });
 
-  it('refuses one more than may wait, in number and in bytes, until some were answered', async () => {
+  it('rejects sends over the pending count or byte limit until earlier ones are acknowledged', async () => {
     for (const limits of [{ maxPendingSends: 2 }, { maxPendingSendBytes: 2 }]) {
-      const { outbox, answers } = setUp(limits);
-      const sends = [outbox.send(message('a')), outbox.send(message('b'))];
-      await expect(outbox.send(message('c'))).rejects.toMatchObject({ code: 'OVERLOADED', retriable: true });
-      await turn();
-      answers[0]?.resolve();
+      const { batcher, publishes } = setUp(limits);
+      const sends = [batcher.send(message('a')), batcher.send(message('b'))];
+      await expect(batcher.send(message('c'))).rejects.toMatchObject({ code: 'OVERLOADED', retriable: true });
+      await nextTick();
+      publishes[0]?.resolve();
       await Promise.all(sends);
-      expect(outbox.pending).toBe(0);
-      void outbox.send(message('d'));
+      expect(batcher.pending).toBe(0);
+      void batcher.send(message('d'));
     }
   });
 
-  it('says when nothing waits any more', async () => {
-    const { outbox, answers } = setUp();
-    await outbox.idle();
-    void outbox.send(message('a'));
+  it('resolves idle() when nothing is pending', async () => {
+    const { batcher, publishes } = setUp();
+    await batcher.idle();
+    void batcher.send(message('a'));
     let isIdle = false;
-    const idle = outbox.idle().then(() => (isIdle = true));
-    await turn();
+    const idle = batcher.idle().then(() => (isIdle = true));
+    await nextTick();
     expect(isIdle).toBe(false);
-    answers[0]?.resolve();
+    publishes[0]?.resolve();
     await idle;
   });
 });

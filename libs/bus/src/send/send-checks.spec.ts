@@ -12,14 +12,14 @@ const Echo = call('echo', { request: json<number>(), reply: json<number>() });
 const Scan = call.stream('scan', { request: json<number>(), item: json<number>() });
 const Sum = call.upload('sum', { request: json<number>(), part: json<number>(), reply: json<number>() });
 
-let world: BusWorld;
-beforeEach(() => void (world = new BusWorld()));
-afterEach(() => world.close());
+let harness: BusWorld;
+beforeEach(() => void (harness = new BusWorld()));
+afterEach(() => harness.close());
 
 const manyHeaders = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, at) => [`h${at}`, 'v']));
 
 async function startBus(options = {}) {
-  const bus = world.bus('shop', options);
+  const bus = harness.bus('shop', options);
   const received: number[] = [];
   const receive = (value: number) => (received.push(value), value);
   bus.subscribe(Events, (value) => void receive(value));
@@ -28,7 +28,7 @@ async function startBus(options = {}) {
   bus.respondStream(Scan, (value) => [receive(value)]);
   bus.respondUpload(Sum, receive);
   await bus.start();
-  const verbs = (given: object) => [
+  const sends = (given: object) => [
     () => bus.publish(Events, 1, given),
     () => bus.enqueue(Jobs, 1, given),
     () => bus.prepared.make(Jobs, 1, given),
@@ -36,7 +36,7 @@ async function startBus(options = {}) {
     async () => await bus.requestStream(Scan, 1, given).next(),
     () => bus.upload(Sum, 1, [], given),
   ];
-  return { bus, received, verbs };
+  return { bus, received, sends };
 }
 
 describe('an invalid send fails alone', () => {
@@ -49,11 +49,11 @@ describe('an invalid send fails alone', () => {
     [{ headers: { big: 'v'.repeat(65_500) } }, '(limits.maxHeaderBytes)'],
     [{ key: 7 }, 'key must be a string or a Uint8Array, got number'],
     [{ key: 'k'.repeat(1_048_577) }, '[MESSAGE_TOO_LARGE]'],
-  ])('with every verb: case %#', async (options, error) => {
-    const { bus, received, verbs } = await startBus();
-    for (const send of verbs(options)) await expect(send()).rejects.toThrow(error);
+  ])('with every send method: case %#', async (options, error) => {
+    const { bus, received, sends } = await startBus();
+    for (const send of sends(options)) await expect(send()).rejects.toThrow(error);
     await bus.publish(Events, 2);
-    await world.pass(10);
+    await harness.pass(10);
     expect(received).toEqual([2]);
     expect(bus.health()).toMatchObject({ status: 'up', pendingRequests: 0, openStreams: 0 });
   });
@@ -66,8 +66,8 @@ describe('an invalid send fails alone', () => {
       exchange.headers.set(name as never, value as never);
       return next(exchange);
     };
-    const { verbs } = await startBus({ sendInterceptors: [intercept] });
-    for (const send of verbs({})) await expect(send()).rejects.toThrow(error);
+    const { sends } = await startBus({ sendInterceptors: [intercept] });
+    for (const send of sends({})) await expect(send()).rejects.toThrow(error);
   });
 
   it.each([
@@ -82,15 +82,15 @@ describe('an invalid send fails alone', () => {
   });
 
   it('with a signal that is not an AbortSignal', async () => {
-    const { bus, verbs } = await startBus();
-    for (const send of verbs({ signal: new AbortController() }).slice(3)) {
+    const { bus, sends } = await startBus();
+    for (const send of sends({ signal: new AbortController() }).slice(3)) {
       await expect(send()).rejects.toThrow('signal must be an AbortSignal, got AbortController');
     }
     expect(bus.health()).toMatchObject({ pendingRequests: 0, openStreams: 0 });
   });
 
   it('when a codec does not produce bytes, in an event or a reply', async () => {
-    const bus = world.bus();
+    const bus = harness.bus();
     const Download = call('download', { request: text(), reply: bytes() });
     bus.respond(Download, () => 'text' as never);
     await bus.start();
@@ -123,7 +123,7 @@ it('delivers every send that it accepts near the header limit', async () => {
       () => {},
     );
   }
-  await world.pass(10);
+  await harness.pass(10);
   expect(accepted).toEqual([90, 91, 92, 93, 94]);
   expect(received).toEqual(accepted);
   await expect(bus.enqueue(Jobs, 0, { headers: manyHeaders(94), delayMs: 10 })).rejects.toThrow('maxHeaders');
@@ -132,7 +132,7 @@ it('delivers every send that it accepts near the header limit', async () => {
 it('treats a null key as no key', async () => {
   const { bus, received } = await startBus();
   await bus.publish(Events, 1, { key: null as never });
-  await world.pass(10);
+  await harness.pass(10);
   expect(received).toEqual([1]);
 });
 
@@ -146,10 +146,10 @@ it('does not keep a payload alive through the error that rejected it', async () 
     return payload;
   };
   const Blobs = topic('blobs', { contentType: 'application/octet-stream', encode, decode: () => 0 });
-  const bus = world.bus('shop', { limits: { maxPendingSendBytes: 10 } });
+  const bus = harness.bus('shop', { limits: { maxPendingSendBytes: 10 } });
   await bus.start();
   const results = await Promise.allSettled(Array.from({ length: 20 }, () => bus.publish(Blobs, 100)));
-  await world.pass(1);
+  await harness.pass(1);
   collectGarbage();
   // The runtime may still refer to the most recent one.
   expect(payloads.filter((payload) => payload.deref() !== undefined).length).toBeLessThan(3);

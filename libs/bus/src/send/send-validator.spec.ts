@@ -6,11 +6,11 @@ import type { BusOptions } from '../core/bus-options.js';
 import { schema } from '../core/codec.js';
 import { call, queue, topic } from '../core/contract.js';
 
-let world: BusWorld;
-beforeEach(() => void (world = new BusWorld()));
-afterEach(() => world.close());
+let harness: BusWorld;
+beforeEach(() => void (harness = new BusWorld()));
+afterEach(() => harness.close());
 
-const validating = (options: Partial<BusOptions> = {}): Bus => world.bus('shop', { validateOnSend: true, ...options });
+const validating = (options: Partial<BusOptions> = {}): Bus => harness.bus('shop', { validateOnSend: true, ...options });
 const invalid = (channel: string) => ({
   code: 'INVALID_PAYLOAD',
   message: expect.stringContaining(`${channel}: n: `),
@@ -26,17 +26,17 @@ describe.each([
   const Events = topic('events', codec);
   const Jobs = queue('jobs', codec, { partitions: 1 });
   const One = call('one', { request: codec, reply: codec });
-  const All = call('all', { request: codec, reply: codec, everyone: true });
+  const All = call('all', { request: codec, reply: codec, broadcast: true });
   const Many = call.stream('many', { request: codec, item: codec });
   const Sum = call.upload('sum', { request: codec, part: codec, reply: codec });
 
   it('is not checked on send by default', async () => {
-    const bus = world.bus();
+    const bus = harness.bus();
     await bus.start();
     await expect(bus.publish(Events, bad)).resolves.toBeUndefined();
   });
 
-  it('rejects an invalid payload of every verb', async () => {
+  it('rejects an invalid payload in every send method', async () => {
     const bus = validating();
     await bus.start();
     await expect(bus.publish(Events, bad)).rejects.toMatchObject(invalid('events'));
@@ -52,13 +52,13 @@ describe.each([
   it('fails only the invalid send of a batch', async () => {
     const bus = validating();
     const seen: number[] = [];
-    const lane = bus.work(Jobs, ({ n }) => void seen.push(n));
+    const worker = bus.work(Jobs, ({ n }) => void seen.push(n));
     await bus.start();
     const results = await Promise.allSettled([1, -1, 2].map((n) => bus.enqueue(Jobs, { n }, { key: 'k' })));
-    await world.pass(10);
+    await harness.pass(10);
     expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
     expect(seen).toEqual([1, 2]);
-    expect(lane.health().deadLettered).toBe(0);
+    expect(worker.health().deadLettered).toBe(0);
   });
 
   it('checks replies, stream items and upload parts at their sender', async () => {
@@ -84,7 +84,7 @@ describe.each([
 });
 
 describe('a slow validator', () => {
-  const sleep = (ms: number) => new Promise<void>((resolve) => world.clock.after(ms, resolve));
+  const sleep = (ms: number) => new Promise<void>((resolve) => harness.clock.after(ms, resolve));
   /** Validation of `n` takes `|n|` ms. */
   const codec = schema(z.object({ n: z.number().refine((n) => sleep(Math.abs(n)).then(() => n > 0)) }));
   const Events = topic('events', codec, { partitions: 1, tombstones: true });
@@ -97,7 +97,7 @@ describe('a slow validator', () => {
   }
 
   async function stored(): Promise<unknown[]> {
-    const reader = world.bus('reader');
+    const reader = harness.bus('reader');
     await reader.start();
     const values = [];
     const Plain = topic('events', schema(z.object({ n: z.number() })), { tombstones: true });
@@ -114,7 +114,7 @@ describe('a slow validator', () => {
       bus.publish(Events, null, { key: 'a' }),
       bus.publish(Events, { n: 1 }, { key: 'b' }),
     ]);
-    await world.pass(100);
+    await harness.pass(100);
     await sent;
     expect(await stored()).toEqual([1, 50, 10, null]);
   });
@@ -124,7 +124,7 @@ describe('a slow validator', () => {
     const payload = { n: 5 };
     const sent = bus.publish(Events, payload);
     payload.n = -1;
-    await world.pass(10);
+    await harness.pass(10);
     await sent;
     expect(await stored()).toEqual([5]);
   });
@@ -132,7 +132,7 @@ describe('a slow validator', () => {
   it('is waited for when the bus closes', async () => {
     const bus = await started();
     const done = Promise.all([bus.publish(Events, { n: 50 }), bus.close()]);
-    await world.pass(100);
+    await harness.pass(100);
     await done;
     expect(await stored()).toEqual([50]);
   });
@@ -140,7 +140,7 @@ describe('a slow validator', () => {
   it('is bounded in time and in the number of waiting sends', async () => {
     const bus = await started({ limits: { validationTimeoutMs: 20, maxPendingSends: 2 } });
     const sent = Promise.allSettled([50, 1, 2].map((n) => bus.publish(Events, { n })));
-    await world.pass(100);
+    await harness.pass(100);
     expect(await sent).toMatchObject([
       { reason: { code: 'TIMED_OUT' } },
       { status: 'fulfilled' },

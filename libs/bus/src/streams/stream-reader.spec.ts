@@ -8,21 +8,21 @@ import { call } from '../core/contract.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { headerText } from '../core/message.js';
 
-const utf8 = (said: string): Uint8Array => new TextEncoder().encode(said);
+const utf8 = (input: string): Uint8Array => new TextEncoder().encode(input);
 const Rows = call.stream('rows', { request: text(), item: text(), timeoutMs: 2_000, partitions: 1 });
 
-/** What a responder of the test's own says. */
-interface Said {
+/** A frame from the fake responder. */
+interface Frame {
   readonly kind: string;
   readonly sequence: number;
   readonly value?: string;
   readonly streamId?: string;
 }
 
-/** A caller, and a responder that the test plays by hand. */
+/** A real caller, and a fake responder that the test controls. */
 async function setUp(creditItems = 4) {
   const engine = new MemoryEngine();
-  const limits = { responderAbsenceMs: 60_000 }; // The test is in no group of responders.
+  const limits = { responderAbsenceMs: 60_000 }; // The fake responder is not in the responder group.
   const bus = new Bus({ service: 'front', engine, clock: nodeClock, random: nodeRandom, limits });
   await bus.start();
   const inbox: Delivery[] = [];
@@ -37,12 +37,12 @@ async function setUp(creditItems = 4) {
   await engine.subscribe({ channels: ['rows'], ...options }, async (delivery) => void requests.push(delivery));
   const items = bus.requestStream(Rows, 'all', { creditItems });
   const first = items.next();
-  first.catch(() => {}); // Each test looks at it in its own time.
-  await until('the request came', () => requests.length === 1);
+  first.catch(() => {}); // Each test awaits it later.
+  await until('the request has arrived', () => requests.length === 1);
   const [channel = '', partition = ''] = (headerText(requests[0]?.headers ?? new Map(), 'tl-reply-to') ?? '').split(
     ':',
   );
-  const say = async (...frames: Said[]): Promise<void> => {
+  const send = async (...frames: Frame[]): Promise<void> => {
     const messages = frames.map(({ kind, sequence, value = '', streamId = 'mine' }): OutgoingMessage => {
       const headers = new Map([
         ['tl-correlation-id', requests[0]?.headers.get('tl-correlation-id') ?? new Uint8Array()],
@@ -56,88 +56,88 @@ async function setUp(creditItems = 4) {
     });
     await engine.publish(messages);
   };
-  const heard = (): string[] =>
+  const received = (): string[] =>
     inbox.map(({ headers }) =>
       `${headerText(headers, 'tl-frame')} ${headerText(headers, 'tl-correlation-id')} ${headerText(headers, 'tl-credit') ?? ''}`.trim(),
     );
-  return { bus, items, first, say, heard };
+  return { bus, items, first, send, received };
 }
 
-const item = (sequence: number, streamId?: string): Said => ({
+const item = (sequence: number, streamId?: string): Frame => ({
   kind: 'item',
   sequence,
   value: `row ${sequence}`,
   ...(streamId !== undefined && { streamId }),
 });
 
-describe('a reader of a stream', () => {
-  it('breaks when a frame is missing, and tells the responder', async () => {
-    const { bus, items, first, say, heard } = await setUp();
-    await say(item(0), item(2));
+describe('a stream reader', () => {
+  it('fails if a frame is missing, and cancels the responder', async () => {
+    const { bus, items, first, send, received } = await setUp();
+    await send(item(0), item(2));
     await expect(first).rejects.toMatchObject({
       code: 'STREAM_BROKEN',
       retriable: true,
-      detail: 'rows: frame 1 is missing; ask again',
+      detail: 'rows: frame 1 is missing; retry the request',
     });
     expect(await items.next()).toEqual({ done: true, value: undefined });
-    await until('the responder heard of it', () => heard().includes('cancel mine'));
+    await until('the responder is cancelled', () => received().includes('cancel mine'));
     await bus.close();
   });
 
-  it('takes a frame that was delivered twice once', async () => {
-    const { bus, items, first, say } = await setUp();
-    await say(item(0), item(0), item(1), item(0), item(1), { kind: 'end', sequence: 2 });
+  it('ignores duplicate frames', async () => {
+    const { bus, items, first, send } = await setUp();
+    await send(item(0), item(0), item(1), item(0), item(1), { kind: 'end', sequence: 2 });
     expect(await first).toEqual({ done: false, value: 'row 0' });
     expect(await items.next()).toEqual({ done: false, value: 'row 1' });
     expect(await items.next()).toEqual({ done: true, value: undefined });
     await bus.close();
   });
 
-  it('breaks when the responder sends more than it was allowed to', async () => {
-    const { bus, items, first, say } = await setUp(2);
-    await say(...[0, 1, 2, 3, 4, 5].map((sequence) => item(sequence)));
+  it('fails if the responder exceeds its credit', async () => {
+    const { bus, items, first, send } = await setUp(2);
+    await send(...[0, 1, 2, 3, 4, 5].map((sequence) => item(sequence)));
     const reading = first.then(async () => {
       for await (const each of items) expect(each).toMatch(/^row /);
     });
     await expect(reading).rejects.toMatchObject({
       code: 'STREAM_BROKEN',
-      detail: expect.stringContaining('more was sent than was allowed'),
+      detail: expect.stringContaining('the sender exceeded its credit'),
     });
     await bus.close();
   });
 
-  it('listens to the first of two responders, and sends the other away', async () => {
-    const { bus, items, first, say, heard } = await setUp();
-    await say(item(0), item(0, 'other'), item(1, 'other'), item(1), { kind: 'end', sequence: 2 });
+  it('reads from the first of two responders, and cancels the other', async () => {
+    const { bus, items, first, send, received } = await setUp();
+    await send(item(0), item(0, 'other'), item(1, 'other'), item(1), { kind: 'end', sequence: 2 });
     expect(await first).toEqual({ done: false, value: 'row 0' });
     expect(await items.next()).toEqual({ done: false, value: 'row 1' });
     expect(await items.next()).toMatchObject({ done: true });
-    await until('the other one heard of it', () => heard().includes('cancel other'));
-    expect(heard()).not.toContain('cancel mine');
+    await until('the other responder is cancelled', () => received().includes('cancel other'));
+    expect(received()).not.toContain('cancel mine');
     await bus.close();
   });
 
-  it('gives credit anew when half of it is read', async () => {
-    const { bus, items, first, say, heard } = await setUp(4);
-    await say(item(0), item(1), item(2), item(3));
+  it('grants more credit when half of the window is read', async () => {
+    const { bus, items, first, send, received } = await setUp(4);
+    await send(item(0), item(1), item(2), item(3));
     await first;
-    expect(heard()).toEqual([]);
+    expect(received()).toEqual([]);
     await items.next();
-    await until('credit came', () => heard().length > 0);
-    expect(heard()).toEqual(['credit mine 6']);
+    await until('credit has arrived', () => received().length > 0);
+    expect(received()).toEqual(['credit mine 6']);
     await items.return?.();
     await bus.close();
   });
 
-  it('is over when it is returned, and counts what comes late', async () => {
-    const { bus, items, first, say, heard } = await setUp();
-    await say(item(0), item(1));
+  it('ends on return(), and counts late frames', async () => {
+    const { bus, items, first, send, received } = await setUp();
+    await send(item(0), item(1));
     await first;
     await items.return?.();
-    await until('the responder heard of it', () => heard().includes('cancel mine'));
+    await until('the responder is cancelled', () => received().includes('cancel mine'));
     expect(bus.health().openStreams).toBe(0);
-    await say(item(2));
-    await until('what comes late is counted', () => bus.health().lateReplies === 1);
+    await send(item(2));
+    await until('the late frame is counted', () => bus.health().lateReplies === 1);
     await bus.close();
   });
 });

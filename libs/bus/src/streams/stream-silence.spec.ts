@@ -8,26 +8,26 @@ import type { OutgoingMessage } from '../core/engine.js';
 
 const Rows = call.stream('rows', { request: text(), item: text(), timeoutMs: 60_000, partitions: 1 });
 
-/** An engine whose process can be killed: nothing leaves it any more. */
-class MortalEngine extends MemoryEngine {
-  isDead = false;
+/** An engine that can simulate a crash of its process by never publishing again. */
+class CrashableEngine extends MemoryEngine {
+  hasCrashed = false;
 
   override publish(messages: readonly OutgoingMessage[]): Promise<void> {
-    return this.isDead ? new Promise(() => {}) : super.publish(messages);
+    return this.hasCrashed ? new Promise(() => {}) : super.publish(messages);
   }
 }
 
 let clock: VirtualClock;
 let store: MemoryStore;
-let engine: MortalEngine;
+let engine: CrashableEngine;
 let rows: AsyncIterableIterator<string>;
 
-/** A stream of one row, and of another one after `pauseMs`. */
-async function begin(pauseMs: number): Promise<void> {
+/** Opens a stream that yields one row, and another after `delayMs`. */
+async function openStream(delayMs: number): Promise<void> {
   const back = new Bus({ service: 'back', engine, clock, random: nodeRandom });
   back.respondStream(Rows, async function* () {
     yield 'first';
-    await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+    await new Promise<void>((resolve) => clock.after(delayMs, resolve));
     yield 'second';
   });
   const other = new MemoryEngine({ store, clock });
@@ -44,19 +44,19 @@ async function begin(pauseMs: number): Promise<void> {
 beforeEach(() => {
   clock = new VirtualClock();
   store = new MemoryStore();
-  engine = new MortalEngine({ store, clock });
+  engine = new CrashableEngine({ store, clock });
 });
 
-it('a responder may look for its next item longer than one that is gone may be silent', async () => {
-  await begin(50_000);
+it('a live responder may take longer than streamSilenceMs for its next item', async () => {
+  await openStream(50_000);
   const second = rows.next();
   await clock.pass(50_100);
   expect(await second).toEqual({ done: false, value: 'second' });
 });
 
-it('a stream whose responder was killed breaks soon', async () => {
-  await begin(50_000);
-  engine.isDead = true;
+it('a stream fails shortly after its responder crashes', async () => {
+  await openStream(50_000);
+  engine.hasCrashed = true;
   const second = rows.next();
   const broken = expect(second).rejects.toMatchObject({ code: 'STREAM_BROKEN', retriable: true });
   await clock.pass(13_000);

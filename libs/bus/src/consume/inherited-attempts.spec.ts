@@ -11,8 +11,8 @@ import { fixed } from '../core/retry.js';
 const FIRST_MS = 1_700_000_000_000;
 const Jobs = queue('jobs', text(), { partitions: 1, retry: { attempts: 3, backoff: fixed(1) } });
 
-/** Its messages have failed `count` times before they come here. */
-class LaterEngine extends MemoryEngine {
+/** Delivers messages that have already failed `count` times in another process. */
+class ResumingEngine extends MemoryEngine {
   constructor(readonly count: number) {
     super();
   }
@@ -24,18 +24,18 @@ class LaterEngine extends MemoryEngine {
   }
 }
 
-/** What a handler that fails has seen, and what became of its job. */
+/** Runs a failing handler, and returns the attempts that it saw and the resulting dead letter. */
 async function failAfter(count: number): Promise<{ attempts: readonly number[]; letter: DeadLetter | undefined }> {
-  const bus = new Bus({ service: 'mail', engine: new LaterEngine(count), clock: nodeClock, random: nodeRandom });
+  const bus = new Bus({ service: 'mail', engine: new ResumingEngine(count), clock: nodeClock, random: nodeRandom });
   const attempts: number[] = [];
-  const lane = bus.work(Jobs, (_, { attempt }) => {
+  const worker = bus.work(Jobs, (_, { attempt }) => {
     attempts.push(attempt);
     throw new Error('no such address');
   });
   try {
     await bus.start();
     await bus.enqueue(Jobs, 'a');
-    await until('it is given up', () => lane.health().deadLettered === 1);
+    await until('the job is dead-lettered', () => worker.health().deadLettered === 1);
     for await (const letter of bus.deadLetters('jobs.workers').list()) return { attempts, letter };
     return { attempts, letter: undefined };
   } finally {
@@ -43,13 +43,13 @@ async function failAfter(count: number): Promise<{ attempts: readonly number[]; 
   }
 }
 
-it('attempts of the process before count', async () => {
+it('counts the attempts of a previous process', async () => {
   const { attempts, letter } = await failAfter(2);
   expect(attempts).toEqual([3]);
   expect(letter).toMatchObject({ attempts: 3, firstFailedMs: FIRST_MS });
 });
 
-it('a job that had all of them, and no dead letter yet, does not run again', async () => {
+it('dead-letters a job without running it if a previous process used all its attempts', async () => {
   const { attempts, letter } = await failAfter(3);
   expect(attempts).toEqual([]);
   expect(letter).toMatchObject({ attempts: 3, error: { code: 'HANDLER_FAILED' } });
