@@ -28,7 +28,7 @@ async function settle(): Promise<void> {
 
 /** A simulated consumer. It joins, syncs, sends heartbeats and commits, and trusts every response. */
 export class Client {
-  state: 'out' | 'joined' | 'stable' | 'gone' = 'out';
+  state: 'out' | 'joined' | 'stable' = 'out';
   claim: Claim;
   /** The members to assign partitions to. Empty unless this client is the leader. */
   members: readonly string[] = [];

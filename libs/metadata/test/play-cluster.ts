@@ -18,14 +18,14 @@ export function playCluster(script: string, settings: Readonly<Record<string, st
 }
 
 class ClusterPlay {
-  readonly #world: ControllerFixture;
+  readonly #fixture: ControllerFixture;
   readonly #lines: string[] = [];
   readonly #names = new Map<Uuid, string>();
   #liveness = new BrokerLiveness(LIVENESS);
   #nowMs = 0;
 
   constructor(settings: Readonly<Record<string, string>>) {
-    this.#world = new ControllerFixture(1, staticConfig(settings));
+    this.#fixture = new ControllerFixture(1, staticConfig(settings));
   }
 
   play(script: string): string {
@@ -43,7 +43,7 @@ class ClusterPlay {
   }
 
   #run([verb = '', ...args]: readonly string[]): void {
-    const { controller, image } = this.#world;
+    const { controller, image } = this.#fixture;
     const [first = '', ...rest] = args;
     switch (verb) {
       case 'cluster':
@@ -83,7 +83,7 @@ class ClusterPlay {
   }
 
   #partitions(verb: string, [first = '', ...rest]: readonly string[]): void {
-    const { controller } = this.#world;
+    const { controller } = this.#fixture;
     switch (verb) {
       case 'create':
         return this.#create(first, rest);
@@ -104,7 +104,7 @@ class ClusterPlay {
       case 'assign':
         return this.#assign(Number(first), rest);
       case 'reassigning':
-        for (const { topic, partition } of listReassignments(this.#world.image.topics, undefined)) {
+        for (const { topic, partition } of listReassignments(this.#fixture.image.topics, undefined)) {
           this.#lines.push(`  ${topic}-${partition.index} ${stateOf(partition)}`);
         }
         return;
@@ -129,7 +129,7 @@ class ClusterPlay {
    * incarnation, and `blank` has a new disk. The other options make the registration invalid.
    */
   #register(id: number, how = ''): void {
-    const { controller, random, image } = this.#world;
+    const { controller, random, image } = this.#fixture;
     const before = image.brokers.get(id as NodeId);
     const fresh = registration(id, random);
     const known = before && { logDirs: how === 'blank' ? fresh.logDirs : before.logDirs };
@@ -156,18 +156,18 @@ class ClusterPlay {
     const beat = {
       brokerId: broker.id,
       brokerEpoch: wants.includes('stale') ? 0n : broker.epoch,
-      currentMetadataOffset: wants.includes('behind') ? Number(broker.epoch) - 1 : this.#world.records.length - 1,
+      currentMetadataOffset: wants.includes('behind') ? Number(broker.epoch) - 1 : this.#fixture.records.length - 1,
       wantFence: wants.includes('fence'),
       wantShutDown: wants.includes('stop'),
       offlineLogDirs: wants.includes('failed') ? broker.logDirs.slice(0, 1) : [],
     };
-    this.#commit(this.#world.controller.brokerHeartbeat(beat, this.#liveness, this.#nowMs));
+    this.#commit(this.#fixture.controller.brokerHeartbeat(beat, this.#liveness, this.#nowMs));
   }
 
   /** `create orders 1,2,3 2,3,1`: the replicas of each partition. */
   #create(name: string, replicaLists: readonly string[]): void {
     const assignments = replicaLists.map((entry, partitionIndex) => ({ partitionIndex, brokerIds: numbers(entry) }));
-    this.#commit(this.#world.controller.createTopics([newTopic(name, { assignments })]));
+    this.#commit(this.#fixture.controller.createTopics([newTopic(name, { assignments })]));
   }
 
   /** `isr orders-0 1,2`: the leader proposes an ISR. With `as 2` another broker does; `late` uses an older epoch. */
@@ -188,7 +188,7 @@ class ClusterPlay {
     };
     const topics = [{ topicId: topic.id, partitions: [proposal] }];
     const { epoch: brokerEpoch } = this.#broker(sender);
-    const decision = this.#world.controller.alterPartitions({ brokerId: sender, brokerEpoch, topics });
+    const decision = this.#fixture.controller.alterPartitions({ brokerId: sender, brokerEpoch, topics });
     this.#commit({
       records: decision.records,
       response: decision.response.topics.flatMap(({ partitions }) => partitions),
@@ -201,7 +201,7 @@ class ClusterPlay {
     const replicas = target === 'cancel' ? null : numbers(target);
     const topics = [{ topic, partitions: [{ partitionIndex: index, replicas }] }];
     const allowReplicationFactorChange = args.includes('any-factor');
-    this.#commit(this.#world.controller.alterReassignments({ allowReplicationFactorChange, topics }));
+    this.#commit(this.#fixture.controller.alterReassignments({ allowReplicationFactorChange, topics }));
   }
 
   /**
@@ -212,10 +212,10 @@ class ClusterPlay {
     const directory = which === 'failed' ? RESERVED_DIRECTORIES.lost : logDirs[which === 'first' ? 0 : 1];
     const topics = names.map((name) => {
       const [topic, index] = split(name);
-      return { topicId: this.#world.image.topics.byName(topic)?.id ?? ZERO_UUID, partitions: [index] };
+      return { topicId: this.#fixture.image.topics.byName(topic)?.id ?? ZERO_UUID, partitions: [index] };
     });
     const directories = [{ id: directory ?? RESERVED_DIRECTORIES.lost, topics }];
-    this.#commit(this.#world.controller.assignReplicasToDirs({ brokerId, brokerEpoch, directories }));
+    this.#commit(this.#fixture.controller.assignReplicasToDirs({ brokerId, brokerEpoch, directories }));
   }
 
   #commit(decision: Decision<MetadataRecord, unknown>): void {
@@ -223,7 +223,7 @@ class ClusterPlay {
       if (record.kind === 'topic') this.#names.set(record.topicId, record.name);
       this.#lines.push(`  ${formatRecord(record, this.#names)}`);
     }
-    this.#world.commit(decision);
+    this.#fixture.commit(decision);
     this.#lines.push(...formatResponse(decision.response).map((response) => `  response ${response}`));
   }
 
@@ -234,14 +234,14 @@ class ClusterPlay {
   }
 
   #broker(id: number): BrokerImage {
-    const broker = this.#world.image.brokers.get(id as NodeId);
+    const broker = this.#fixture.image.brokers.get(id as NodeId);
     if (broker === undefined) throw new Error(`no broker ${id}`);
     return broker;
   }
 
   #find(name: string): readonly [TopicImage, PartitionImage] {
     const [topicName, index] = split(name);
-    const topic = this.#world.image.topics.byName(topicName);
+    const topic = this.#fixture.image.topics.byName(topicName);
     const partition = topic?.partitions[index];
     if (topic === undefined || partition === undefined) throw new Error(`no partition ${name}`);
     return [topic, partition];

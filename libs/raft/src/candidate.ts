@@ -9,7 +9,7 @@ import { isSame, type ReplicaKey } from './voters.js';
 const ATTEMPTS_MAX = 10;
 
 /**
- * Runs an election. As a prospective, the replica requests pre-votes, which bind nobody and start no epoch, so a node
+ * Runs an election. As a prospective, the replica requests pre-votes, which are not binding and start no epoch, so a node
  * that was partitioned away does not disrupt the quorum when it returns (KIP-996). As a candidate, it starts a new
  * epoch and votes for itself.
  *
