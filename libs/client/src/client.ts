@@ -1,7 +1,7 @@
 import { Admin } from './admin/admin.js';
 import type { AdminOptions } from './admin/admin-options.js';
 import { KafkaCluster } from './cluster/kafka-cluster.js';
-import { type ClientConfig, type ClientOptions, clientConfig } from './config.js';
+import { type ClientSettings, type ClientOptions, clientConfig } from './config.js';
 import { Consumer } from './consumer/consumer.js';
 import type { ConsumerOptions } from './consumer/consumer-options.js';
 import type { ClientPorts } from './ports.js';
@@ -13,21 +13,26 @@ import type { ShareConsumerOptions } from './share/share-options.js';
 const CLOSE_TIMEOUT_MS = 30_000;
 const SWEEP_FROM = 64;
 
-interface Part {
+interface Component {
   close(): Promise<void>;
 }
 
 /**
- * A client of one Kafka cluster, and where its parts come from: all of them share its connections and its metadata.
+ * A client of one Kafka cluster. The producers, consumers and admins that it creates share its connections and
+ * metadata.
  *
- * Connects when it is first needed; `connect` does so at once and says whether it works. Throws KafkaError MISUSE for
- * options that cannot be meant.
+ * It connects on first use, or when `connect` is called. The constructor throws KafkaError MISUSE for invalid options.
+ *
+ * @example
+ * const client = new KafkaClient({ bootstrap: 'kafka-1:9092' }, ports);
+ * await client.producer().send({ topic: 'orders', key: 'a', value: 'hello' });
+ * await client.close();
  */
 export class KafkaClient {
-  readonly config: ClientConfig;
+  readonly config: ClientSettings;
   readonly cluster: KafkaCluster;
-  /** Weak, so that a part that was closed and let go of is not kept for as long as the client lives. */
-  #parts: WeakRef<Part>[] = [];
+  /** Weak references, so that a closed and discarded producer or consumer can be garbage-collected. */
+  #components: WeakRef<Component>[] = [];
   #sweepAt = SWEEP_FROM;
   #closing: Promise<void> | undefined;
 
@@ -36,31 +41,33 @@ export class KafkaClient {
     this.cluster = new KafkaCluster(this.config, ports);
   }
 
-  /** Finds the brokers. Rejects with UNREACHABLE, SASL_AUTHENTICATION_FAILED, UNSUPPORTED_BROKER, … */
+  /**
+   * Connects and fetches the broker list. Rejects with UNREACHABLE, SASL_AUTHENTICATION_FAILED, UNSUPPORTED_BROKER, …
+   */
   async connect(): Promise<void> {
     await this.cluster.refresh([]);
   }
 
-  /** Whoever makes a part may close it alone; `close` of the client closes what is left. */
+  /** Creates a producer. Like consumers and admins, it can be closed on its own or together with the client. */
   producer(options: ProducerOptions = {}): Producer {
-    return this.#keep(new Producer(this.cluster, options, this.config.observer));
+    return this.#track(new Producer(this.cluster, options, this.config.observer));
   }
 
   consumer(options: ConsumerOptions = {}): Consumer {
-    return this.#keep(new Consumer(this.cluster, options));
+    return this.#track(new Consumer(this.cluster, options));
   }
 
   shareConsumer(options: ShareConsumerOptions): ShareConsumer {
-    return this.#keep(new ShareConsumer(this.cluster, options));
+    return this.#track(new ShareConsumer(this.cluster, options));
   }
 
   admin(options: AdminOptions = {}): Admin {
-    return this.#keep(new Admin(this.cluster, options));
+    return this.#track(new Admin(this.cluster, options));
   }
 
   /**
-   * Closes every part in order (producers send what they hold, members leave their groups), then every connection.
-   * Takes `timeoutMs` at most (default 30,000 ms); what is not done by then ends with CLOSED. Rejects never.
+   * Shuts down gracefully: producers flush, consumers leave their groups, and then all connections close. Anything
+   * still unfinished after `timeoutMs` (default 30,000) fails with CLOSED. Never rejects.
    */
   close({ timeoutMs = CLOSE_TIMEOUT_MS }: { readonly timeoutMs?: number } = {}): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
@@ -68,13 +75,15 @@ export class KafkaClient {
   }
 
   async #close(timeoutMs: number): Promise<void> {
-    const parts = this.#parts.map((part) => part.deref()).filter((part) => part !== undefined);
+    const components = this.#components
+      .map((component) => component.deref())
+      .filter((component) => component !== undefined);
     const { logger } = this.cluster.ports;
-    const closed = parts.map(async (part) => {
+    const closed = components.map(async (component) => {
       try {
-        await part.close();
+        await component.close();
       } catch (reason) {
-        logger.warn('a part of the client did not close in order', { reason: String(reason) });
+        logger.warn('a producer, consumer or admin did not close gracefully', { reason: String(reason) });
       }
     });
     if (closed.length > 0) {
@@ -87,12 +96,12 @@ export class KafkaClient {
     this.cluster.close();
   }
 
-  #keep<P extends Part>(part: P): P {
-    if (this.#parts.length >= this.#sweepAt) {
-      this.#parts = this.#parts.filter((kept) => kept.deref() !== undefined);
-      this.#sweepAt = Math.max(SWEEP_FROM, 2 * this.#parts.length);
+  #track<P extends Component>(component: P): P {
+    if (this.#components.length >= this.#sweepAt) {
+      this.#components = this.#components.filter((kept) => kept.deref() !== undefined);
+      this.#sweepAt = Math.max(SWEEP_FROM, 2 * this.#components.length);
     }
-    this.#parts.push(new WeakRef<Part>(part));
-    return part;
+    this.#components.push(new WeakRef<Component>(component));
+    return component;
   }
 }

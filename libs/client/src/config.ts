@@ -10,62 +10,74 @@ import type { SaslOptions } from './connection/sasl/sasl-options.js';
 import { KafkaError } from './error.js';
 import type { ClientObserver } from './observer.js';
 
-/** How a client finds its brokers and talks with them. Kafka's names stand in brackets. */
+/** Connection and metadata options of a client. Kafka's names are in brackets. */
 export interface ClientOptions extends DeprecatedClientOptions {
-  /** [bootstrap.servers] Where to ask first: `host:port`, `[ipv6]:port` or `unix:/path`; commas between several. */
+  /** [bootstrap.servers] `host:port`, `[ipv6]:port` or `unix:/path`, as an array or separated by commas. */
   readonly bootstrap: string | readonly string[];
-  /** [client.id] Named in the brokers' logs and quotas. At most 249 characters. Default: `trunkline`. */
+  /** [client.id] Identifies the client in broker logs and quotas. At most 249 characters. Default: `trunkline`. */
   readonly clientId?: string;
-  /** Who the client says it is. Default: nobody (no SASL). */
+  /** SASL credentials. Default: no authentication. */
   readonly sasl?: SaslOptions;
-  /** [socket.connection.setup.timeout.ms] Until a connection is open, agreed upon and authenticated. Default: 10,000 ms. */
+  /** [socket.connection.setup.timeout.ms] Time limit to connect, negotiate and authenticate. Default: 10,000 ms. */
   readonly connectTimeoutMs?: number;
-  /** [request.timeout.ms] Until an answer must be there, connecting included. Default: 30,000 ms. */
+  /** [request.timeout.ms] Time limit for a response, including connecting. Default: 30,000 ms. */
   readonly requestTimeoutMs?: number;
-  /** [reconnect.backoff.ms] Before the second try to connect to a broker; doubles with each further one. Default: 50 ms. */
+  /** [reconnect.backoff.ms] Delay after a failed connection attempt; doubles with each failure. Default: 50 ms. */
   readonly reconnectBackoffMs?: number;
-  /** [reconnect.backoff.max.ms] Where doubling ends. Default: 1,000 ms. */
+  /** [reconnect.backoff.max.ms] Upper bound of the reconnect backoff. Default: 1,000 ms. */
   readonly reconnectBackoffMaxMs?: number;
   /**
-   * [connections.max.idle.ms] A connection that nobody used for so long is closed, and opened again when it is needed. Keep
-   * it below the brokers' own (10 minutes), or they close first. Default: 540,000 ms.
+   * [connections.max.idle.ms] A connection that is idle for this long is closed, and reopened on demand. Keep it below
+   * the brokers' setting (10 minutes), or they close it first. Default: 540,000 ms.
    */
   readonly connectionsMaxIdleMs?: number;
   /**
-   * The longest that a broker can keep a connection from sending by one word of a throttle time (KIP-219; Kafka's clients
-   * have no such bound). 0: throttle times are told and not waited for. Default: 60,000 ms.
+   * The longest that a single throttle time (KIP-219) can block a connection. Kafka's own clients have no such limit.
+   * With 0, throttle times are reported to the observer but not honoured. Default: 60,000 ms.
    */
   readonly maxThrottleMs?: number;
-  /** [retry.backoff.ms] Before something is asked again; doubles with each further time. Default: 100 ms. */
+  /** [retry.backoff.ms] Delay before the first retry of a request; doubles with each attempt. Default: 100 ms. */
   readonly retryBackoffMs?: number;
-  /** [retry.backoff.max.ms] Where doubling ends. Default: 1,000 ms. */
+  /** [retry.backoff.max.ms] Upper bound of the retry backoff. Default: 1,000 ms. */
   readonly retryBackoffMaxMs?: number;
-  /** [metadata.max.age.ms] How old the metadata of watched topics may grow. Default: 300,000 ms. */
+  /** [metadata.max.age.ms] Refresh interval for the metadata of topics in use. Default: 300,000 ms. */
   readonly metadataMaxAgeMs?: number;
-  /** [metadata.recovery.strategy] `rebootstrap`: ask the bootstrap addresses when no known broker answers. Default (KIP-899). */
+  /**
+   * [metadata.recovery.strategy] `rebootstrap` falls back to the bootstrap addresses when no known broker is reachable
+   * (KIP-899). Default: `rebootstrap`.
+   */
   readonly metadataRecoveryStrategy?: 'rebootstrap' | 'none';
-  /** [metadata.recovery.rebootstrap.trigger.ms] Without metadata for so long: bootstrap again (KIP-1102). Default: 300,000 ms. */
+  /**
+   * [metadata.recovery.rebootstrap.trigger.ms] The client bootstraps again after this long without metadata (KIP-1102).
+   * Default: 300,000 ms.
+   */
   readonly metadataRecoveryTriggerMs?: number;
-  /** Requests that left on one connection and are not answered. Default: 256. */
+  /** Requests that may await a response on one connection. Default: 256. */
   readonly maxInFlightRequests?: number;
-  /** Bytes of such requests. One request may always leave. Default: 64 MiB. */
+  /** Total bytes of in-flight requests per connection. A single request may exceed it. Default: 64 MiB. */
   readonly maxInFlightRequestBytes?: number;
-  /** Requests that wait for a connection or for room on it. Default: 10,000. */
+  /** Requests that may be queued per connection, while connecting or at the in-flight limit. Default: 10,000. */
   readonly maxQueuedRequests?: number;
-  /** The longest answer that is taken from a broker. Default: 100 MiB (an answer to a fetch may have 55). */
+  /** The largest response accepted from a broker. Default: 100 MiB (a fetch response can reach 55 MiB). */
   readonly maxResponseBytes?: number;
-  /** What a decoded answer may occupy in memory, views not counted. Default: 128 MiB. */
+  /** The memory that one decoded response may occupy, excluding views of the frame. Default: 128 MiB. */
   readonly maxDecodedBytes?: number;
-  /** Hears what happens on the wire. */
+  /** Callbacks for metrics and tracing. */
   readonly observer?: ClientObserver;
 }
 
-/** The options with every default filled in. */
-export interface ClientConfig extends Required<Omit<ClientOptions, 'bootstrap' | 'sasl' | 'observer'>> {
+/** The options with defaults applied. */
+export interface ClientSettings extends Required<Omit<ClientOptions, 'bootstrap' | 'sasl' | 'observer'>> {
   readonly bootstrap: readonly Address[];
   readonly sasl: SaslOptions | undefined;
   readonly observer: ClientObserver;
 }
+
+type RenamedOption = (typeof CLIENT_ALIASES)[keyof typeof CLIENT_ALIASES];
+
+/** What `KafkaCluster` accepts: the result of {@link clientConfig}, or a config that has only the former option names. */
+export interface ClientConfig
+  extends Omit<ClientSettings, RenamedOption>, Partial<Pick<ClientSettings, RenamedOption>> {}
 
 const MIB = 1024 * 1024;
 
@@ -95,8 +107,8 @@ export const CLIENT_DEFAULTS = withFormerNames(
 const CLIENT_ID_CHARACTERS_MAX = 249;
 const INT32_MAX = 2 ** 31 - 1;
 
-/** Least values; every number is an integer up to 2^31 - 1. */
-const LEAST = {
+/** The minimum of each numeric option. All of them are integers up to 2^31 - 1. */
+const MINIMUMS = {
   connectTimeoutMs: 1,
   requestTimeoutMs: 1,
   reconnectBackoffMs: 1,
@@ -114,19 +126,19 @@ const LEAST = {
   maxDecodedBytes: 1024,
 } satisfies Partial<Record<keyof ClientOptions, number>>;
 
-/** Fills in the defaults and freezes. Throws KafkaError MISUSE that names the option, its value and what is allowed. */
-export function clientConfig(options: ClientOptions): ClientConfig {
+/** Applies the defaults and freezes the result. Throws MISUSE with the option, its value and the allowed values. */
+export function clientConfig(options: ClientOptions): ClientSettings {
   const { bootstrap, sasl, observer, ...given } = withCurrentNames(options, CLIENT_ALIASES);
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const merged = { ...CLIENT_DEFAULTS, ...set } as Required<Omit<ClientOptions, 'bootstrap' | 'sasl' | 'observer'>>;
-  for (const [name, least] of Object.entries(LEAST)) {
+  for (const [name, min] of Object.entries(MINIMUMS)) {
     const value: unknown = Reflect.get(merged, name);
-    if (Number.isInteger(value) && (value as number) >= least && (value as number) <= INT32_MAX) continue;
-    throw misuse(name, value, `an integer from ${least} to ${INT32_MAX}`);
+    if (Number.isInteger(value) && (value as number) >= min && (value as number) <= INT32_MAX) continue;
+    throw misuse(name, value, `an integer from ${min} to ${INT32_MAX}`);
   }
   const { clientId, metadataRecoveryStrategy } = merged;
   if (typeof clientId !== 'string' || clientId.length > CLIENT_ID_CHARACTERS_MAX)
-    throw misuse('clientId', clientId, `a text of at most ${CLIENT_ID_CHARACTERS_MAX} characters`);
+    throw misuse('clientId', clientId, `a string of at most ${CLIENT_ID_CHARACTERS_MAX} characters`);
   if (metadataRecoveryStrategy !== 'rebootstrap' && metadataRecoveryStrategy !== 'none')
     throw misuse('metadataRecoveryStrategy', metadataRecoveryStrategy, '`rebootstrap` or `none`');
   return withFormerNames(
@@ -151,5 +163,5 @@ function addressesOf(bootstrap: ClientOptions['bootstrap']): readonly Address[] 
 }
 
 function misuse(name: string, value: unknown, allowed: string): KafkaError {
-  return new KafkaError('MISUSE', `${name} is ${JSON.stringify(value) ?? String(value)}; it must be ${allowed}`);
+  return new KafkaError('MISUSE', `${name} must be ${allowed}, got ${JSON.stringify(value) ?? String(value)}`);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { InitProducerId, JoinGroup, Produce, errorCode } from '@trunkline/protocol';
-import { HostileWorld, NOTHING_LEFT } from '../test/hostile-world.js';
+import { HostileHarness, NO_LEAKS } from '../test/hostile-harness.js';
 import { adminSettings } from './admin/admin-options.js';
 import { KafkaCluster } from './cluster/kafka-cluster.js';
 import { CLIENT_DEFAULTS, clientConfig } from './config.js';
@@ -50,7 +50,7 @@ describe('former option names', () => {
   });
 
   it('override a spread config that is passed to KafkaCluster', () => {
-    const { config, ports } = new HostileWorld().client.cluster;
+    const { config, ports } = new HostileHarness().client.cluster;
     const cluster = new KafkaCluster({ ...config, requestsWaitingMax: 7 }, ports);
     expect([cluster.config.maxQueuedRequests, cluster.config.requestsWaitingMax]).toEqual([7, 7]);
   });
@@ -63,41 +63,39 @@ describe('former member names', () => {
 
   it('an observer is called through answered and batchAnswered', async () => {
     const calls: string[] = [];
-    const world = new HostileWorld(1, {
+    const harness = new HostileHarness(1, {
       observer: { answered: (api) => calls.push(api), batchAnswered: (topic) => calls.push(`batch of ${topic}`) },
     });
-    world.broker().on(InitProducerId, () => ({ throttleTimeMs: 0, errorCode: 0, producerId: 1n, producerEpoch: 0 }));
-    world.broker().on(Produce, () => ({ throttleTimeMs: 0, responses: [] }));
-    await world.outcome(world.client.producer({ deliveryTimeoutMs: 100 }).send({ topic: 't', value: 'a' }));
+    harness.broker().on(InitProducerId, () => ({ throttleTimeMs: 0, errorCode: 0, producerId: 1n, producerEpoch: 0 }));
+    harness.broker().on(Produce, () => ({ throttleTimeMs: 0, responses: [] }));
+    await harness.outcome(harness.client.producer({ deliveryTimeoutMs: 100 }).send({ topic: 't', value: 'a' }));
     expect(calls).toEqual(expect.arrayContaining(['Produce', 'batch of t']));
-    expect(await world.leftovers()).toEqual(NOTHING_LEFT);
+    expect(await harness.leaks()).toEqual(NO_LEAKS);
   });
 
   it('trouble and troubleOf return the last error', async () => {
-    const world = new HostileWorld();
-    world
-      .broker()
-      .on(JoinGroup, () => ({
-        errorCode: errorCode('GROUP_AUTHORIZATION_FAILED'),
-        memberId: '',
-        leader: '',
-        protocolName: '',
-        members: [],
-      }));
-    const { cluster } = world.client;
+    const harness = new HostileHarness();
+    harness.broker().on(JoinGroup, () => ({
+      errorCode: errorCode('GROUP_AUTHORIZATION_FAILED'),
+      memberId: '',
+      leader: '',
+      protocolName: '',
+      members: [],
+    }));
+    const { cluster } = harness.client;
     const fetcher = new Fetcher(cluster, {}, { records: () => {}, failed: () => {} });
     fetcher.add('missing', 0, 0);
-    const reader = world.client.consumer();
+    const reader = harness.client.consumer();
     await reader.assign([{ topic: 'missing', partition: 0, offset: 0 }]);
     const listener = { onAssigned: () => {}, onRevoked: () => {}, onLost: () => {} };
     const member = new GroupMember(cluster, { groupId: 'g', topics: ['t'] }, listener);
-    await world.run(500);
+    await harness.run(500);
     expect(fetcher.trouble?.code).toBe('LEADER_NOT_AVAILABLE');
     expect(fetcher.troubleOf('missing', 0)?.code).toBe('LEADER_NOT_AVAILABLE');
     expect(reader.trouble).toContain('LEADER_NOT_AVAILABLE');
     expect(member.trouble).toContain('GROUP_AUTHORIZATION_FAILED');
     fetcher.stop();
-    await world.outcome(member.close(100));
-    expect(await world.leftovers()).toEqual(NOTHING_LEFT);
+    await harness.outcome(member.close(100));
+    expect(await harness.leaks()).toEqual(NO_LEAKS);
   });
 });

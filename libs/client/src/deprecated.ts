@@ -1,11 +1,11 @@
 // Former names of exports. Former option names are in deprecated-options.ts; former members stay on their classes.
 import type { AnyApi } from '@trunkline/protocol';
-import type { NewPartitions } from './admin/topics.js';
+import type { NewPartitions } from './admin/topics/topics.js';
 import type { BrokerResponse, ResponseCallback, RequestOptions, ConnectionName } from './cluster/cluster.js';
 import type { FetchErrorLocation } from './consumer/fetch-error.js';
 import type { DecompressionOptions } from './consumer/fetched-batch.js';
-import type { LocalMember } from './group/assignor.js';
-import type { ReleasePartitions } from './group/membership-shell.js';
+import type { LocalMember } from './group/assignors/assignor.js';
+import type { ReleasePartitions } from './group/membership-driver.js';
 import type { SendCallback } from './producer/producer-record.js';
 import type { TransactionGroup } from './producer/transaction-offsets.js';
 import { formatAddress } from './connection/address.js';

@@ -1,28 +1,26 @@
 import { ERROR_CODES, type ErrorName, errorName } from '@trunkline/protocol';
 
-/**
- * What can go wrong on this side of the wire, beside Kafka's own codes. No broker ever sends these; they have no number.
- */
+/** Errors that the client raises itself. Brokers never send them, and they have no numeric code. */
 export const CLIENT_ERRORS = {
-  /** The client, or the part that was asked, is closed. */
+  /** The client, producer, consumer or admin is closed. */
   CLOSED: { retriable: false },
-  /** No connection to any broker that could answer. */
+  /** No connection could be made to a broker that can serve the request. */
   UNREACHABLE: { retriable: true },
-  /** The connection ended before the answer came. Whether the request had an effect is not known. */
+  /** The connection closed before the response arrived. The request may have taken effect. */
   DISCONNECTED: { retriable: true },
-  /** No answer within the time that was given. Whether the request had an effect is not known. */
+  /** No response arrived in time. The request may have taken effect. */
   TIMED_OUT: { retriable: true },
   /** A buffer, queue or in-flight limit of this client is full. */
   OVERLOADED: { retriable: true },
-  /** The caller asked for something that cannot be meant. */
+  /** An argument or option is invalid, or the call is not allowed in this state. */
   MISUSE: { retriable: false },
-  /** A broker sent bytes that no broker may send; its connection is closed. */
+  /** A broker sent an invalid response. A malformed frame also closes the connection. */
   PROTOCOL_VIOLATION: { retriable: true },
-  /** The broker speaks no version of an API that this client can use. */
+  /** The broker supports no usable version of a required API. */
   UNSUPPORTED_BROKER: { retriable: false },
   /** The caller's AbortSignal was aborted. */
   ABORTED: { retriable: false },
-  /** The log was cut behind the position that was read: what was read there is no longer there (KIP-320). */
+  /** The log was truncated below the consumer's position, so records that were read no longer exist (KIP-320). */
   LOG_TRUNCATED: { retriable: false },
 } as const satisfies Record<string, { retriable: boolean }>;
 
@@ -30,18 +28,18 @@ export type ClientErrorName = keyof typeof CLIENT_ERRORS;
 export type KafkaErrorName = Exclude<ErrorName, 'NONE'> | ClientErrorName;
 
 export interface KafkaErrorOptions {
-  /** What it was about: `topic orders/3`, `group mail`, `broker 127.0.0.1:9092`. */
+  /** The subject of the error: `topic orders/3`, `group mail`, `broker 127.0.0.1:9092`. */
   readonly about?: string;
-  /** What the caller may do, as a sentence without its full stop. */
+  /** What the caller can do about it, as a sentence without a full stop. */
   readonly advice?: string;
   readonly cause?: unknown;
 }
 
 /**
- * The one error of this client: Kafka's code where a broker sent one, or one of {@link CLIENT_ERRORS}.
+ * The client's error type. `code` is the name of a Kafka error code or one of {@link CLIENT_ERRORS}.
  *
- * `retriable` says whether the same call may succeed later without anybody changing anything. The client has already
- * tried again as long as it was allowed to when a caller sees a retriable error.
+ * `retriable` says whether the same call may succeed later without any intervention. By the time a caller sees a
+ * retriable error, the client has already retried for as long as it was allowed to.
  */
 export class KafkaError extends Error {
   readonly about: string | undefined;
@@ -60,7 +58,7 @@ export class KafkaError extends Error {
     this.advice = advice;
   }
 
-  /** Kafka's number; undefined for an error of this side. */
+  /** Kafka's numeric error code; undefined for client-side errors. */
   get number(): number | undefined {
     return isClientError(this.code) ? undefined : ERROR_CODES[this.code].code;
   }
@@ -73,22 +71,23 @@ export class KafkaError extends Error {
     return codes.includes(this.code);
   }
 
-  /** The error for a code that a broker sent; undefined for 0. `said` is the broker's own message. */
-  static ofCode(code: number, about: string, said?: string | null, advice?: string): KafkaError | undefined {
+  /** Creates the error for a code from a broker, with the broker's own message if it sent one. Undefined for 0. */
+  static ofCode(code: number, about: string, message?: string | null, advice?: string): KafkaError | undefined {
     if (code === 0) return undefined;
     const name = errorName(code) as Exclude<ErrorName, 'NONE'>;
     const detail =
-      said || (name === 'UNKNOWN_SERVER_ERROR' && code !== -1 ? `error code ${code}` : 'the broker refused');
+      message ||
+      (name === 'UNKNOWN_SERVER_ERROR' && code !== -1 ? `error code ${code}` : 'the broker rejected the request');
     return new KafkaError(name, detail, { about, ...(advice !== undefined && { advice }) });
   }
 
-  /** Throws the error for a code that a broker sent; nothing for 0. */
-  static check(code: number, about: string, said?: string | null, advice?: string): void {
-    const error = KafkaError.ofCode(code, about, said, advice);
+  /** Throws the error for a code from a broker, unless the code is 0. */
+  static check(code: number, about: string, message?: string | null, advice?: string): void {
+    const error = KafkaError.ofCode(code, about, message, advice);
     if (error !== undefined) throw error;
   }
 
-  /** Any thrown value as a KafkaError. */
+  /** Wraps any thrown value in a KafkaError, unless it already is one. */
   static from(reason: unknown, code: ClientErrorName, about?: string): KafkaError {
     if (reason instanceof KafkaError) return reason;
     const detail = reason instanceof Error ? reason.message : String(reason);

@@ -11,7 +11,7 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import { buildBatch } from '@trunkline/records';
-import { HostileWorld, NOTHING_LEFT, TOPIC_ID } from '../test/hostile-world.js';
+import { HostileHarness, NO_LEAKS, TOPIC_ID } from '../test/hostile-harness.js';
 import { Fetcher } from './consumer/fetcher.js';
 import type { ClientObserver } from './observer.js';
 
@@ -20,33 +20,33 @@ const BATCH = buildBatch(
   { crc32c },
 );
 
-let told: string[];
-let world: HostileWorld;
+let log: string[];
+let harness: HostileHarness;
 
-/** Hears of what an observer is told; nothing else is observed. */
+/** Starts a client with this observer. */
 function start(observer: ClientObserver): void {
-  world = new HostileWorld(1, { observer });
+  harness = new HostileHarness(1, { observer });
 }
 
 beforeEach(() => {
-  told = [];
+  log = [];
 });
 
 afterEach(async () => {
-  expect(await world.leftovers()).toEqual(NOTHING_LEFT);
+  expect(await harness.leaks()).toEqual(NO_LEAKS);
 });
 
-describe('an observer of a client', () => {
-  it('hears of each batch what was sent and what was answered', async () => {
+describe('ClientObserver', () => {
+  it('is notified when each batch is sent and completed', async () => {
     start({
       batchSent: (topic, partition, records, bytes) =>
-        told.push(`sent ${topic}/${partition}: ${records} records ${bytes > 60}`),
+        log.push(`sent ${topic}/${partition}: ${records} records ${bytes > 60}`),
       batchCompleted: (topic, partition, records, bytes, tookMs, error) =>
-        told.push(`answered ${topic}/${partition}: ${records} records ${bytes > 60} ${tookMs} ms ${error?.code}`),
+        log.push(`completed ${topic}/${partition}: ${records} records ${bytes > 60} ${tookMs} ms ${error?.code}`),
     });
-    world.broker().on(InitProducerId, () => ({ throttleTimeMs: 0, errorCode: 0, producerId: 1n, producerEpoch: 0 }));
+    harness.broker().on(InitProducerId, () => ({ throttleTimeMs: 0, errorCode: 0, producerId: 1n, producerEpoch: 0 }));
     let time = 0;
-    world.broker().on(Produce, () => ({
+    harness.broker().on(Produce, () => ({
       throttleTimeMs: 0,
       responses: [
         {
@@ -66,25 +66,25 @@ describe('an observer of a client', () => {
         },
       ],
     }));
-    const producer = world.client.producer();
+    const producer = harness.client.producer();
     const records = [1, 2].map(() => ({ topic: 't', value: new Uint8Array(3) }));
-    expect(await world.outcome(producer.sendAll(records))).toHaveLength(2);
-    expect(told).toEqual([
+    expect(await harness.outcome(producer.sendAll(records))).toHaveLength(2);
+    expect(log).toEqual([
       'sent t/0: 2 records true',
-      'answered t/0: 2 records true 0 ms NOT_ENOUGH_REPLICAS',
+      'completed t/0: 2 records true 0 ms NOT_ENOUGH_REPLICAS',
       'sent t/0: 2 records true',
-      'answered t/0: 2 records true 0 ms undefined',
+      'completed t/0: 2 records true 0 ms undefined',
     ]);
   });
 
-  it('hears how many records and bytes a fetch brought', async () => {
+  it('is notified of the records and bytes of a fetch', async () => {
     start({
       recordsFetched: (topic, partition, records, bytes) =>
-        told.push(`${topic}/${partition}: ${records} records, ${bytes} bytes`),
+        log.push(`${topic}/${partition}: ${records} records, ${bytes} bytes`),
     });
     let time = 0;
-    world.broker().on(ListOffsets, () => 'silence');
-    world.broker().on(Fetch, () =>
+    harness.broker().on(ListOffsets, () => 'silence');
+    harness.broker().on(Fetch, () =>
       time++ > 0
         ? 'silence'
         : {
@@ -111,23 +111,23 @@ describe('an observer of a client', () => {
             ],
           },
     );
-    await world.outcome(world.client.connect());
-    const fetcher = new Fetcher(world.client.cluster, {}, { records: () => {}, failed: () => {} });
+    await harness.outcome(harness.client.connect());
+    const fetcher = new Fetcher(harness.client.cluster, {}, { records: () => {}, failed: () => {} });
     fetcher.add('t', 0, 0);
-    await world.run(1_000);
+    await harness.run(1_000);
     fetcher.stop();
-    expect(told).toEqual([`t/0: 2 records, ${BATCH.byteLength} bytes`]);
+    expect(log).toEqual([`t/0: 2 records, ${BATCH.byteLength} bytes`]);
   });
 
-  it('hears what a share consumer acquired, and what became of its acknowledgements', async () => {
+  it('is notified of acquired records and acknowledgement results', async () => {
     start({
-      recordsAcquired: (group, topic, partition, records) => told.push(`${group} ${topic}/${partition} got ${records}`),
+      recordsAcquired: (group, topic, partition, records) => log.push(`${group} ${topic}/${partition} got ${records}`),
       recordsAcknowledged: (group, topic, partition, records, error) =>
-        told.push(`${group} ${topic}/${partition} acknowledged ${records} ${error?.code}`),
+        log.push(`${group} ${topic}/${partition} acknowledged ${records} ${error?.code}`),
     });
     const fine = { throttleTimeMs: 0, errorCode: 0, errorMessage: null };
     const partitionIndex = 0;
-    world.broker().on(ShareGroupHeartbeat, ({ memberEpoch }) => ({
+    harness.broker().on(ShareGroupHeartbeat, ({ memberEpoch }) => ({
       ...fine,
       memberId: null,
       memberEpoch: memberEpoch === -1 ? -1 : 1,
@@ -136,23 +136,23 @@ describe('an observer of a client', () => {
     }));
     const currentLeader = { leaderId: -1, leaderEpoch: -1 };
     let time = 0;
-    world.broker().on(ShareFetch, () => {
+    harness.broker().on(ShareFetch, () => {
       if (time++ > 0) return 'silence';
       const acquiredRecords = [{ firstOffset: 0n, lastOffset: 1n, deliveryCount: 1 }];
-      const says = { errorCode: 0, acknowledgeErrorCode: 0, currentLeader, records: BATCH, acquiredRecords };
-      const responses = [{ topicId: TOPIC_ID, partitions: [{ partitionIndex, ...says }] }];
+      const result = { errorCode: 0, acknowledgeErrorCode: 0, currentLeader, records: BATCH, acquiredRecords };
+      const responses = [{ topicId: TOPIC_ID, partitions: [{ partitionIndex, ...result }] }];
       return { ...fine, acquisitionLockTimeoutMs: 30_000, responses, nodeEndpoints: [] };
     });
-    world.broker().on(ShareAcknowledge, () => ({
+    harness.broker().on(ShareAcknowledge, () => ({
       ...fine,
       acquisitionLockTimeoutMs: 30_000,
       responses: [{ topicId: TOPIC_ID, partitions: [{ partitionIndex, errorCode: 0, currentLeader }] }],
       nodeEndpoints: [],
     }));
-    const consumer = world.client.shareConsumer({ groupId: 'g', requestTimeoutMs: 1_000 });
+    const consumer = harness.client.shareConsumer({ groupId: 'g', requestTimeoutMs: 1_000 });
     consumer.subscribe(['t']);
-    expect(await world.outcome(consumer.poll(5_000))).toHaveLength(2);
-    await world.outcome(consumer.commit());
-    expect(told).toEqual(['g t/0 got 2', 'g t/0 acknowledged 2 undefined']);
+    expect(await harness.outcome(consumer.poll(5_000))).toHaveLength(2);
+    await harness.outcome(consumer.commit());
+    expect(log).toEqual(['g t/0 got 2', 'g t/0 acknowledged 2 undefined']);
   });
 });

@@ -1,34 +1,34 @@
 import type { KafkaError } from './error.js';
 
 /**
- * What a client tells of its own work: for metrics and traces.
+ * Hooks for metrics and tracing.
  *
- * Every callback is optional, is called synchronously on the hot path and must neither throw nor wait.
+ * Every callback is optional. Callbacks run synchronously on the hot path and must neither throw nor block.
  */
 export interface ClientObserver {
-  /** A connection is open, agreed upon and authenticated. */
+  /** A connection is open, negotiated and authenticated. */
   connected?(nodeId: number, lane: string, tookMs: number): void;
-  /** A connection that was open has ended. */
+  /** An open connection has closed. */
   disconnected?(nodeId: number, lane: string, reason: KafkaError): void;
-  /** An attempt to connect has failed. */
+  /** A connection attempt has failed. */
   connectFailed?(nodeId: number, lane: string, reason: KafkaError): void;
   /** A request has been handed to the network. */
   requestSent?(api: string, nodeId: number, bytes: number): void;
-  /** Its answer came. `tookMs` from leaving to decoding. */
+  /** A response has arrived. `tookMs` runs from sending to decoding. */
   responseReceived?(api: string, nodeId: number, tookMs: number, bytes: number): void;
   /** @deprecated Use `responseReceived`. */
   answered?(api: string, nodeId: number, tookMs: number, bytes: number): void;
-  /** It left, and no answer will come. */
+  /** A request was sent but will get no response. */
   requestFailed?(api: string, nodeId: number, reason: KafkaError): void;
-  /** The broker asks the client to wait: it has used up its quota (KIP-219). */
+  /** The broker is throttling the client because a quota is exceeded (KIP-219). */
   throttled?(api: string, nodeId: number, throttleTimeMs: number): void;
-  /** There is a new image of the cluster. */
+  /** The cluster metadata has been updated. */
   metadataChanged?(brokers: number, topics: number): void;
-  /** A batch of records has left. */
+  /** A record batch has been sent. */
   batchSent?(topic: string, partition: number, records: number, bytes: number): void;
   /**
-   * A batch of records was answered, or no answer will come. `tookMs` from leaving; `bytes` as it was sent; `error`: what the
-   * broker said of this batch, which may be sent again all the same.
+   * An attempt to send a batch has ended, with or without a response. `tookMs` runs from sending, and `bytes` is the
+   * size as sent. `error` applies to this attempt only: the batch may still be retried.
    */
   batchCompleted?(
     topic: string,
@@ -48,15 +48,15 @@ export interface ClientObserver {
     error: KafkaError | undefined,
   ): void;
   /**
-   * Batches came from a fetch. `records` as their headers count them, those below the position included; `bytes` as they
-   * came, compressed or not.
+   * A fetch returned batches. `records` is the count from the batch headers, including records below the position.
+   * `bytes` is the size on the wire.
    */
   recordsFetched?(topic: string, partition: number, records: number, bytes: number): void;
-  /** A member of a group got another assignment. */
+  /** A group member received a new assignment. */
   rebalanced?(group: string, memberId: string, generation: number, partitions: number): void;
-  /** A share consumer acquired records (KIP-932); offsets without a record count too. */
+  /** A share consumer acquired records (KIP-932). Offsets without a record are counted too. */
   recordsAcquired?(group: string, topic: string, partition: number, records: number): void;
-  /** It is known what became of the acknowledgements of so many offsets. */
+  /** The result of acknowledging this many offsets is known. */
   recordsAcknowledged?(
     group: string,
     topic: string,

@@ -1,10 +1,10 @@
 import type { Clock, Compression, Crc32c, Logger, Network, Random } from '@trunkline/kernel';
 
-/** Keyed and plain hashes that SASL/SCRAM needs (RFC 5802), as a port: node:crypto in production. */
+/** The hash functions that SASL/SCRAM needs (RFC 5802). In production, node:crypto provides them. */
 export interface ScramHashes {
   hash(algorithm: 'sha256' | 'sha512', bytes: Uint8Array): Uint8Array;
   hmac(algorithm: 'sha256' | 'sha512', key: Uint8Array, bytes: Uint8Array): Uint8Array;
-  /** PBKDF2; rejects never. `iterations` is already bounded by the caller. */
+  /** PBKDF2. Never rejects. The caller has already bounded `iterations`. */
   pbkdf2(
     algorithm: 'sha256' | 'sha512',
     password: Uint8Array,
@@ -13,16 +13,16 @@ export interface ScramHashes {
   ): Promise<Uint8Array>;
 }
 
-/** The world as the client sees it. `@trunkline/platform` fills it with Node, the simulation with a world of its own. */
+/** The client's I/O dependencies. `@trunkline/platform` implements them with Node; the simulation has its own. */
 export interface ClientPorts {
-  /** TCP, TLS, Unix sockets, or links into an embedded broker. TLS is a property of the network, not of the client. */
+  /** TCP, TLS, Unix sockets or in-process links. TLS is configured on the network, not on the client. */
   readonly network: Network;
   readonly clock: Clock;
   readonly random: Random;
   readonly crc32c: Crc32c;
-  /** Missing: compressed batches are refused with UNSUPPORTED_COMPRESSION_TYPE, both ways. */
+  /** Without it, producing or consuming compressed batches fails. */
   readonly compression?: Compression;
-  /** Missing: SCRAM is refused with MISUSE. */
+  /** Without it, SCRAM fails with MISUSE. */
   readonly hashes?: ScramHashes;
   readonly logger: Logger;
 }

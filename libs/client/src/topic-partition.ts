@@ -4,12 +4,12 @@ export interface TopicPartition {
   readonly partition: number;
 }
 
-/** As people write it: `orders/3`. No two partitions share a name: topics have no slash. */
+/** Formats a partition as `orders/3`. The result is unique, because topic names cannot contain a slash. */
 export function nameOfPartition({ topic, partition }: TopicPartition): string {
   return `${topic}/${partition}`;
 }
 
-/** Partition indexes by topic, in the order in which they came. */
+/** Groups partition indexes by topic, preserving their order. */
 export function indexesByTopic(partitions: Iterable<TopicPartition>): Map<string, number[]> {
   const topics = new Map<string, number[]>();
   for (const { topic, partition } of partitions) {
@@ -20,12 +20,12 @@ export function indexesByTopic(partitions: Iterable<TopicPartition>): Map<string
   return topics;
 }
 
-/** As the consumer protocol's blobs hold them. */
+/** Converts partitions to the shape used by consumer protocol subscriptions and assignments. */
 export function asTopicArray(partitions: Iterable<TopicPartition>): { topic: string; partitions: number[] }[] {
   return [...indexesByTopic(partitions)].map(([topic, indexes]) => ({ topic, partitions: indexes }));
 }
 
-/** The other way round. */
+/** The inverse of {@link asTopicArray}. */
 export function fromTopicArray(
   topics: Iterable<{ readonly topic: string; readonly partitions: readonly number[] }>,
 ): TopicPartition[] {

@@ -3,11 +3,10 @@ import { type NewRecord, buildBatch } from '@trunkline/records';
 import { type Encodable, Fetch, decodeBody, encodeBody, errorCode } from '@trunkline/protocol';
 import type { BrokerNode, ClusterImage, TopicImage } from '../src/cluster/cluster.js';
 import { KafkaError, type KafkaErrorName } from '../src/error.js';
-import { FetchMachine } from '../src/consumer/fetch-machine.js';
-import type { FetchWork } from '../src/consumer/fetch-work.js';
+import { FetchMachine, type FetchWork } from '../src/consumer/fetch/fetch-machine.js';
 import { type FetcherOptions, fetcherSettings } from '../src/consumer/fetcher-options.js';
-import { type LeaderFetch, fetchBody } from '../src/consumer/leader-fetches.js';
-import type { Look, Validation } from '../src/consumer/position-desk.js';
+import { type LeaderFetch, fetchBody } from '../src/consumer/fetch/leader-fetches.js';
+import type { BoundsLookup, Validation } from '../src/consumer/fetch/offset-validator.js';
 
 type FetchBody = Encodable<(typeof Fetch)['response']>;
 export type PartitionBody = FetchBody['responses'][number]['partitions'][number];
@@ -17,7 +16,7 @@ export interface ScriptedPartition {
   readonly epoch: number;
 }
 
-/** One batch of so many records from an offset on. The checksum is right. */
+/** Builds a batch of `count` records from an offset, with a valid checksum. */
 export function batchAt(
   offset: number,
   count: number,
@@ -28,7 +27,7 @@ export function batchAt(
   return buildBatch(records, { crc32c: () => 7, baseOffset: offset, leaderEpoch: 1, ...options });
 }
 
-/** A topic `t` of one partition that node 1 leads, and one of two. */
+/** Topic `t` with one partition and with two, all led by node 1. */
 export const ONE = { t: { partitions: [{ leader: 1, epoch: 1 }] } };
 export const TWO = {
   t: {
@@ -39,7 +38,7 @@ export const TWO = {
   },
 };
 
-/** Plays a fetch machine and writes down what it does: what it is told stands behind `>`. */
+/** Drives a fetch machine and records a transcript. Inputs are prefixed with `>`. */
 export class FetchScript {
   readonly lines: string[] = [];
   readonly machine: FetchMachine;
@@ -48,13 +47,13 @@ export class FetchScript {
   #image: ClusterImage = imageOf({});
   readonly #fetches: LeaderFetch[] = [];
   readonly #validations: Validation[] = [];
-  readonly #looks: Look[] = [];
+  readonly #lookups: BoundsLookup[] = [];
 
   constructor(options: FetcherOptions = {}) {
     this.#options = options;
     this.machine = new FetchMachine('fetch-1', fetcherSettings(options), {
-      taking: { crc32c: () => 7, codecs: undefined, decompressedBytesMax: 1000 },
-      pauseMs: (failures) => failures * 100,
+      parsing: { crc32c: () => 7, codecs: undefined, decompressedBytesMax: 1000 },
+      delayMs: (failures) => failures * 100,
     });
   }
 
@@ -62,27 +61,27 @@ export class FetchScript {
     return this.lines.join('\n');
   }
 
-  /** Topic by name: its id's first letter, and its partitions. */
+  /** Sets the metadata: for each topic name, the first letter of its ID and its partitions. */
   image(
     topics: Readonly<Record<string, { readonly id?: string; readonly partitions: readonly ScriptedPartition[] }>>,
   ): this {
     this.#image = imageOf(topics);
-    const told = Object.entries(topics).map(([name, { partitions }]) => {
+    const text = Object.entries(topics).map(([name, { partitions }]) => {
       return `${name}${partitions.map(({ leader, epoch }) => ` n${leader}e${epoch}`).join('')}`;
     });
-    this.#say(`> image ${told.join('; ')}`);
+    this.#log(`> image ${text.join('; ')}`);
     this.machine.image(this.#image);
     return this.#work();
   }
 
   add(topic: string, partition: number, offset: number, epoch = -1): this {
-    this.#say(`> add ${topic}/${partition} at ${offset}${epoch < 0 ? '' : ` epoch ${epoch}`}`);
+    this.#log(`> add ${topic}/${partition} at ${offset}${epoch < 0 ? '' : ` epoch ${epoch}`}`);
     this.machine.add(topic, partition, offset, epoch, this.#image);
     return this;
   }
 
   do(what: string, act: (machine: FetchMachine) => void): this {
-    this.#say(`> ${what}`);
+    this.#log(`> ${what}`);
     act(this.machine);
     return this.#work();
   }
@@ -93,18 +92,18 @@ export class FetchScript {
 
   wait(ms: number): this {
     this.nowMs += ms;
-    this.#say(`> ${ms} ms later`);
+    this.#log(`> ${ms} ms later`);
     return this.#work();
   }
 
-  /** Answers the oldest fetch of a lane. Topics by name; partitions by index. */
-  answer(
-    lane: string,
+  /** Responds to the oldest fetch on a connection. Topics are keyed by name and partitions by index. */
+  respond(
+    connection: string,
     topics: Readonly<Record<string, Readonly<Record<number, Partial<PartitionBody>>>>>,
     more: Partial<FetchBody> & { readonly version?: number } = {},
   ): this {
     const { version = 18, ...body } = more;
-    const fetch = this.#take(lane);
+    const fetch = this.#take(connection);
     const { sessionEpoch, sessionId } = fetch.step;
     const session = sessionEpoch === 0 ? 500 : Math.max(0, sessionId);
     const responses = Object.entries(topics).map(([topic, partitions]) => ({
@@ -122,42 +121,42 @@ export class FetchScript {
       })),
     }));
     const full = { throttleTimeMs: 0, errorCode: 0, sessionId: session, responses, ...body };
-    this.#say(`> ${lane} answers ${describeAnswer(full)}`);
-    // Through the wire's codec, as the real one comes.
+    this.#log(`> ${connection} returns ${describeAnswer(full)}`);
+    // Round-trip through the codec, like a real response.
     const bytes = encodeBody(Fetch.response, version, full);
     const decoded = decodeBody(Fetch.response, version, concat(bytes));
-    this.machine.answered(fetch, version, decoded, this.nowMs);
+    this.machine.onResponse(fetch, version, decoded, this.nowMs);
     return this.#work();
   }
 
-  fail(lane: string, code: KafkaErrorName): this {
-    this.#say(`> ${lane} fails: ${code}`);
-    this.machine.failed(this.#take(lane), new KafkaError(code, 'scripted'), this.nowMs);
+  fail(connection: string, code: KafkaErrorName): this {
+    this.#log(`> ${connection} fails: ${code}`);
+    this.machine.failed(this.#take(connection), new KafkaError(code, 'scripted'), this.nowMs);
     return this.#work();
   }
 
-  /** Answers the oldest validation: the same for all of its positions. */
+  /** Responds to the oldest validation, with the same result for all of its positions. */
   epochEnds(end: { readonly leaderEpoch: number; readonly endOffset: number } | KafkaErrorName): this {
-    this.#say(`> ${typeof end === 'string' ? end : `epoch ${end.leaderEpoch} ends at ${end.endOffset}`}`);
+    this.#log(`> ${typeof end === 'string' ? end : `epoch ${end.leaderEpoch} ends at ${end.endOffset}`}`);
     const { positions } = this.#validations.shift()!;
-    const told =
+    const text =
       typeof end === 'string'
         ? new KafkaError(end, 'scripted')
         : { errorCode: 0, leaderEpoch: end.leaderEpoch, endOffset: BigInt(end.endOffset) };
-    for (const position of positions) this.machine.validated(position, told, this.nowMs);
+    for (const position of positions) this.machine.validated(position, text, this.nowMs);
     return this.#work();
   }
 
   bounds(startOffset: number, endOffset: number): this {
-    this.#say(`> the log is ${startOffset} to ${endOffset}`);
-    this.machine.found(this.#looks.shift()!, { startOffset, endOffset }, this.nowMs);
+    this.#log(`> the log is ${startOffset} to ${endOffset}`);
+    this.machine.onBounds(this.#lookups.shift()!, { startOffset, endOffset }, this.nowMs);
     return this.#work();
   }
 
-  #take(lane: string): LeaderFetch {
-    const index = this.#fetches.findIndex((fetch) => fetch.lane === `fetch-1.${lane}`);
+  #take(connection: string): LeaderFetch {
+    const index = this.#fetches.findIndex((fetch) => fetch.connection === `fetch-1.${connection}`);
     const [fetch] = this.#fetches.splice(index, 1);
-    if (index < 0 || fetch === undefined) throw new Error(`no fetch on lane ${lane}`);
+    if (index < 0 || fetch === undefined) throw new Error(`no fetch on connection ${connection}`);
     return fetch;
   }
 
@@ -166,82 +165,82 @@ export class FetchScript {
     const work = this.machine.work(this.nowMs);
     this.#fetches.push(...work.fetches);
     this.#validations.push(...work.validations);
-    this.#looks.push(...work.looks);
+    this.#lookups.push(...work.lookups);
     this.#describe(work);
     return this;
   }
 
   #events(): void {
     for (const event of this.machine.takeEvents()) {
-      const name = `${event.reading.topic}/${event.reading.partition}`;
+      const name = `${event.state.topic}/${event.state.partition}`;
       switch (event.kind) {
         case 'records': {
           const offsets = event.fetched.batches.flatMap((batch) => [...batch.records()].map(({ offset }) => offset));
-          this.#say(`  ${name} has ${offsets.join(' ') || 'nothing'}, next ${event.fetched.nextOffset}`);
+          this.#log(`  ${name} has ${offsets.join(' ') || 'nothing'}, next ${event.fetched.nextOffset}`);
           break;
         }
         case 'failed':
-          this.#say(`  ${name} fails: ${event.error.message}`);
+          this.#log(`  ${name} fails: ${event.error.message}`);
           break;
         case 'moved':
-          this.#say(`  ${name} moves from ${event.from} to ${event.to}: ${event.reason}`);
+          this.#log(`  ${name} moves from ${event.from} to ${event.to}: ${event.reason}`);
           break;
         case 'leader':
-          this.#say(
+          this.#log(
             `  ${name} is led by n${event.leader.nodeId}e${event.leader.epoch}${event.node ? ` at ${event.node.host}` : ''}`,
           );
           break;
-        case 'doubt':
-          this.#say(`  ${name} in doubt`);
+        case 'invalidateLeader':
+          this.#log(`  ${name} leader invalidated`);
           break;
       }
     }
   }
 
-  #describe({ cuts, fetches, validations, looks, leaderless, wakeAtMs }: FetchWork): void {
+  #describe({ closes, fetches, validations, lookups, leaderless, wakeAtMs }: FetchWork): void {
     const settings = fetcherSettings(this.#options);
-    for (const lane of cuts) this.#say(`  cut ${lane.replace('fetch-1.', '')}`);
+    for (const connection of closes) this.#log(`  close ${connection.replace('fetch-1.', '')}`);
     for (const fetch of fetches) {
       const { sessionId, sessionEpoch } = fetch.step;
       const body = fetchBody(fetch, settings);
-      const asked = body.topics.flatMap(({ topic, partitions }) =>
+      const changed = body.topics.flatMap(({ topic, partitions }) =>
         partitions.map(({ partition, fetchOffset }) => `${topic}/${partition}@${fetchOffset}`),
       );
       const gone = (body.forgottenTopicsData ?? []).flatMap(({ topic, partitions }) =>
         partitions.map((p) => `${topic}/${p}`),
       );
-      const lane = fetch.lane.replace('fetch-1.', '');
+      const connection = fetch.connection.replace('fetch-1.', '');
       const session = `session ${sessionId}:${sessionEpoch}`;
       const forget = gone.length > 0 ? ` forget ${gone.join(' ')}` : '';
-      this.#say(`  ${lane} ${session} wait ${fetch.waitMs}: ${asked.join(' ') || 'as before'}${forget}`);
+      this.#log(`  ${connection} ${session} wait ${fetch.waitMs}: ${changed.join(' ') || 'unchanged'}${forget}`);
     }
     for (const { nodeId, positions } of validations) {
-      const names = positions.map(({ reading, leaderEpoch }) => {
-        return `${reading.topic}/${reading.partition}@${reading.offset} epoch ${reading.offsetEpoch} in ${leaderEpoch}`;
+      const names = positions.map(({ state, leaderEpoch }) => {
+        return `${state.topic}/${state.partition}@${state.offset} epoch ${state.offsetEpoch} in ${leaderEpoch}`;
       });
-      this.#say(`  n${nodeId} validates ${names.join(', ')}`);
+      this.#log(`  n${nodeId} validates ${names.join(', ')}`);
     }
-    for (const { reading } of looks) this.#say(`  bounds of ${reading.topic}/${reading.partition}?`);
-    if (leaderless.length > 0) this.#say(`  who leads ${leaderless.join(' ')}?`);
-    if (wakeAtMs !== undefined) this.#say(`  wake at ${wakeAtMs}`);
+    for (const { state } of lookups) this.#log(`  bounds of ${state.topic}/${state.partition}?`);
+    if (leaderless.length > 0) this.#log(`  who leads ${leaderless.join(' ')}?`);
+    if (wakeAtMs !== undefined) this.#log(`  wake at ${wakeAtMs}`);
   }
 
-  #say(line: string): void {
+  #log(line: string): void {
     this.lines.push(line);
   }
 }
 
 function describeAnswer(body: FetchBody): string {
   if ((body.errorCode ?? 0) !== 0) return nameOfCode(body.errorCode ?? 0);
-  const told = body.responses.flatMap(({ topic = '', partitions }) =>
+  const text = body.responses.flatMap(({ topic = '', partitions }) =>
     partitions.map((partition) => `${topic}/${partition.partitionIndex}${describePartition(partition)}`),
   );
-  return told.join(' ') || 'nothing';
+  return text.join(' ') || 'nothing';
 }
 
 function describePartition({ errorCode: code, records, preferredReadReplica = -1 }: PartitionBody): string {
   if (code !== 0) return ` ${nameOfCode(code)}`;
-  if (preferredReadReplica >= 0) return ` rather n${preferredReadReplica}`;
+  if (preferredReadReplica >= 0) return ` prefers n${preferredReadReplica}`;
   return records === null ? '' : ' with records';
 }
 

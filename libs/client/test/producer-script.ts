@@ -5,8 +5,8 @@ import { BatchSlab, RecordBatch, recordBytesMax } from '@trunkline/records';
 import { SimRandom } from '@trunkline/testing';
 import type { ClusterImage, TopicImage } from '../src/cluster/cluster.js';
 import { KafkaError, type KafkaErrorName } from '../src/error.js';
-import type { BatchResponse } from '../src/producer/answers.js';
-import type { ProducerEffect, Shipment } from '../src/producer/effects.js';
+import type { BatchResponse } from '../src/producer/produce-response.js';
+import type { ProducerEffect, ProduceRequest } from '../src/producer/effects.js';
 import type { PartitionWriter } from '../src/producer/partition-writer.js';
 import { ProducerMachine } from '../src/producer/producer-machine.js';
 import { type ProducerOptions, producerSettings } from '../src/producer/producer-options.js';
@@ -18,44 +18,44 @@ export interface SentTo {
 }
 
 /**
- * Plays a producer's machine by hand and writes down what it wants: `1> n1 t/0[a b] e0 s0` is request 1 to node 1 with one
- * batch of the records a and b under epoch 0 and base sequence 0.
+ * Drives a producer machine and records a transcript. `1> n1 t/0[a b] e0 s0` is request 1 to node 1, with one batch of
+ * the records a and b, epoch 0 and base sequence 0.
  */
 export class ProducerScript {
   readonly machine: ProducerMachine;
   readonly transcript: string[] = [];
   nowMs = 1_000;
-  readonly #shipments = new Map<number, Shipment>();
+  readonly #requests = new Map<number, ProduceRequest>();
   readonly #topics = new Map<string, TopicImage>();
   #count = 0;
   #offset = 0;
 
   constructor(options: ProducerOptions = {}, partitions = 1) {
     const settings = producerSettings({ retryBackoffMs: 100, ...options });
-    const making = {
+    const batchOptions = {
       crc32c,
       compression: settings.compression,
       codecs: compression,
       isTransactional: settings.transactionalId !== undefined,
       slab: new BatchSlab(),
     };
-    this.machine = new ProducerMachine(settings, making, new SimRandom(1));
+    this.machine = new ProducerMachine(settings, batchOptions, new SimRandom(1));
     if (partitions > 0) this.topic('t', partitions);
   }
 
-  /** A producer with id 7, epoch 0, and a topic `t` whose partitions node 1 leads. */
+  /** A producer with ID 7 and epoch 0, and a topic `t` whose partitions node 1 leads. */
   static known(options: ProducerOptions = {}, partitions = 1): ProducerScript {
     const script = new ProducerScript(options, partitions);
-    script.machine.identified({ producerId: 7n, producerEpoch: 0 });
+    script.machine.setProducerId({ producerId: 7n, producerEpoch: 0 });
     return script;
   }
 
-  /** One whose partition has an acknowledged batch, so that 5 may be under way; sequence 1 is the next. */
+  /** A producer with one acknowledged batch, so that 5 may be in flight. The next sequence is 1. */
   static warm(options: ProducerOptions = {}, partitions = 1): ProducerScript {
     const script = ProducerScript.known(options, partitions)
       .send('w')
       .wait(options.lingerMs ?? 0)
-      .answer(1);
+      .respond(1);
     script.transcript.length = 0;
     return script;
   }
@@ -77,7 +77,7 @@ export class ProducerScript {
     this.#learn();
   }
 
-  /** Adds records whose values are the letters of `values`, without letting them leave. */
+  /** Adds one record per space-separated word of `values`, without sending them. */
   add(values: string, { topic = 't', partition, key }: SentTo = {}): this {
     for (const value of values.split(' ')) {
       const bytes = [key === undefined ? null : utf8(key), utf8(value)] as const;
@@ -115,27 +115,27 @@ export class ProducerScript {
     return this.pump();
   }
 
-  /** Answers a request, each of its batches with the same. */
-  answer(id: number, code: ErrorName = 'NONE', more: Partial<BatchResponse> = {}): this {
-    const shipment = this.#take(id, code);
-    const answers = shipment.batches.map(({ batch }): BatchResponse => {
+  /** Responds to a request with the same result for every batch. */
+  respond(id: number, code: ErrorName = 'NONE', more: Partial<BatchResponse> = {}): this {
+    const request = this.#take(id, code);
+    const responses = request.batches.map(({ batch }): BatchResponse => {
       const baseOffset = code === 'NONE' ? this.#offset : -1;
       if (code === 'NONE') this.#offset += batch.recordCount;
       return { code: errorCode(code), baseOffset, appendTimeMs: -1, logStartOffset: -1, ...more };
     });
-    this.machine.answered(this.nowMs, shipment, answers);
+    this.machine.onResponse(this.nowMs, request, responses);
     this.#note();
     return this.pump();
   }
 
   leftOut(id: number): this {
-    this.machine.answered(this.nowMs, this.#take(id, 'nothing'), []);
+    this.machine.onResponse(this.nowMs, this.#take(id, 'nothing'), []);
     this.#note();
     return this.pump();
   }
 
   fail(id: number, code: KafkaErrorName = 'DISCONNECTED'): this {
-    this.machine.failed(this.nowMs, this.#take(id, code), new KafkaError(code, 'it ended'));
+    this.machine.failed(this.nowMs, this.#take(id, code), new KafkaError(code, 'connection closed'));
     this.#note();
     return this.pump();
   }
@@ -147,7 +147,7 @@ export class ProducerScript {
   }
 
   errorOf(code: KafkaErrorName): KafkaError {
-    return new KafkaError(code, 'it ended');
+    return new KafkaError(code, 'connection closed');
   }
 
   writer(partition = 0): PartitionWriter {
@@ -160,12 +160,12 @@ export class ProducerScript {
     return `\n${this.transcript.join('\n')}\n`;
   }
 
-  #take(id: number, what: string): Shipment {
-    const shipment = this.#shipments.get(id);
-    if (shipment === undefined) throw new Error(`there is no request ${id} under way`);
-    this.#shipments.delete(id);
+  #take(id: number, what: string): ProduceRequest {
+    const request = this.#requests.get(id);
+    if (request === undefined) throw new Error(`request ${id} is not in flight`);
+    this.#requests.delete(id);
     this.transcript.push(`${id}< ${what}`);
-    return shipment;
+    return request;
   }
 
   #learn(): void {
@@ -176,7 +176,7 @@ export class ProducerScript {
       topics: new Map(this.#topics),
       topicsById: new Map(),
     };
-    this.machine.learn(this.nowMs, image);
+    this.machine.applyMetadata(this.nowMs, image);
     this.#note();
   }
 
@@ -188,35 +188,37 @@ export class ProducerScript {
     switch (effect.kind) {
       case 'send':
         this.#count += 1;
-        this.#shipments.set(this.#count, effect.shipment);
-        this.transcript.push(`${this.#count}> n${effect.shipment.nodeId} ${shown(effect.shipment)}`);
+        this.#requests.set(this.#count, effect.request);
+        this.transcript.push(`${this.#count}> n${effect.request.nodeId} ${shown(effect.request)}`);
         return;
       case 'settle':
         return effect.batch.settle(effect.error, effect.writer.partition, effect.baseOffset, effect.appendTimeMs);
-      case 'refuse':
+      case 'fail':
         return effect.record.settled(effect.error, -1, -1, -1);
-      case 'learn':
+      case 'leaderHint':
         this.transcript.push(`learns ${effect.topic}/${effect.partition} n${effect.leader.nodeId}`);
         return;
-      case 'doubt':
-      case 'admit':
-        this.transcript.push(`${effect.kind}s ${effect.topic}/${effect.partition}`);
+      case 'invalidateLeader':
+      case 'addPartition':
+        this.transcript.push(
+          `${effect.kind === 'invalidateLeader' ? 'invalidates' : 'adds'} ${effect.topic}/${effect.partition}`,
+        );
         return;
       case 'lookUp':
         this.transcript.push(`looks up ${effect.topic}`);
         return;
-      case 'identify':
-        this.transcript.push('asks for an id');
+      case 'initProducerId':
+        this.transcript.push('requests an id');
         return;
     }
   }
 }
 
-function shown({ batches }: Shipment): string {
+function shown({ batches }: ProduceRequest): string {
   return batches
     .map(({ writer, bytes }) => {
       const batch = RecordBatch.parse(bytes);
-      if (!batch.checksumHolds(crc32c)) throw new Error('a checksum that does not hold');
+      if (!batch.checksumHolds(crc32c)) throw new Error('checksum mismatch');
       const values = [...batch.records(compression)].map(({ value }) => (value === null ? '-' : fromUtf8(value)));
       const short = values.map((value) => (value.length > 8 ? `${value[0]}*${value.length}` : value)).join(' ');
       const id = batch.producerId === 7n || batch.producerId < 0n ? '' : `id${batch.producerId} `;

@@ -1,16 +1,18 @@
-/** A group, and what Java's assignors make of it: topics `0`, `1`, … with the racks of each partition's replicas, a letter each. */
+/**
+ * A group and the result of Java's assignors. Topics are `0`, `1`, …; each letter is the rack of a partition's replica.
+ */
 export interface RackVector {
   readonly topics: readonly string[];
-  /** Member id, rack, instance id (`-`: none), topics. */
+  /** Member ID, rack, instance ID (`-` for none) and topics. */
   readonly members: readonly string[];
-  /** What `range` gives to each member: `topic/partition`. */
+  /** Each member's `range` assignment, as `topic/partition`. */
   readonly range: readonly string[];
-  /** How many partitions `cooperative-sticky` gives to each, sorted, and how many of them are in other racks. */
+  /** The sorted partition counts from `cooperative-sticky`, and how many partitions are not rack-local. */
   readonly loads: string;
   readonly far: number;
 }
 
-/** From Apache Kafka 4.3.1: RangeAssignor and CooperativeStickyAssignor on random groups in which racks make a difference. */
+/** From Apache Kafka 4.3.1: RangeAssignor and CooperativeStickyAssignor on random groups in which racks matter. */
 export const RACK_VECTORS: readonly RackVector[] = [
   {
     topics: ['a a a b b a'],

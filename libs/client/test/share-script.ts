@@ -16,7 +16,7 @@ const VALUES = ['a', 'b', 'c', 'd', 'e'].map((value) => ({
 /** Offsets 0 to 4. */
 const BATCH = buildBatch(VALUES, { crc32c });
 
-interface PartitionSays {
+interface PartitionResult {
   readonly partition?: number;
   readonly acquired?: readonly (readonly [first: number, last: number, count: number])[];
   readonly error?: ErrorName;
@@ -24,7 +24,7 @@ interface PartitionSays {
   readonly leader?: { readonly leaderId: number; readonly leaderEpoch: number };
 }
 
-/** The machine, what it sends and tells, in lines. */
+/** Drives the share sessions and records their requests and events as lines. */
 export class Script {
   readonly sessions: ShareSessions;
   readonly lines: string[] = [];
@@ -48,7 +48,7 @@ export class Script {
   }
 
   want(forMs = 500): this {
-    this.sessions.want(this.nowMs + forMs, this.nowMs);
+    this.sessions.startPoll(this.nowMs + forMs, this.nowMs);
     return this;
   }
 
@@ -67,30 +67,32 @@ export class Script {
       );
       const forgets =
         request.kind === 'fetch' ? request.body.forgottenTopicsData.flatMap((each) => each.partitions) : [];
-      const wish = request.kind === 'fetch' ? ` ${request.body.maxRecords} in ${request.body.maxWaitMs} ms` : '';
+      const limits = request.kind === 'fetch' ? ` ${request.body.maxRecords} in ${request.body.maxWaitMs} ms` : '';
       const renews = request.body.isRenewAck === true ? ' renews' : '';
       const left = forgets.length > 0 ? ` without ${forgets.join(',')}` : '';
-      const said = parts.length > 0 ? ` [${parts.join('; ')}]` : '';
-      this.lines.push(`${request.nodeId} < ${request.kind} ${shareSessionEpoch}${wish}${renews}${said}${left}`);
+      const text = parts.length > 0 ? ` [${parts.join('; ')}]` : '';
+      this.lines.push(`${request.nodeId} < ${request.kind} ${shareSessionEpoch}${limits}${renews}${text}${left}`);
     }
     return this;
   }
 
-  fetched(nodeId: number, says: readonly PartitionSays[] = [], error?: ErrorName, version = 2): this {
-    const partitions = says.map(({ partition = 0, acquired = [], error: code, acknowledgeError, leader = NONE }) => ({
-      partitionIndex: partition,
-      errorCode: code === undefined ? 0 : errorCode(code),
-      errorMessage: null,
-      acknowledgeErrorCode: acknowledgeError === undefined ? 0 : errorCode(acknowledgeError),
-      acknowledgeErrorMessage: null,
-      currentLeader: leader,
-      records: BATCH,
-      acquiredRecords: acquired.map(([first, last, deliveryCount]) => ({
-        firstOffset: BigInt(first),
-        lastOffset: BigInt(last),
-        deliveryCount,
-      })),
-    }));
+  fetched(nodeId: number, results: readonly PartitionResult[] = [], error?: ErrorName, version = 2): this {
+    const partitions = results.map(
+      ({ partition = 0, acquired = [], error: code, acknowledgeError, leader = NONE }) => ({
+        partitionIndex: partition,
+        errorCode: code === undefined ? 0 : errorCode(code),
+        errorMessage: null,
+        acknowledgeErrorCode: acknowledgeError === undefined ? 0 : errorCode(acknowledgeError),
+        acknowledgeErrorMessage: null,
+        currentLeader: leader,
+        records: BATCH,
+        acquiredRecords: acquired.map(([first, last, deliveryCount]) => ({
+          firstOffset: BigInt(first),
+          lastOffset: BigInt(last),
+          deliveryCount,
+        })),
+      }),
+    );
     const response: ShareFetchResponse = {
       throttleTimeMs: 0,
       errorCode: error === undefined ? 0 : errorCode(error),
@@ -100,11 +102,11 @@ export class Script {
       nodeEndpoints: [],
     };
     this.sessions.fetched(nodeId, version, response, this.nowMs);
-    return this.news();
+    return this.events();
   }
 
-  acknowledged(nodeId: number, says: readonly PartitionSays[] = [], error?: ErrorName): this {
-    const partitions = says.map(({ partition = 0, error: code, leader = NONE }) => ({
+  acknowledged(nodeId: number, results: readonly PartitionResult[] = [], error?: ErrorName): this {
+    const partitions = results.map(({ partition = 0, error: code, leader = NONE }) => ({
       partitionIndex: partition,
       errorCode: code === undefined ? 0 : errorCode(code),
       errorMessage: null,
@@ -119,21 +121,21 @@ export class Script {
       nodeEndpoints: [],
     };
     this.sessions.acknowledged(nodeId, 2, response, this.nowMs);
-    return this.news();
+    return this.events();
   }
 
   fail(nodeId: number): this {
     this.sessions.failed(nodeId, new KafkaError('DISCONNECTED', 'gone'), this.nowMs);
-    return this.news();
+    return this.events();
   }
 
   take(count = 500) {
-    const records = this.sessions.holdings.take(count, this.nowMs);
+    const records = this.sessions.buffer.take(count, this.nowMs);
     this.lines.push(`took ${records.map(({ offset, deliveryCount }) => `${offset}x${deliveryCount}`).join(' ')}`);
     return records;
   }
 
-  /** Waits as long as the machine says. */
+  /** Advances to the machine's wake-up time. */
   wait(): this {
     const atMs = this.sessions.wakeAtMs(this.nowMs);
     this.lines.push(atMs === Infinity ? 'waits' : `wakes after ${atMs - this.nowMs} ms`);
@@ -141,19 +143,19 @@ export class Script {
     return this;
   }
 
-  news(): this {
-    for (const effect of this.sessions.news.effects()) {
-      if (effect.kind === 'doubt') this.lines.push(`doubts ${effect.partition}`);
+  events(): this {
+    for (const effect of this.sessions.events.effects()) {
+      if (effect.kind === 'invalidateLeader') this.lines.push(`invalidates ${effect.partition}`);
       else if (effect.kind === 'leader')
         this.lines.push(`learns ${effect.partition} is led by ${effect.leader.nodeId}`);
       else {
         const { partition, ranges, error } = effect.result;
-        const said = ranges.map(({ type, firstOffset, lastOffset }) => `${type} ${firstOffset}-${lastOffset}`);
-        this.lines.push(`told ${partition}: ${said.join(', ')}: ${error?.code ?? 'ok'}`);
+        const text = ranges.map(({ type, firstOffset, lastOffset }) => `${type} ${firstOffset}-${lastOffset}`);
+        this.lines.push(`result ${partition}: ${text.join(', ')}: ${error?.code ?? 'ok'}`);
       }
     }
-    for (let error = this.sessions.news.takeError(); error !== undefined; error = this.sessions.news.takeError()) {
-      this.lines.push(`fault ${error.code}`);
+    for (let error = this.sessions.events.takeError(); error !== undefined; error = this.sessions.events.takeError()) {
+      this.lines.push(`error ${error.code}`);
     }
     return this;
   }
@@ -163,7 +165,7 @@ export class Script {
   }
 }
 
-/** Somebody who holds offsets 0 to 4 of partition 0, led by node 1. */
+/** Returns a script that holds offsets 0 to 4 of partition 0, led by node 1. */
 export function holding(options: Partial<ShareConsumerOptions> = {}) {
   const script = new Script(options)
     .assign('0@1')
@@ -171,7 +173,7 @@ export function holding(options: Partial<ShareConsumerOptions> = {}) {
     .send()
     .fetched(1, [{ acquired: [[0, 4, 1]] }]);
   const records = script.take();
-  script.sessions.rest();
+  script.sessions.endPoll();
   script.lines.length = 0;
   return { script, records };
 }

@@ -5,7 +5,7 @@ import { InProcessNetwork, startTestBroker } from '@trunkline/testing';
 import { KafkaClient } from '../src/client.js';
 import type { BrokerResponse, RequestOptions, BodyOf, Cluster, Target } from '../src/cluster/cluster.js';
 
-/** A client of a broker of its own in this process, and one more if wanted. */
+/** A client of a dedicated in-process broker. `another` creates further clients. */
 export interface TestClient {
   readonly client: KafkaClient;
   another(): KafkaClient;
@@ -29,8 +29,8 @@ export async function startTestClient(): Promise<TestClient> {
   return { client, another, close };
 }
 
-/** The same cluster, but for each ask: `before` is awaited, and gives back the options that it has. */
-export function clusterThat(
+/** Wraps a cluster so that each `ask` first awaits `before`, which returns the options to use. */
+export function interceptRequests(
   cluster: Cluster,
   before: (api: AnyApi, options: RequestOptions) => RequestOptions | Promise<RequestOptions>,
 ): Cluster {
@@ -41,10 +41,10 @@ export function clusterThat(
     options: RequestOptions = {},
   ): Promise<BrokerResponse<A>> => cluster.ask(target, api, body, await before(api, options));
   return new Proxy(cluster, {
-    get(whole, name) {
+    get(target, name) {
       if (name === 'ask') return ask;
-      const value: unknown = Reflect.get(whole, name, whole);
-      return typeof value === 'function' ? (value as (...all: unknown[]) => unknown).bind(whole) : value;
+      const value: unknown = Reflect.get(target, name, target);
+      return typeof value === 'function' ? (value as (...all: unknown[]) => unknown).bind(target) : value;
     },
   });
 }

@@ -6,22 +6,22 @@ import {
 } from '../deprecated-options.js';
 import { KafkaError } from '../error.js';
 
-/** What one admin takes for all of its calls. */
+/** Options that apply to every call of an {@link Admin}. Kafka's names are in brackets. */
 export interface AdminOptions extends DeprecatedAdminOptions {
-  /** How long a call may take in all, tries and waits included; milliseconds [default.api.timeout.ms]; 60,000. */
+  /** [default.api.timeout.ms] Time limit of a call, including retries and backoff. Default: 60,000 ms. */
   readonly timeoutMs?: number;
-  /** How long one answer may take, connecting included; milliseconds [request.timeout.ms]; 30,000. */
+  /** [request.timeout.ms] Time limit of one request, including connecting. Default: 30,000 ms. */
   readonly requestTimeoutMs?: number;
-  /** The first wait before an item is asked for again, doubled with each try; milliseconds [retry.backoff.ms]; 100. */
+  /** [retry.backoff.ms] Delay before the first retry of an item; doubles with each attempt. Default: 100 ms. */
   readonly retryBackoffMs?: number;
-  /** No wait is longer; milliseconds [retry.backoff.max.ms]; 1,000. */
+  /** [retry.backoff.max.ms] Upper bound of the backoff. Default: 1,000 ms. */
   readonly retryBackoffMaxMs?: number;
   /**
-   * How long a topic that its broker does not know is asked for again, where a call needs its leader: what one broker
-   * made is known to the others a little later; milliseconds [none]; 1,000. 0: not at all.
+   * How long a call that needs a partition leader retries an unknown topic, because a new topic takes a moment to reach
+   * every broker. 0 disables these retries. Default: 1,000 ms.
    */
   readonly unknownTopicWaitMs?: number;
-  /** More items go in several requests; items [none]; 2,000, what brokers take [max.request.partition.size.limit]. */
+  /** Larger calls are split into several requests. Default: 2,000, the brokers' `max.request.partition.size.limit`. */
   readonly maxItemsPerRequest?: number;
 }
 
@@ -50,7 +50,7 @@ const RANGES: Readonly<Record<OptionName, readonly [least: number, most: number]
   maxItemsPerRequest: [1, 100_000],
 };
 
-/** The defaults with what is given over them, frozen. Throws MISUSE for a value that cannot be meant. */
+/** Applies the defaults and freezes the result. Throws MISUSE for an invalid option. */
 export function adminSettings(options: AdminOptions = {}): AdminSettings {
   const settings = { ...ADMIN_DEFAULTS };
   const given = withCurrentNames(options, ADMIN_ALIASES);
@@ -58,28 +58,28 @@ export function adminSettings(options: AdminOptions = {}): AdminSettings {
     const value = given[name];
     if (value === undefined) continue;
     const range = RANGES[name] as (typeof RANGES)[OptionName] | undefined;
-    if (range === undefined) throw new KafkaError('MISUSE', `an admin has no option ${name}`);
-    settings[name] = wholeNumber(value, `the admin's ${name}`, ...range);
+    if (range === undefined) throw new KafkaError('MISUSE', `unknown admin option ${name}`);
+    settings[name] = requireInteger(value, `admin option ${name}`, ...range);
   }
   return withFormerNames(settings, ADMIN_ALIASES);
 }
 
-/** What one call takes. */
+/** Options of a single call. */
 export interface CallOptions {
-  /** How long the call may take in all; milliseconds. Default: the admin's `timeoutMs`. */
+  /** Time limit of the whole call. Default: the admin's `timeoutMs`. */
   readonly timeoutMs?: number;
-  /** Ends the call with ABORTED. What was sent already may still have its effect. */
+  /** Rejects the call with ABORTED. Requests that were already sent may still take effect. */
   readonly signal?: AbortSignal;
 }
 
-/** A change that the broker may be asked to only check. */
+/** Options of a call that changes something. */
 export interface ChangeOptions extends CallOptions {
-  /** Everything is checked, nothing is changed. */
+  /** Validates the change without applying it. */
   readonly validateOnly?: boolean;
 }
 
-/** The value, when it is a whole number in the range, both ends included. Throws MISUSE otherwise. */
-export function wholeNumber(value: number, what: string, least: number, most: number): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new KafkaError('MISUSE', `${what} is ${value}; a whole number from ${least} to ${most} is allowed`);
+/** Returns the value if it is an integer in the inclusive range, and throws MISUSE otherwise. */
+export function requireInteger(value: number, label: string, min: number, max: number): number {
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  throw new KafkaError('MISUSE', `${label} must be an integer from ${min} to ${max}, got ${value}`);
 }

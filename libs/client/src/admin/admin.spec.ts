@@ -8,10 +8,10 @@ import type { ClientPorts } from '../ports.js';
 import { Admin } from './admin.js';
 import type { AdminOptions } from './admin-options.js';
 
-type AnswerOf = (request: unknown, nodeId: number, version: number) => unknown;
+type Responder = (request: unknown, nodeId: number, version: number) => unknown;
 
-/** Time that passes only while somebody waits for it. */
-class WaitedClock implements Clock {
+/** A clock that advances only while a timer is pending. */
+class AutoAdvancingClock implements Clock {
   now = 0;
   nowMs = (): number => this.now;
   monotonicMs = (): number => this.now;
@@ -26,11 +26,11 @@ class WaitedClock implements Clock {
   }
 }
 
-/** Brokers of three nodes that answer by a script; bodies go through the codecs of the version that was agreed upon. */
+/** Three scripted brokers. Bodies pass through the codecs of the negotiated version. */
 class ScriptedCluster implements Pick<Cluster, 'ask' | 'refresh' | 'after' | 'closeLane' | 'ports' | 'image'> {
-  readonly clock = new WaitedClock();
+  readonly clock = new AutoAdvancingClock();
   readonly log: string[] = [];
-  readonly #answers = new Map<string, AnswerOf>();
+  readonly #responders = new Map<string, Responder>();
   readonly #versionsMax = new Map<string, number>();
   readonly random: Random = { below: () => 0, uuid: () => 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid };
   readonly ports = { clock: this.clock, random: this.random, logger: silentLogger } as unknown as ClientPorts;
@@ -44,13 +44,13 @@ class ScriptedCluster implements Pick<Cluster, 'ask' | 'refresh' | 'after' | 'cl
 
   on<A extends AnyApi>(
     { name }: A,
-    answer: (request: Decoded<A['request']>, nodeId: number, version: number) => Encodable<A['response']>,
+    responder: (request: Decoded<A['request']>, nodeId: number, version: number) => Encodable<A['response']>,
   ): this {
-    this.#answers.set(name, answer as AnswerOf);
+    this.#responders.set(name, responder as Responder);
     return this;
   }
 
-  /** -1: the brokers do not know it. */
+  /** Caps the version of an API. -1 means that the brokers do not support it. */
   upTo({ name }: AnyApi, version: number): this {
     this.#versionsMax.set(name, version);
     return this;
@@ -67,12 +67,12 @@ class ScriptedCluster implements Pick<Cluster, 'ask' | 'refresh' | 'after' | 'cl
     if (version < Math.max(api.versions[0], options.versionMin ?? 0)) {
       throw new KafkaError('UNSUPPORTED_BROKER', `${api.name} is missing`, { about: `broker ${nodeId}` });
     }
-    const make = (typeof body === 'function' ? body : () => body) as (agreed: number) => Encodable<A['request']>;
-    const request = decodeBody(api.request, version, concatBytes(encodeBody(api.request, version, make(version))));
+    const build = (typeof body === 'function' ? body : () => body) as (negotiated: number) => Encodable<A['request']>;
+    const request = decodeBody(api.request, version, concatBytes(encodeBody(api.request, version, build(version))));
     this.log.push(`${api.name} ${nodeId}`);
-    const answer = this.#answers.get(api.name);
-    if (answer === undefined) throw new KafkaError('DISCONNECTED', `nothing is scripted for ${api.name}`);
-    const response = answer(request, nodeId, version) as Encodable<A['response']>;
+    const responder = this.#responders.get(api.name);
+    if (responder === undefined) throw new KafkaError('DISCONNECTED', `nothing is scripted for ${api.name}`);
+    const response = responder(request, nodeId, version) as Encodable<A['response']>;
     const read = decodeBody(api.response, version, concatBytes(encodeBody(api.response, version, response)));
     return { version, nodeId, body: read };
   }
@@ -89,7 +89,7 @@ class ScriptedCluster implements Pick<Cluster, 'ask' | 'refresh' | 'after' | 'cl
   }
 
   closeLane(): void {
-    this.log.push('lane closed');
+    this.log.push('connection closed');
   }
 
   admin(options: AdminOptions = {}): Admin {
@@ -148,14 +148,14 @@ async function codeOf(call: Promise<unknown>): Promise<string> {
 
 const orders = (partition: number) => ({ topic: 'orders', partition });
 
-describe('an admin', () => {
-  it('asks nobody when there is nothing to ask', async () => {
+describe('Admin', () => {
+  it('sends no request for an empty call', async () => {
     const cluster = new ScriptedCluster();
     expect((await cluster.admin().topics.create([])).size).toBe(0);
     expect(cluster.log).toEqual([]);
   });
 
-  it('looks for the controller anew when the one it asked is none', async () => {
+  it('rediscovers the controller after NOT_CONTROLLER', async () => {
     const cluster = new ScriptedCluster();
     cluster.refreshed = () => void (cluster.image = { ...cluster.image, controllerId: 2 });
     cluster.on(apis.CreateTopics, ({ topics }, nodeId) => ({
@@ -169,30 +169,30 @@ describe('an admin', () => {
   it('gives each topic its own outcome', async () => {
     const cluster = new ScriptedCluster().on(apis.CreateTopics, () => ({
       throttleTimeMs: 0,
-      topics: [created('a', 0), created('b', 36, 'it is there')],
+      topics: [created('a', 0), created('b', 36, 'it already exists')],
     }));
     const outcomes = await cluster.admin().topics.create([{ name: 'a' }, { name: 'b' }]);
     expect(outcomes.get('a')?.ok).toBe(true);
-    expect(outcomes.get('b')?.error?.message).toBe('[TOPIC_ALREADY_EXISTS] topic b: it is there');
+    expect(outcomes.get('b')?.error?.message).toBe('[TOPIC_ALREADY_EXISTS] topic b: it already exists');
   });
 
-  it('waits as long as a quota asks for, and asks again only for what was refused', async () => {
-    const asked: string[][] = [];
+  it('honours the throttle time and retries only the throttled items', async () => {
+    const requested: string[][] = [];
     const cluster = new ScriptedCluster();
     cluster.on(apis.CreateTopics, ({ topics }) => {
-      asked.push(topics.map(({ name }) => name));
-      const first = asked.length === 1;
+      requested.push(topics.map(({ name }) => name));
+      const first = requested.length === 1;
       return {
         throttleTimeMs: first ? 700 : 0,
         topics: topics.map(({ name }) => created(name, first && name === 'b' ? 89 : 0)),
       };
     });
     (await cluster.admin().topics.create([{ name: 'a' }, { name: 'b' }])).check();
-    expect(asked).toEqual([['a', 'b'], ['b']]);
+    expect(requested).toEqual([['a', 'b'], ['b']]);
     expect(cluster.clock.now).toBe(700);
   });
 
-  it('gives up when its time is over, with what the broker said', async () => {
+  it("reports the broker's last error at the deadline", async () => {
     const cluster = new ScriptedCluster().on(apis.CreateTopics, () => ({
       throttleTimeMs: 0,
       topics: [created('a', 41)],
@@ -202,7 +202,7 @@ describe('an admin', () => {
     expect(cluster.clock.now).toBeLessThanOrEqual(500);
   });
 
-  it('divides many items over requests', async () => {
+  it('splits a large call into several requests', async () => {
     const sizes: number[] = [];
     const cluster = new ScriptedCluster().on(apis.CreateTopics, ({ topics }) => {
       sizes.push(topics.length);
@@ -213,15 +213,15 @@ describe('an admin', () => {
     expect(sizes).toEqual([2, 2, 1]);
   });
 
-  it('rejects calls with CLOSED once it is closed, and leaves its lane', async () => {
+  it('closes its connections on close and then rejects calls with CLOSED', async () => {
     const cluster = new ScriptedCluster();
     const admin = cluster.admin();
     await admin.close();
     expect(await codeOf(admin.topics.list())).toBe('CLOSED');
-    expect(cluster.log).toEqual(['lane closed']);
+    expect(cluster.log).toEqual(['connection closed']);
   });
 
-  it('ends a call that waits when it is closed', async () => {
+  it('rejects a pending call when it is closed', async () => {
     const cluster = new ScriptedCluster();
     const admin = cluster.admin();
     cluster.on(apis.CreateTopics, () => {
@@ -231,7 +231,7 @@ describe('an admin', () => {
     expect(await codeOf(admin.topics.create([{ name: 'a' }]))).toBe('CLOSED');
   });
 
-  it("ends a call by the caller's signal", async () => {
+  it("aborts a call through the caller's signal", async () => {
     const cluster = new ScriptedCluster();
     const stop = new AbortController();
     cluster.on(apis.CreateTopics, () => {
@@ -243,7 +243,7 @@ describe('an admin', () => {
   });
 });
 
-describe('calls by leader', () => {
+describe('calls routed to partition leaders', () => {
   const deleted: Parameters<ScriptedCluster['on']>[1] = (request) => {
     const { topics } = request as Decoded<typeof apis.DeleteRecords.request>;
     const partition = ({ partitionIndex }: { partitionIndex: number }) => ({
@@ -257,7 +257,7 @@ describe('calls by leader', () => {
     };
   };
 
-  it('go to each leader once, with all of its partitions', async () => {
+  it('send one request per leader with all of its partitions', async () => {
     const cluster = metadata(new ScriptedCluster()).on(apis.DeleteRecords, deleted as never);
     const before = [0, 1, 2].map((partition) => ({ ...orders(partition), before: 5 }));
     const outcomes = await cluster.admin().topics.deleteRecords(before);
@@ -265,7 +265,7 @@ describe('calls by leader', () => {
     expect(cluster.log.toSorted()).toEqual(['DeleteRecords 1', 'DeleteRecords 2', 'DeleteRecords 3', 'Metadata 1']);
   });
 
-  it('follow a partition that moves', async () => {
+  it('follow a leader change', async () => {
     let leader = 1;
     const cluster = metadata(new ScriptedCluster(), () => leader);
     cluster.on(apis.DeleteRecords, (request, nodeId) => {
@@ -277,13 +277,13 @@ describe('calls by leader', () => {
     expect(cluster.log).toEqual(['Metadata 1', 'DeleteRecords 1', 'Metadata 1', 'DeleteRecords 3']);
   });
 
-  it('look up the address of a leader that is new', async () => {
+  it('look up the address of a new leader', async () => {
     const cluster = metadata(new ScriptedCluster(), () => 9).on(apis.DeleteRecords, deleted as never);
     (await cluster.admin().topics.deleteRecords([{ ...orders(0), before: 5 }])).check();
     expect(cluster.log).toEqual(['Metadata 1', 'refresh', 'DeleteRecords 9']);
   });
 
-  it('say of a partition that there is none', async () => {
+  it('report a partition that does not exist', async () => {
     const cluster = metadata(new ScriptedCluster()).on(apis.DeleteRecords, deleted as never);
     const before = [7, 0].map((partition) => ({ ...orders(partition), before: 5 }));
     const outcomes = await cluster.admin({ unknownTopicWaitMs: 0 }).topics.deleteRecords(before);
@@ -293,7 +293,7 @@ describe('calls by leader', () => {
     expect(outcomes.get(orders(0))?.ok).toBe(true);
   });
 
-  it('fail only for what an old leader cannot do', async () => {
+  it('fail only the items that an old leader does not support', async () => {
     const cluster = metadata(new ScriptedCluster()).upTo(apis.ListOffsets, 6);
     cluster.on(apis.ListOffsets, ({ topics }) => ({
       topics: topics.map(({ name, partitions }) => ({
@@ -310,7 +310,7 @@ describe('calls by leader', () => {
   });
 });
 
-describe('descriptions of topics', () => {
+describe('topic descriptions', () => {
   const page = (name: string, indexes: readonly number[]) => ({
     errorCode: 0,
     name,
@@ -325,7 +325,7 @@ describe('descriptions of topics', () => {
     })),
   });
 
-  it('are put together from pages', async () => {
+  it('are assembled from pages', async () => {
     const cursors: unknown[] = [];
     const cluster = new ScriptedCluster().on(apis.DescribeTopicPartitions, ({ cursor, topics }) => {
       cursors.push([cursor?.topicName, cursor?.partitionIndex, topics.length]);
@@ -344,7 +344,7 @@ describe('descriptions of topics', () => {
     ]);
   });
 
-  it('end with PROTOCOL_VIOLATION when the cursor does not move on', async () => {
+  it('fail with PROTOCOL_VIOLATION if the cursor does not advance', async () => {
     const cluster = new ScriptedCluster().on(apis.DescribeTopicPartitions, () => ({
       throttleTimeMs: 0,
       topics: [page('a', [0])],
@@ -353,17 +353,17 @@ describe('descriptions of topics', () => {
     expect(await codeOf(cluster.admin().topics.describe(['a']))).toBe('PROTOCOL_VIOLATION');
   });
 
-  it('come from Metadata where brokers have no pages', async () => {
+  it('fall back to Metadata on brokers without DescribeTopicPartitions', async () => {
     const cluster = metadata(new ScriptedCluster()).upTo(apis.DescribeTopicPartitions, -1);
     expect((await cluster.admin().topics.describe(['orders'])).value('orders').partitions.length).toBe(3);
     expect(cluster.log).toEqual(['Metadata 1']);
   });
 });
 
-describe('calls by coordinator', () => {
+describe('calls routed to coordinators', () => {
   const fetched = (groupId: string) => ({ groupId, topics: [] });
 
-  it('find many coordinators with one request, and ask each once', async () => {
+  it('find all coordinators in one request and send one request to each', async () => {
     const cluster = coordinators(new ScriptedCluster(), (key) => (key === 'c' ? 3 : 2));
     cluster.on(apis.OffsetFetch, ({ groups }) => ({
       topics: [],
@@ -374,7 +374,7 @@ describe('calls by coordinator', () => {
     expect(cluster.log.toSorted()).toEqual(['FindCoordinator 1', 'OffsetFetch 2', 'OffsetFetch 3']);
   });
 
-  it('go one by one where brokers take one at a time', async () => {
+  it('send one request per group to brokers without batching', async () => {
     const cluster = coordinators(new ScriptedCluster(), () => 2)
       .upTo(apis.FindCoordinator, 3)
       .upTo(apis.OffsetFetch, 7);
@@ -383,7 +383,7 @@ describe('calls by coordinator', () => {
     expect(cluster.log.toSorted()).toEqual([...Array(2).fill('FindCoordinator 1'), ...Array(2).fill('OffsetFetch 2')]);
   });
 
-  it('look for the coordinator anew when it is another one', async () => {
+  it('rediscover the coordinator after NOT_COORDINATOR', async () => {
     let node = 2;
     const cluster = coordinators(new ScriptedCluster(), () => node);
     cluster.on(apis.LeaveGroup, ({ members }, nodeId) => {
@@ -395,7 +395,7 @@ describe('calls by coordinator', () => {
     expect(cluster.log).toEqual(['FindCoordinator 1', 'LeaveGroup 2', 'FindCoordinator 1', 'LeaveGroup 3']);
   });
 
-  it('call a dead group of an old broker one that is not there', async () => {
+  it('report a Dead group on an old broker as GROUP_ID_NOT_FOUND', async () => {
     const cluster = coordinators(new ScriptedCluster(), () => 2).upTo(apis.DescribeGroups, 5);
     const dead = { errorCode: 0, groupId: 'g', groupState: 'Dead', protocolType: '', protocolData: '', members: [] };
     cluster.on(apis.DescribeGroups, () => ({ groups: [dead] }));

@@ -1,24 +1,29 @@
 import type { Cluster } from '../cluster/cluster.js';
-import { AdminAcls } from './acls.js';
+import { AdminAcls } from './security/acls.js';
 import { type AdminOptions, type AdminSettings, adminSettings } from './admin-options.js';
-import type { AdminScope } from './call.js';
-import { AdminClientQuotas } from './client-quotas.js';
-import { AdminCluster } from './cluster-area.js';
+import type { AdminScope } from './core/admin-call.js';
+import { AdminClientQuotas } from './security/client-quotas.js';
+import { AdminCluster } from './cluster/admin-cluster.js';
 import { AdminConfigs } from './configs.js';
-import { AdminDelegationTokens } from './delegation-tokens.js';
-import { AdminGroups } from './groups.js';
-import { AdminOffsets } from './offsets.js';
-import { AdminScram } from './scram.js';
-import { AdminShareGroups } from './share-groups.js';
-import { AdminTopics } from './topics.js';
+import { AdminDelegationTokens } from './security/delegation-tokens.js';
+import { AdminGroups } from './groups/groups.js';
+import { AdminOffsets } from './topics/offsets.js';
+import { AdminScram } from './security/scram.js';
+import { AdminShareGroups } from './groups/share-groups.js';
+import { AdminTopics } from './topics/topics.js';
 import { AdminTransactions } from './transactions.js';
 
 /**
- * The cluster's administration, by area. Every call has a time limit, and asks again for what has moved until it is over.
+ * The admin client. Operations are grouped by resource. Every call has a deadline, and retries until then when a
+ * leader, coordinator or controller has moved.
  *
- * A call about several items resolves with {@link Outcomes}: what became of each. It rejects with KafkaError when no
- * item got an answer (UNREACHABLE, TIMED_OUT, UNSUPPORTED_BROKER with the API's name, ...), when it was misused, and when
- * it was ended by its signal or by `close`. A call about one thing rejects with its error.
+ * A call on several items resolves with {@link Outcomes}, one per item. It rejects with a KafkaError if no item got a
+ * response (UNREACHABLE, TIMED_OUT, UNSUPPORTED_BROKER with the API's name, ...), if its arguments are invalid, or if
+ * its signal or `close` ended it. A call on a single item rejects with that item's error.
+ *
+ * @example
+ * const created = await client.admin().topics.create([{ name: 'orders', partitions: 12 }]);
+ * created.check();
  */
 export class Admin {
   readonly settings: AdminSettings;
@@ -36,11 +41,11 @@ export class Admin {
   readonly #scope: AdminScope;
   readonly #closing = new AbortController();
 
-  /** Throws MISUSE for an option that cannot be meant. The cluster stays its owner's. */
+  /** Throws MISUSE for an invalid option. The admin does not take ownership of the cluster. */
   constructor(cluster: Cluster, options: AdminOptions = {}) {
     this.settings = adminSettings(options);
-    const lane = `admin-${cluster.ports.random.below(LANES)}`;
-    const scope: AdminScope = { cluster, settings: this.settings, lane, closing: this.#closing.signal };
+    const connectionName = `admin-${cluster.ports.random.below(CONNECTION_IDS)}`;
+    const scope: AdminScope = { cluster, settings: this.settings, connectionName, closing: this.#closing.signal };
     this.#scope = scope;
     this.topics = new AdminTopics(scope);
     this.configs = new AdminConfigs(scope);
@@ -55,12 +60,12 @@ export class Admin {
     this.clientQuotas = new AdminClientQuotas(scope);
   }
 
-  /** Ends every call that goes on with CLOSED, and closes the admin's connections. What was sent may still have its effect. */
+  /** Rejects running calls with CLOSED and closes the admin's connections. Sent requests may still take effect. */
   async close(): Promise<void> {
     this.#closing.abort();
-    this.#scope.cluster.closeLane(this.#scope.lane);
+    this.#scope.cluster.closeLane(this.#scope.connectionName);
     await Promise.resolve();
   }
 }
 
-const LANES = 2 ** 32;
+const CONNECTION_IDS = 2 ** 32;

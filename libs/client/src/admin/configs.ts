@@ -8,22 +8,22 @@ import {
 import type { Target } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { CallOptions, ChangeOptions } from './admin-options.js';
-import { type AdminScope, Call } from './call.js';
-import { grouped, lookup } from './keys.js';
-import { nothing } from './numbers.js';
-import type { KeyKind, Outcomes } from './outcome.js';
-import { type Stop, perform, performOne } from './perform.js';
-import { ANYONE, toAnyone } from './routes.js';
-import { words } from './words.js';
+import { type AdminScope, AdminCall } from './core/admin-call.js';
+import { groupBy, lookup } from './core/keys.js';
+import { noValue } from './core/numbers.js';
+import type { KeyKind, Outcomes } from './core/outcome.js';
+import { type Destination, execute, executeOne } from './core/execute.js';
+import { ANY_BROKER, toAnyBroker } from './core/routes.js';
+import { enumTable } from './core/enum-table.js';
 
-const RESOURCE_TYPES = words('the resource type', {
+const RESOURCE_TYPES = enumTable('the resource type', {
   topic: 2,
   broker: 4,
   broker_logger: 8,
   client_metrics: 16,
   group: 32,
 });
-const SOURCES = words('the config source', {
+const SOURCES = enumTable('the config source', {
   dynamic_topic: 1,
   dynamic_broker: 2,
   dynamic_default_broker: 3,
@@ -33,7 +33,7 @@ const SOURCES = words('the config source', {
   client_metrics: 7,
   group: 8,
 });
-const TYPES = words('the config type', {
+const TYPES = enumTable('the config type', {
   boolean: 1,
   string: 2,
   int: 3,
@@ -50,7 +50,9 @@ export type ConfigResourceType = (typeof RESOURCE_TYPES.all)[number];
 export type ConfigSource = (typeof SOURCES.all)[number] | 'unknown';
 export type ConfigType = (typeof TYPES.all)[number] | 'unknown';
 
-/** What has configs. A broker's name is its id as text; the empty name stands for the default of all brokers. */
+/**
+ * A resource that has configs. A broker's name is its ID as a string; the empty name means the cluster-wide default.
+ */
 export interface ConfigResource {
   readonly type: ConfigResourceType;
   readonly name: string;
@@ -69,42 +71,42 @@ export interface ConfigSynonym {
 
 export interface ConfigEntry {
   readonly name: string;
-  /** undefined: it has none, or it is sensitive. */
+  /** Undefined if the config has no value or is sensitive. */
   readonly value: string | undefined;
   readonly source: ConfigSource;
   readonly readOnly: boolean;
   readonly sensitive: boolean;
   readonly type: ConfigType;
-  /** What holds when this value is taken away, in order; empty unless asked for. */
+  /** The values that apply if this one is removed, in order of precedence. Empty unless requested. */
   readonly synonyms: readonly ConfigSynonym[];
-  /** undefined unless asked for. */
+  /** Undefined unless requested. */
   readonly documentation: string | undefined;
 }
 
 export interface DescribeConfigsOptions extends CallOptions {
-  /** Only these configs; all. */
+  /** Describes only these configs. Default: all. */
   readonly names?: readonly string[];
   readonly includeSynonyms?: boolean;
   readonly includeDocumentation?: boolean;
 }
 
-/** Changes of single configs; what is not named stays as it is. */
+/** Incremental changes. Configs that are not named keep their values. */
 export interface ConfigChanges extends ConfigResource {
   readonly set?: Readonly<Record<string, string>>;
-  /** Back to the default. */
+  /** Configs to reset to their defaults. */
   readonly remove?: readonly string[];
-  /** Elements added to a config that is a list. */
+  /** Elements to add to list configs. */
   readonly append?: Readonly<Record<string, string>>;
-  /** Elements taken out of a config that is a list. */
+  /** Elements to remove from list configs. */
   readonly subtract?: Readonly<Record<string, string>>;
 }
 
-/** All configs that a resource shall have of its own. */
+/** The complete set of config overrides of a resource. */
 export interface ConfigReplacement extends ConfigResource {
   readonly configs: Readonly<Record<string, string>>;
 }
 
-/** Configs of topics, brokers, groups, loggers and client metrics. What belongs to one broker is asked of that broker. */
+/** Manages configs of topics, brokers, groups, loggers and client metrics. A broker's own configs go to that broker. */
 export class AdminConfigs {
   readonly #scope: AdminScope;
 
@@ -112,18 +114,18 @@ export class AdminConfigs {
     this.#scope = scope;
   }
 
-  /** The configs of each resource, by name. */
+  /** Returns the configs of each resource, by name. */
   async describe(
     resources: readonly ConfigResource[],
     options: DescribeConfigsOptions = {},
   ): Promise<Outcomes<ConfigResource, ReadonlyMap<string, ConfigEntry>>> {
-    const call = new Call(this.#scope, options);
-    return perform<ConfigResource, ReadonlyMap<string, ConfigEntry>>(call, {
+    const call = new AdminCall(this.#scope, options);
+    return execute<ConfigResource, ReadonlyMap<string, ConfigEntry>>(call, {
       kind: RESOURCE,
       keys: resources.map(resourceOf),
       route: toOwners,
-      ask: async ({ target, keys }, rounds) => {
-        const { body } = await call.ask(target, DescribeConfigs, {
+      request: async ({ target, keys }, tracker) => {
+        const { body } = await call.request(target, DescribeConfigs, {
           resources: keys.map((key) => ({ ...onWire(key), configurationKeys: options.names ?? null })),
           includeSynonyms: options.includeSynonyms ?? false,
           includeDocumentation: options.includeDocumentation ?? false,
@@ -131,7 +133,7 @@ export class AdminConfigs {
         for (const { errorCode, errorMessage, configs, ...resource } of body.results) {
           const key = fromWire(resource);
           if (key === undefined) continue;
-          rounds.answer(
+          tracker.complete(
             key,
             errorCode,
             errorMessage,
@@ -142,16 +144,16 @@ export class AdminConfigs {
     });
   }
 
-  /** Changes single configs [incrementalAlterConfigs]. A resource's changes are made together or not at all. */
+  /** Changes individual configs [incrementalAlterConfigs]. The changes of one resource are applied atomically. */
   async alter(changes: readonly ConfigChanges[], options: ChangeOptions = {}): Promise<Outcomes<ConfigResource, void>> {
     return this.#change(changes, options, operations, (call, target, body) =>
-      call.ask(target, IncrementalAlterConfigs, body),
+      call.request(target, IncrementalAlterConfigs, body),
     );
   }
 
   /**
-   * Replaces all configs of each resource; what is not named falls back to its default [alterConfigs]. For brokers
-   * without `alter`, and for those who mean just that.
+   * Replaces all configs of each resource [alterConfigs]. Configs that are not named revert to their defaults. Use it
+   * when that is intended, or on brokers that do not support `alter`.
    */
   async replace(
     replacements: readonly ConfigReplacement[],
@@ -161,7 +163,7 @@ export class AdminConfigs {
       replacements,
       options,
       ({ configs }) => Object.entries(configs).map(([name, value]) => ({ name, value })),
-      (call, target, body) => call.ask(target, AlterConfigs, body),
+      (call, target, body) => call.request(target, AlterConfigs, body),
     );
   }
 
@@ -169,40 +171,40 @@ export class AdminConfigs {
     changes: readonly Change[],
     options: ChangeOptions,
     entriesOf: (change: Change) => Entry[],
-    ask: (call: Call, target: Target, body: Changes<Entry>) => Promise<Changed>,
+    send: (call: AdminCall, target: Target, body: AlterRequest<Entry>) => Promise<AlterResponse>,
   ): Promise<Outcomes<ConfigResource, void>> {
-    const call = new Call(this.#scope, options);
+    const call = new AdminCall(this.#scope, options);
     const configsOf = lookup(RESOURCE, changes, entriesOf);
-    return perform<ConfigResource, void>(call, {
+    return execute<ConfigResource, void>(call, {
       kind: RESOURCE,
       keys: changes.map(resourceOf),
       route: toOwners,
-      ask: async ({ target, keys }, rounds) => {
-        const { body } = await ask(call, target, {
+      request: async ({ target, keys }, tracker) => {
+        const { body } = await send(call, target, {
           resources: keys.map((key) => ({ ...onWire(key), configs: configsOf(key) })),
           validateOnly: options.validateOnly ?? false,
         });
-        rounds.throttled(body.throttleTimeMs);
+        tracker.throttled(body.throttleTimeMs);
         for (const { errorCode, errorMessage, ...resource } of body.responses) {
           const key = fromWire(resource);
-          if (key !== undefined) rounds.answer(key, errorCode, errorMessage, nothing);
+          if (key !== undefined) tracker.complete(key, errorCode, errorMessage, noValue);
         }
       },
     });
   }
 
-  /** The resources that have configs of their own; all kinds unless some are named. Other kinds than client metrics: brokers from 4.1 on. */
+  /** Lists config resources of the given types, or of all. Types other than `client_metrics` require Kafka 4.1. */
   async listResources(
     types: readonly ConfigResourceType[] = [],
     options: CallOptions = {},
   ): Promise<readonly ConfigResource[]> {
-    const call = new Call(this.#scope, options);
+    const call = new AdminCall(this.#scope, options);
     const onlyMetrics = types.length === 1 && types[0] === 'client_metrics';
-    return performOne(call, 'config resources', toAnyone, async (target) => {
-      const { body } = await call.ask(
+    return executeOne(call, 'config resources', toAnyBroker, async (target) => {
+      const { body } = await call.request(
         target,
         ListConfigResources,
-        (version) => (version === 0 ? {} : { resourceTypes: types.map(RESOURCE_TYPES.numberOf) }),
+        (version) => (version === 0 ? {} : { resourceTypes: types.map(RESOURCE_TYPES.codeOf) }),
         { versionMin: onlyMetrics ? 0 : 1 },
       );
       KafkaError.check(body.errorCode, 'config resources');
@@ -218,18 +220,18 @@ function resourceOf({ type, name }: ConfigResource): ConfigResource {
 }
 
 function onWire({ type, name }: ConfigResource): { resourceType: number; resourceName: string } {
-  return { resourceType: RESOURCE_TYPES.numberOf(type), resourceName: name };
+  return { resourceType: RESOURCE_TYPES.codeOf(type), resourceName: name };
 }
 
 function fromWire(resource: { resourceType: number; resourceName: string }): ConfigResource | undefined {
-  const type = RESOURCE_TYPES.wordOf(resource.resourceType);
+  const type = RESOURCE_TYPES.nameOf(resource.resourceType);
   return type === 'unknown' ? undefined : { type, name: resource.resourceName };
 }
 
-/** What a broker knows of itself only it can tell and change. */
-function toOwners(keys: readonly ConfigResource[]): readonly Stop<ConfigResource>[] {
-  return [...grouped(keys, ownerOf)].map(([nodeId, of]) => {
-    const target: Target = nodeId === undefined ? ANYONE : { kind: 'node', nodeId };
+/** Only a broker itself can describe or change its own configs and loggers. */
+function toOwners(keys: readonly ConfigResource[]): readonly Destination<ConfigResource>[] {
+  return [...groupBy(keys, ownerOf)].map(([nodeId, of]) => {
+    const target: Target = nodeId === undefined ? ANY_BROKER : { kind: 'node', nodeId };
     return { target, keys: of };
   });
 }
@@ -237,17 +239,17 @@ function toOwners(keys: readonly ConfigResource[]): readonly Stop<ConfigResource
 function ownerOf({ type, name }: ConfigResource): number | undefined {
   if ((type !== 'broker' && type !== 'broker_logger') || name === '') return undefined;
   if (/^\d{1,10}$/.test(name)) return Number(name);
-  throw new KafkaError('MISUSE', `the name of a ${type} is its id as text, not ${JSON.stringify(name)}`);
+  throw new KafkaError('MISUSE', `the name of a ${type} resource must be a broker ID, got ${JSON.stringify(name)}`);
 }
 
-/** What both requests that change configs say, each with entries of its own. */
-interface Changes<Entry> {
+/** The request shape shared by AlterConfigs and IncrementalAlterConfigs. */
+interface AlterRequest<Entry> {
   readonly resources: (ReturnType<typeof onWire> & { readonly configs: Entry[] })[];
   readonly validateOnly: boolean;
 }
 
-/** What both answer. */
-interface Changed {
+/** The response shape shared by both APIs. */
+interface AlterResponse {
   readonly body: Decoded<typeof AlterConfigs.response>;
 }
 
@@ -265,14 +267,14 @@ function entryOf(entry: Described): ConfigEntry {
   return {
     name: entry.name,
     value: entry.value ?? undefined,
-    source: SOURCES.wordOf(entry.configSource),
+    source: SOURCES.nameOf(entry.configSource),
     readOnly: entry.readOnly,
     sensitive: entry.isSensitive,
-    type: TYPES.wordOf(entry.configType),
+    type: TYPES.nameOf(entry.configType),
     synonyms: entry.synonyms.map(({ name, value, source }) => ({
       name,
       value: value ?? undefined,
-      source: SOURCES.wordOf(source),
+      source: SOURCES.nameOf(source),
     })),
     documentation: entry.documentation ?? undefined,
   };

@@ -8,12 +8,12 @@ import {
 } from '@trunkline/protocol';
 import type { TopicPartition } from '../topic-partition.js';
 import type { CallOptions } from './admin-options.js';
-import { type AdminScope, Call } from './call.js';
-import { BROKER, PARTITION, TRANSACTIONAL_ID, byTopic, plain } from './keys.js';
-import { nothing, orNone, wholeOrNone } from './numbers.js';
-import type { Outcomes } from './outcome.js';
-import { perform } from './perform.js';
-import { liveBrokers, toCoordinators, toLeaders, toNodes } from './routes.js';
+import { type AdminScope, AdminCall } from './core/admin-call.js';
+import { BROKER, PARTITION, TRANSACTIONAL_ID, byTopic, toTopicPartition } from './core/keys.js';
+import { noValue, unlessNegative, toOptionalInteger } from './core/numbers.js';
+import type { Outcomes } from './core/outcome.js';
+import { execute } from './core/execute.js';
+import { liveBrokers, toCoordinators, toLeaders, toNodes } from './core/routes.js';
 import { KafkaError } from '../error.js';
 
 const STATES = [
@@ -27,12 +27,12 @@ const STATES = [
   'PrepareEpochFence',
 ] as const;
 
-/** As brokers write it. */
+/** A transaction's state, as brokers report it. */
 export type TransactionState = (typeof STATES)[number] | 'Unknown';
 
 export interface TransactionListing {
   readonly transactionalId: string;
-  /** An int64: brokers may hand out any. */
+  /** A bigint, because brokers may assign any int64. */
   readonly producerId: bigint;
   readonly state: TransactionState;
 }
@@ -40,9 +40,9 @@ export interface TransactionListing {
 export interface ListTransactionsOptions extends CallOptions {
   readonly states?: readonly TransactionState[];
   readonly producerIds?: readonly bigint[];
-  /** Only those that are open for longer; milliseconds. Brokers from 3.8 on. */
+  /** Lists only transactions that have been open for longer than this. Requires Kafka 3.8. */
   readonly openForMs?: number;
-  /** Only ids that this regular expression (RE2) matches. Brokers from 4.1 on. */
+  /** Lists only IDs that match this RE2 regular expression. Requires Kafka 4.1. */
   readonly idPattern?: string;
 }
 
@@ -50,36 +50,36 @@ export interface TransactionDescription {
   readonly transactionalId: string;
   readonly state: TransactionState;
   readonly timeoutMs: number;
-  /** Milliseconds since 1970; undefined: none is open. */
+  /** Epoch milliseconds. Undefined if no transaction is open. */
   readonly startedMs: number | undefined;
   readonly producerId: bigint;
   readonly producerEpoch: number;
   readonly partitions: readonly TopicPartition[];
 }
 
-/** A producer that a partition remembers. */
+/** A producer for which a partition has state. */
 export interface ActiveProducer {
   readonly producerId: bigint;
   readonly producerEpoch: number;
-  /** undefined: it wrote nothing but markers. */
+  /** Undefined if the producer has written only markers. */
   readonly lastSequence: number | undefined;
-  /** Milliseconds since 1970. */
+  /** Epoch milliseconds. */
   readonly lastTimestampMs: number | undefined;
   readonly coordinatorEpoch: number | undefined;
-  /** Where its open transaction begins; undefined: none is open. */
+  /** The first offset of its open transaction, if it has one. */
   readonly openSince: number | undefined;
 }
 
 export interface DescribeProducersOptions extends CallOptions {
-  /** Ask this replica instead of the leaders. */
+  /** Queries this broker's replicas instead of the leaders. */
   readonly nodeId?: number;
 }
 
-/** A transaction that hangs on one partition; `describeProducers` shows it. */
+/** A hanging transaction on one partition, as shown by `describeProducers`. */
 export interface HangingTransaction extends TopicPartition {
   readonly producerId: bigint;
   readonly producerEpoch: number;
-  /** As `describeProducers` told; 0 where it told none. */
+  /** The value from `describeProducers`. Undefined is sent as 0. */
   readonly coordinatorEpoch: number | undefined;
 }
 
@@ -88,7 +88,7 @@ export interface FencedProducer {
   readonly producerEpoch: number;
 }
 
-/** Transactions: what is open, who writes, and how to end what hangs. */
+/** Inspects transactions and producers, and aborts hanging transactions. */
 export class AdminTransactions {
   readonly #scope: AdminScope;
 
@@ -96,24 +96,24 @@ export class AdminTransactions {
     this.#scope = scope;
   }
 
-  /** The transactions of all brokers, by rising id. Rejects when a broker does not answer: a list with gaps would look whole. */
+  /** Lists all transactions, sorted by ID. Rejects if any broker fails, because a partial list would look complete. */
   async list(options: ListTransactionsOptions = {}): Promise<readonly TransactionListing[]> {
     const byBroker = await this.listByBroker(options);
     const byId = new Map(byBroker.values().flatMap((all) => all.map((one) => [one.transactionalId, one] as const)));
     return [...byId.values()].toSorted((left, right) => (left.transactionalId < right.transactionalId ? -1 : 1));
   }
 
-  /** The transactions that each broker coordinates; a broker that does not answer has its error. */
+  /** Lists the transactions that each broker coordinates. A broker that fails has its error as its outcome. */
   async listByBroker(options: ListTransactionsOptions = {}): Promise<Outcomes<number, readonly TransactionListing[]>> {
-    const call = new Call(this.#scope, options);
+    const call = new AdminCall(this.#scope, options);
     const { states = [], producerIds = [], openForMs, idPattern } = options;
     const versionMin = idPattern !== undefined ? WITH_PATTERN : openForMs !== undefined ? WITH_DURATION : 0;
-    return perform<number, readonly TransactionListing[]>(call, {
+    return execute<number, readonly TransactionListing[]>(call, {
       kind: BROKER,
       keys: await liveBrokers(call),
       route: toNodes((nodeId) => nodeId),
-      ask: async ({ target, keys }, rounds) => {
-        const { body } = await call.ask(
+      request: async ({ target, keys }, tracker) => {
+        const { body } = await call.request(
           target,
           ListTransactions,
           (version) => ({
@@ -124,7 +124,7 @@ export class AdminTransactions {
           }),
           { versionMin },
         );
-        rounds.answer(keys[0]!, body.errorCode, null, () =>
+        tracker.complete(keys[0]!, body.errorCode, null, () =>
           body.transactionStates.map(({ transactionalId, producerId, transactionState }) => ({
             transactionalId,
             producerId,
@@ -135,47 +135,47 @@ export class AdminTransactions {
     });
   }
 
-  /** What transactions are, each asked of its coordinator. TRANSACTIONAL_ID_NOT_FOUND: nobody uses it. */
+  /** Describes transactions through their coordinators. An unused ID fails with TRANSACTIONAL_ID_NOT_FOUND. */
   async describe(
     transactionalIds: readonly string[],
     options: CallOptions = {},
   ): Promise<Outcomes<string, TransactionDescription>> {
-    const call = new Call(this.#scope, options);
-    return perform<string, TransactionDescription>(call, {
+    const call = new AdminCall(this.#scope, options);
+    return execute<string, TransactionDescription>(call, {
       kind: TRANSACTIONAL_ID,
       keys: transactionalIds,
       route: toCoordinators(call, 'transaction', (id) => id),
-      ask: async ({ target, keys }, rounds) => {
-        const { body } = await call.ask(target, DescribeTransactions, { transactionalIds: keys });
-        for (const told of body.transactionStates) {
-          rounds.answer(told.transactionalId, told.errorCode, null, () => transaction(told));
+      request: async ({ target, keys }, tracker) => {
+        const { body } = await call.request(target, DescribeTransactions, { transactionalIds: keys });
+        for (const reported of body.transactionStates) {
+          tracker.complete(reported.transactionalId, reported.errorCode, null, () => transaction(reported));
         }
       },
     });
   }
 
-  /** The producers that partitions remember, as their leaders know them, and since which offset a transaction is open. */
+  /** Describes each partition's active producers, including the first offset of any open transaction. */
   async describeProducers(
     partitions: readonly TopicPartition[],
     options: DescribeProducersOptions = {},
   ): Promise<Outcomes<TopicPartition, readonly ActiveProducer[]>> {
-    const call = new Call(this.#scope, options);
+    const call = new AdminCall(this.#scope, options);
     const { nodeId } = options;
-    return perform<TopicPartition, readonly ActiveProducer[]>(call, {
+    return execute<TopicPartition, readonly ActiveProducer[]>(call, {
       kind: PARTITION,
       waitsForTopics: true,
-      keys: partitions.map(plain),
+      keys: partitions.map(toTopicPartition),
       route: nodeId === undefined ? toLeaders(call) : toNodes(() => nodeId),
-      ask: async ({ target, keys }, rounds) => {
+      request: async ({ target, keys }, tracker) => {
         const topics = byTopic(keys).map(({ topic, partitions: of }) => ({
           name: topic,
           partitionIndexes: of.map(({ partition }) => partition),
         }));
-        const { body } = await call.ask(target, DescribeProducers, { topics });
-        for (const { name, partitions: told } of body.topics) {
-          for (const { partitionIndex, errorCode, errorMessage, activeProducers } of told) {
+        const { body } = await call.request(target, DescribeProducers, { topics });
+        for (const { name, partitions: reported } of body.topics) {
+          for (const { partitionIndex, errorCode, errorMessage, activeProducers } of reported) {
             const key = { topic: name, partition: partitionIndex };
-            rounds.answer(key, errorCode, errorMessage, () => activeProducers.map(producer));
+            tracker.complete(key, errorCode, errorMessage, () => activeProducers.map(producer));
           }
         }
       },
@@ -183,24 +183,24 @@ export class AdminTransactions {
   }
 
   /**
-   * Writes an abort marker into one partition, past the coordinator: for a transaction that its coordinator has
-   * forgotten. INVALID_PRODUCER_EPOCH: the producer has gone on since.
+   * Writes an abort marker directly to one partition, for a transaction that its coordinator no longer knows. Fails
+   * with INVALID_PRODUCER_EPOCH if the producer has moved on to a later epoch.
    */
   async abort(hanging: HangingTransaction, options: CallOptions = {}): Promise<void> {
-    const call = new Call(this.#scope, options);
-    const outcomes = await perform<TopicPartition, void>(call, {
+    const call = new AdminCall(this.#scope, options);
+    const outcomes = await execute<TopicPartition, void>(call, {
       kind: PARTITION,
       waitsForTopics: true,
-      keys: [plain(hanging)],
+      keys: [toTopicPartition(hanging)],
       route: toLeaders(call),
-      ask: async ({ target, keys }, rounds) => {
+      request: async ({ target, keys }, tracker) => {
         const { producerId, producerEpoch, coordinatorEpoch = 0 } = hanging;
         const topics = keys.map(({ topic, partition }) => ({ name: topic, partitionIndexes: [partition] }));
         const marker = { producerId, producerEpoch, coordinatorEpoch, transactionResult: false, topics };
-        const { body } = await call.ask(target, WriteTxnMarkers, { markers: [marker] });
-        for (const told of body.markers.flatMap((one) => one.topics)) {
-          for (const { partitionIndex, errorCode } of told.partitions) {
-            rounds.answer({ topic: told.name, partition: partitionIndex }, errorCode, null, nothing);
+        const { body } = await call.request(target, WriteTxnMarkers, { markers: [marker] });
+        for (const reported of body.markers.flatMap((one) => one.topics)) {
+          for (const { partitionIndex, errorCode } of reported.partitions) {
+            tracker.complete({ topic: reported.name, partition: partitionIndex }, errorCode, null, noValue);
           }
         }
       },
@@ -208,32 +208,32 @@ export class AdminTransactions {
     outcomes.check();
   }
 
-  /** Fences the producers that use these ids now: their epoch is raised, their open transactions end as aborted. */
+  /** Fences the current producers of these IDs by bumping their epochs, which aborts their open transactions. */
   async fenceProducers(
     transactionalIds: readonly string[],
     options: CallOptions = {},
   ): Promise<Outcomes<string, FencedProducer>> {
-    const call = new Call(this.#scope, options);
-    return perform<string, FencedProducer>(call, {
+    const call = new AdminCall(this.#scope, options);
+    return execute<string, FencedProducer>(call, {
       kind: TRANSACTIONAL_ID,
       keys: transactionalIds,
-      again: ['CONCURRENT_TRANSACTIONS'],
+      retriedCodes: ['CONCURRENT_TRANSACTIONS'],
       route: toCoordinators(call, 'transaction', (id) => id),
-      ask: async ({ target, keys }, rounds) => {
-        // One id a request: side by side, each with a failure of its own.
+      request: async ({ target, keys }, tracker) => {
+        // InitProducerId takes one ID, so the requests run concurrently and fail independently.
         await Promise.all(
           keys.map(async (transactionalId) => {
             try {
               const request = { transactionalId, transactionTimeoutMs: FENCING_TIMEOUT_MS };
-              const { body } = await call.ask(target, InitProducerId, request);
-              rounds.answer(transactionalId, body.errorCode, null, () => ({
+              const { body } = await call.request(target, InitProducerId, request);
+              tracker.complete(transactionalId, body.errorCode, null, () => ({
                 producerId: body.producerId,
                 producerEpoch: body.producerEpoch,
               }));
             } catch (reason) {
               const error = KafkaError.from(reason, 'PROTOCOL_VIOLATION');
               if (error.is('CLOSED', 'ABORTED', 'MISUSE')) throw error;
-              rounds.fail([transactionalId], error);
+              tracker.fail([transactionalId], error);
             }
           }),
         );
@@ -244,7 +244,7 @@ export class AdminTransactions {
 
 const WITH_DURATION = 1;
 const WITH_PATTERN = 2;
-/** What the id's next transaction would have, were there one: its next user brings its own. */
+/** A placeholder: the next producer with this ID sets its own transaction timeout. */
 const FENCING_TIMEOUT_MS = 60_000;
 
 type Described = Decoded<typeof DescribeTransactions.response>['transactionStates'][number];
@@ -254,25 +254,27 @@ function stateOf(text: string): TransactionState {
   return STATES.find((state) => state === text) ?? 'Unknown';
 }
 
-function transaction(told: Described): TransactionDescription {
+function transaction(reported: Described): TransactionDescription {
   return {
-    transactionalId: told.transactionalId,
-    state: stateOf(told.transactionState),
-    timeoutMs: told.transactionTimeoutMs,
-    startedMs: wholeOrNone(told.transactionStartTimeMs, 'the begin of a transaction'),
-    producerId: told.producerId,
-    producerEpoch: told.producerEpoch,
-    partitions: told.topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition }))),
+    transactionalId: reported.transactionalId,
+    state: stateOf(reported.transactionState),
+    timeoutMs: reported.transactionTimeoutMs,
+    startedMs: toOptionalInteger(reported.transactionStartTimeMs, 'the transaction start time'),
+    producerId: reported.producerId,
+    producerEpoch: reported.producerEpoch,
+    partitions: reported.topics.flatMap(({ topic, partitions }) =>
+      partitions.map((partition) => ({ topic, partition })),
+    ),
   };
 }
 
-function producer(told: Producers[number]): ActiveProducer {
+function producer(reported: Producers[number]): ActiveProducer {
   return {
-    producerId: told.producerId,
-    producerEpoch: told.producerEpoch,
-    lastSequence: orNone(told.lastSequence),
-    lastTimestampMs: wholeOrNone(told.lastTimestamp, 'a timestamp'),
-    coordinatorEpoch: orNone(told.coordinatorEpoch),
-    openSince: wholeOrNone(told.currentTxnStartOffset, 'the begin of a transaction'),
+    producerId: reported.producerId,
+    producerEpoch: reported.producerEpoch,
+    lastSequence: unlessNegative(reported.lastSequence),
+    lastTimestampMs: toOptionalInteger(reported.lastTimestamp, 'a timestamp'),
+    coordinatorEpoch: unlessNegative(reported.coordinatorEpoch),
+    openSince: toOptionalInteger(reported.currentTxnStartOffset, 'the transaction start offset'),
   };
 }

@@ -1,145 +1,147 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Heartbeat, Metadata } from '@trunkline/protocol';
-import { ANYONE, BEAT, OK, codeOf, node, ScriptedWorld, turns } from '../../test/scripted-world.js';
+import { ANYONE, HEARTBEAT, OK, codeOf, node, ScriptedHarness, turns } from '../../test/scripted-harness.js';
 
-let world: ScriptedWorld;
+let harness: ScriptedHarness;
 
 beforeEach(() => {
-  world = new ScriptedWorld();
+  harness = new ScriptedHarness();
 });
 
-afterEach(() => world.end());
+afterEach(() => harness.end());
 
-/** The next answer to a heartbeat tells to wait for so long; those after it do not. */
+/** Puts this throttle time in the next heartbeat response only. */
 function throttleOnce(nodeId: number, throttleTimeMs: number): void {
-  let told = 0;
-  world.broker(nodeId).on(Heartbeat, () => ({ errorCode: 0, throttleTimeMs: told++ === 0 ? throttleTimeMs : 0 }));
+  let log = 0;
+  harness.broker(nodeId).on(Heartbeat, () => ({ errorCode: 0, throttleTimeMs: log++ === 0 ? throttleTimeMs : 0 }));
 }
 
-describe('a broker that asks the client to wait (KIP-219)', () => {
-  it('hears nothing on that connection until the time is over, and then what waited, in its order', async () => {
-    const cluster = world.start();
+describe('a throttling broker (KIP-219)', () => {
+  it('receives nothing on that connection until the throttle ends, then the queued requests in order', async () => {
+    const cluster = harness.start();
     await cluster.refresh();
     throttleOnce(1, 500);
-    await cluster.ask(node(1), Heartbeat, BEAT);
-    const waiting = ['a', 'b'].map((memberId) => cluster.ask(node(1), Heartbeat, { ...BEAT, memberId }));
-    world.clock.advance(499);
+    await cluster.ask(node(1), Heartbeat, HEARTBEAT);
+    const waiting = ['a', 'b'].map((memberId) => cluster.ask(node(1), Heartbeat, { ...HEARTBEAT, memberId }));
+    harness.clock.advance(499);
     await turns();
-    expect(world.broker(1).count(Heartbeat)).toBe(1);
-    world.clock.advance(1);
+    expect(harness.broker(1).count(Heartbeat)).toBe(1);
+    harness.clock.advance(1);
     await Promise.all(waiting);
-    const said = world.broker(1).heard.filter(({ api }) => api === 'Heartbeat');
-    expect(said.map(({ body }) => Reflect.get(body as object, 'memberId'))).toEqual(['m', 'a', 'b']);
+    const heartbeats = harness.broker(1).heard.filter(({ api }) => api === 'Heartbeat');
+    expect(heartbeats.map(({ body }) => Reflect.get(body as object, 'memberId'))).toEqual(['m', 'a', 'b']);
   });
 
-  it('is asked on its other connections, and other brokers are asked', async () => {
-    const cluster = world.start(2);
+  it('does not block its other connections or other brokers', async () => {
+    const cluster = harness.start(2);
     throttleOnce(1, 5_000);
     await cluster.refresh();
-    await cluster.ask(node(1), Heartbeat, BEAT);
-    expect(await codeOf(cluster.ask(node(1), Heartbeat, BEAT, { lane: 'another' }))).toBe('no error');
-    expect(await codeOf(cluster.ask(node(2), Heartbeat, BEAT))).toBe('no error');
+    await cluster.ask(node(1), Heartbeat, HEARTBEAT);
+    expect(await codeOf(cluster.ask(node(1), Heartbeat, HEARTBEAT, { lane: 'another' }))).toBe('no error');
+    expect(await codeOf(cluster.ask(node(2), Heartbeat, HEARTBEAT))).toBe('no error');
   });
 
-  it('is not the one that is asked for what any broker can answer', async () => {
-    const cluster = world.start(2);
+  it('is avoided for requests that any broker can serve', async () => {
+    const cluster = harness.start(2);
     throttleOnce(1, 5_000);
     await cluster.refresh();
-    await cluster.ask(node(1), Heartbeat, BEAT);
-    const before = world.broker(1).count(Metadata);
+    await cluster.ask(node(1), Heartbeat, HEARTBEAT);
+    const before = harness.broker(1).count(Metadata);
     for (let at = 0; at < 5; at++) await cluster.ask(ANYONE, Metadata, { topics: [] });
-    expect(world.broker(1).count(Metadata)).toBe(before);
+    expect(harness.broker(1).count(Metadata)).toBe(before);
   });
 
-  it('does not move the deadline of a request: one that cannot leave in time fails and says why', async () => {
-    const cluster = world.start();
+  it("does not extend a request's deadline, and the timeout error names the throttle", async () => {
+    const cluster = harness.start();
     await cluster.refresh();
     throttleOnce(1, 5_000);
-    await cluster.ask(node(1), Heartbeat, BEAT);
-    const late = cluster.ask(node(1), Heartbeat, BEAT, { timeoutMs: 1_000 });
-    await expect(world.within(2_000, late)).rejects.toMatchObject({
+    await cluster.ask(node(1), Heartbeat, HEARTBEAT);
+    const late = cluster.ask(node(1), Heartbeat, HEARTBEAT, { timeoutMs: 1_000 });
+    await expect(harness.within(2_000, late)).rejects.toMatchObject({
       code: 'TIMED_OUT',
-      message: expect.stringMatching(/asks the client to wait \(its quota is used up\); send less/) as unknown,
+      message: expect.stringMatching(
+        /is throttling this client \(quota exceeded\); reduce the request rate/,
+      ) as unknown,
     });
-    expect(world.broker(1).count(Heartbeat)).toBe(1);
+    expect(harness.broker(1).count(Heartbeat)).toBe(1);
   });
 
-  it('cannot deafen the client: after maxThrottleMs it asks again', async () => {
-    const cluster = world.start(1, { maxThrottleMs: 2_000 });
+  it('blocks the client for at most maxThrottleMs', async () => {
+    const cluster = harness.start(1, { maxThrottleMs: 2_000 });
     await cluster.refresh();
-    world.broker(1).on(Heartbeat, () => ({ errorCode: 0, throttleTimeMs: 2 ** 31 - 1 }));
-    for (let at = 0; at < 3; at++) await world.within(2_100, cluster.ask(node(1), Heartbeat, BEAT));
-    expect(world.broker(1).count(Heartbeat)).toBe(3);
+    harness.broker(1).on(Heartbeat, () => ({ errorCode: 0, throttleTimeMs: 2 ** 31 - 1 }));
+    for (let at = 0; at < 3; at++) await harness.within(2_100, cluster.ask(node(1), Heartbeat, HEARTBEAT));
+    expect(harness.broker(1).count(Heartbeat)).toBe(3);
   });
 
-  it('is not connected to anew before the time is over', async () => {
-    const cluster = world.start();
+  it('is not reconnected to before the throttle ends', async () => {
+    const cluster = harness.start();
     await cluster.refresh();
     throttleOnce(1, 5_000);
-    await cluster.ask(node(1), Heartbeat, BEAT);
-    world.broker(1).hangUp();
+    await cluster.ask(node(1), Heartbeat, HEARTBEAT);
+    harness.broker(1).hangUp();
     await turns();
-    const again = cluster.ask(node(1), Heartbeat, BEAT);
-    world.clock.advance(4_900);
+    const again = cluster.ask(node(1), Heartbeat, HEARTBEAT);
+    harness.clock.advance(4_900);
     await turns();
-    expect(world.broker(1).count(Heartbeat)).toBe(1);
-    expect(await codeOf(world.within(1_000, again))).toBe('no error');
+    expect(harness.broker(1).count(Heartbeat)).toBe(1);
+    expect(await codeOf(harness.within(1_000, again))).toBe('no error');
   });
 });
 
-describe('a connection that nobody uses', () => {
-  it('is closed in order after connectionsMaxIdleMs, and opened again when it is asked for', async () => {
-    const told: string[] = [];
+describe('an idle connection', () => {
+  it('is closed gracefully after connectionsMaxIdleMs and reopened on demand', async () => {
+    const log: string[] = [];
     const observer = {
-      connected: (_: number, lane: string) => void told.push(`opened ${lane}`),
-      disconnected: (_: number, lane: string, reason: Error) => void told.push(`closed ${lane}: ${reason.message}`),
+      connected: (_: number, name: string) => void log.push(`opened ${name}`),
+      disconnected: (_: number, name: string, reason: Error) => void log.push(`closed ${name}: ${reason.message}`),
     };
-    const cluster = world.start(1, { connectionsMaxIdleMs: 10_000, observer });
-    await cluster.ask(node(-1), Heartbeat, BEAT, { lane: 'seldom' });
-    world.clock.advance(9_999);
+    const cluster = harness.start(1, { connectionsMaxIdleMs: 10_000, observer });
+    await cluster.ask(node(-1), Heartbeat, HEARTBEAT, { lane: 'seldom' });
+    harness.clock.advance(9_999);
     await turns();
-    expect(world.broker(1).open).toBe(1);
-    world.clock.advance(1);
+    expect(harness.broker(1).open).toBe(1);
+    harness.clock.advance(1);
     await turns();
-    expect(world.broker(1).open).toBe(0);
-    await cluster.ask(node(-1), Heartbeat, BEAT, { lane: 'seldom' });
-    expect(told).toEqual([
+    expect(harness.broker(1).open).toBe(0);
+    await cluster.ask(node(-1), Heartbeat, HEARTBEAT, { lane: 'seldom' });
+    expect(log).toEqual([
       'opened seldom',
-      expect.stringMatching(/^closed seldom: .*nobody used the connection for 10000 ms/),
+      expect.stringMatching(/^closed seldom: .*the connection was idle for 10000 ms/),
       'opened seldom',
     ]);
   });
 
-  it('is not what the broker is doubted for: nobody asks for metadata because of it', async () => {
-    const cluster = world.start(1, { connectionsMaxIdleMs: 10_000 });
-    await cluster.ask(node(-1), Heartbeat, BEAT);
-    world.clock.advance(30_000);
+  it('does not trigger a metadata refresh when it is closed', async () => {
+    const cluster = harness.start(1, { connectionsMaxIdleMs: 10_000 });
+    await cluster.ask(node(-1), Heartbeat, HEARTBEAT);
+    harness.clock.advance(30_000);
     await turns();
-    expect(world.broker(1).open).toBe(0);
-    expect(world.broker(1).count(Metadata)).toBe(0);
-    expect(world.clock.pending).toBe(0);
+    expect(harness.broker(1).open).toBe(0);
+    expect(harness.broker(1).count(Metadata)).toBe(0);
+    expect(harness.clock.pending).toBe(0);
   });
 
-  it('is kept as long as somebody uses it', async () => {
-    const cluster = world.start(1, { connectionsMaxIdleMs: 10_000 });
+  it('stays open while it is used', async () => {
+    const cluster = harness.start(1, { connectionsMaxIdleMs: 10_000 });
     for (let at = 0; at < 5; at++) {
-      await cluster.ask(node(-1), Heartbeat, BEAT);
-      world.clock.advance(9_000);
+      await cluster.ask(node(-1), Heartbeat, HEARTBEAT);
+      harness.clock.advance(9_000);
       await turns();
     }
-    expect(world.broker(1).connections).toBe(1);
+    expect(harness.broker(1).connections).toBe(1);
   });
 
-  it('is kept as long as an answer is due', async () => {
-    const cluster = world.start(1, { connectionsMaxIdleMs: 1_000 });
-    world.broker(1).on(Heartbeat, () => 'silence');
-    const parked = codeOf(cluster.ask(node(-1), Heartbeat, BEAT, { timeoutMs: 25_000 }));
+  it('stays open while a response is pending', async () => {
+    const cluster = harness.start(1, { connectionsMaxIdleMs: 1_000 });
+    harness.broker(1).on(Heartbeat, () => 'silence');
+    const parked = codeOf(cluster.ask(node(-1), Heartbeat, HEARTBEAT, { timeoutMs: 25_000 }));
     await turns();
-    world.clock.advance(24_000);
+    harness.clock.advance(24_000);
     await turns();
-    expect(world.broker(1).open).toBe(1);
-    world.clock.advance(1_000);
+    expect(harness.broker(1).open).toBe(1);
+    harness.clock.advance(1_000);
     expect(await parked).toBe('TIMED_OUT');
-    world.broker(1).on(Heartbeat, () => OK);
+    harness.broker(1).on(Heartbeat, () => OK);
   });
 });

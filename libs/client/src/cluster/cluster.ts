@@ -3,7 +3,7 @@ import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
 import type { ClientObserver } from '../observer.js';
 import type { ClientPorts } from '../ports.js';
 
-/** A broker as metadata told of it. */
+/** A broker as reported by metadata. */
 export interface BrokerNode {
   readonly nodeId: number;
   readonly host: string;
@@ -11,7 +11,7 @@ export interface BrokerNode {
   readonly rack: string | undefined;
 }
 
-/** A partition as metadata told of it. `leader` is -1 while there is none. */
+/** A partition as reported by metadata. `leader` is -1 while there is none. */
 export interface PartitionImage {
   readonly partition: number;
   readonly leader: number;
@@ -22,14 +22,14 @@ export interface PartitionImage {
 
 export interface TopicImage {
   readonly name: string;
-  /** Zero (22 times `A`) with brokers before Metadata 10. */
+  /** The zero UUID (22 `A` characters) before Metadata version 10. */
   readonly topicId: Uuid;
   readonly isInternal: boolean;
   /** By partition index, without gaps. */
   readonly partitions: readonly PartitionImage[];
 }
 
-/** What is known of the cluster. A new object for each change; never changed in place. */
+/** An immutable snapshot of the cluster metadata. Each change creates a new one. */
 export interface ClusterImage {
   readonly clusterId: string | undefined;
   readonly controllerId: number;
@@ -38,10 +38,10 @@ export interface ClusterImage {
   readonly topicsById: ReadonlyMap<Uuid, TopicImage>;
 }
 
-/** Which kind of coordinator, as FindCoordinator numbers them. */
+/** The coordinator types of FindCoordinator. */
 export type CoordinatorType = 'group' | 'transaction' | 'share';
 
-/** Where a request goes. `anyone`: whatever broker answers first, the least busy connection preferred. */
+/** The destination of a request. `anyone` picks any available broker and prefers the least busy connection. */
 export type Target =
   | { readonly kind: 'anyone' }
   | { readonly kind: 'node'; readonly nodeId: number }
@@ -49,124 +49,130 @@ export type Target =
   | { readonly kind: 'coordinator'; readonly type: CoordinatorType; readonly key: string };
 
 /**
- * A broker answers the requests of one connection in their order, so whatever may be parked there (fetches, joins) needs
- * a connection of its own. A lane names one: the same node and lane share a connection. `control` is the common one.
+ * Names a connection: requests with the same node and connection name share a socket. The default is `control`.
+ *
+ * A broker responds to each connection in order, so requests that it may hold (fetches, joins) need their own.
  */
 export type ConnectionName = string;
 
-/** The body of a request; a function when it depends on the version that was agreed upon. */
+/** A request body, or a function that builds it for the negotiated version. */
 export type BodyOf<A extends AnyApi> = Encodable<A['request']> | ((version: number) => Encodable<A['request']>);
 
 export interface RequestOptions {
-  /** Of `anyone`: this broker only when there is no other. */
+  /** With the `anyone` target, this broker is chosen only if there is no other. */
   readonly avoid?: number;
-  /** How long the answer may take, from now, connecting included. Default: `requestTimeoutMs`. */
+  /** Time limit for the response, including connecting. Default: `requestTimeoutMs`. */
   readonly timeoutMs?: number;
   readonly lane?: ConnectionName;
-  /** Do not use a later version, though both sides know one. */
+  /** The highest API version to use. */
   readonly versionMax?: number;
-  /** Do not use an earlier version; a broker that knows none as late is UNSUPPORTED_BROKER. */
+  /** The lowest API version to use. A broker that lacks it fails the request with UNSUPPORTED_BROKER. */
   readonly versionMin?: number;
   readonly signal?: AbortSignal;
 }
 
 export interface SendOptions extends RequestOptions {
-  /** True for a Produce with acks=0: nothing comes back; `answered(undefined, undefined)` once it is with the network. */
+  /** Set for Produce with acks=0, which has no response. The callback gets no arguments once the request is written. */
   readonly noAnswer?: boolean;
 }
 
-/** An answer and the version in which it was given. */
+/** A response, its API version and the broker that sent it. */
 export interface BrokerResponse<A extends AnyApi> {
   readonly version: number;
   readonly nodeId: number;
   readonly body: Decoded<A['response']>;
 }
 
-/** How a request on the hot path ends: exactly one call, never inside of `send`. */
+/** The callback of {@link Cluster.send}. It is called exactly once, and never synchronously inside `send`. */
 export type ResponseCallback<A extends AnyApi> = (
   error: Error | undefined,
-  answer: BrokerResponse<A> | undefined,
+  response: BrokerResponse<A> | undefined,
 ) => void;
 
 /**
- * The brokers as one thing to ask: connections, versions, metadata, coordinators. What every part of the client stands on.
+ * Low-level access to the brokers: connections, API versions, metadata and coordinators. Producers, consumers and the
+ * admin client are built on it.
  *
- * Error codes inside of answers are the caller's; `ask` and `send` fail only when there is no answer.
+ * Error codes inside a response are left to the caller. `ask` and `send` fail only if there is no response.
  */
 export interface Cluster {
   readonly ports: ClientPorts;
-  /** Who hears what happens; its callbacks may be missing. */
+  /** The client's observer. Every callback is optional. */
   readonly observer: ClientObserver;
-  /** The latest that is known. Parts read it anew each time. */
+  /** The latest metadata. Read it on each use instead of keeping it. */
   readonly image: ClusterImage;
 
-  /** Calls back after each change of the image. Returns how to stop. */
+  /** Subscribes to metadata changes and returns a function that unsubscribes. */
   onImage(changed: (image: ClusterImage) => void): () => void;
 
   /**
-   * Asks once: no second try after the request has left. Connects, and agrees on a version, when it must; an attempt to
-   * connect that failed is tried again, on other brokers too where the target allows, until the time is over.
+   * Sends a request and resolves with the response. A request that has been sent is never retried. Connects and
+   * negotiates a version if needed. Failed connection attempts are retried until the deadline, on other brokers if the
+   * target allows it.
    *
-   * Rejects with KafkaError UNREACHABLE, DISCONNECTED, TIMED_OUT, PROTOCOL_VIOLATION, UNSUPPORTED_BROKER, ABORTED, CLOSED.
+   * Rejects with KafkaError UNREACHABLE, DISCONNECTED, TIMED_OUT, PROTOCOL_VIOLATION, UNSUPPORTED_BROKER, ABORTED or
+   * CLOSED.
    */
   ask<A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options?: RequestOptions): Promise<BrokerResponse<A>>;
 
-  /** `ask` without a promise, for produce and fetch: to one node, on one lane. Requests of one lane leave in their order. */
+  /** Like `ask`, but with a callback and for one node; used for produce and fetch. Each connection preserves order. */
   send<A extends AnyApi>(
     nodeId: number,
     api: A,
     body: BodyOf<A>,
     options: SendOptions,
-    answered: ResponseCallback<A>,
+    callback: ResponseCallback<A>,
   ): void;
 
   /**
-   * Asks until an answer comes for which `isFinal` says true, waiting `retryBackoffMs` and longer between tries and looking
-   * for another coordinator or controller when the answer or the failure says so; at most `timeoutMs` in all, then the last
-   * failure. `isFinal` missing: the first answer is final. For requests that may be repeated.
+   * Like `ask`, but retries after retriable failures and while `codeOf` returns a retriable error code. It backs off
+   * between attempts and rediscovers the coordinator or controller when the error calls for it. After `timeoutMs` it
+   * rejects with the last error. Without `codeOf`, the first response is final. Use it only for idempotent requests.
    */
   askAgain<A extends AnyApi>(
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: RequestOptions & { readonly codeOf?: (answer: Decoded<A['response']>) => number },
+    options: RequestOptions & { readonly codeOf?: (response: Decoded<A['response']>) => number },
   ): Promise<BrokerResponse<A>>;
 
-  /** The version that `ask` would use with this node, connecting if it must. nodeId undefined: any broker. */
+  /** Returns the version that `ask` would use with this node, or with any broker if undefined. Connects if needed. */
   versionOf(nodeId: number | undefined, api: AnyApi, options?: RequestOptions): Promise<number>;
 
   /**
-   * The levels of the finalized features (`transaction.version`, `group.version`, `share.version`; KIP-584) as a broker
-   * told them when it was connected to last; connects if it must. nodeId missing: any broker.
+   * Returns the finalized feature levels (`transaction.version`, `group.version`, `share.version`; KIP-584) that a
+   * broker reported when its connection was opened. Connects if needed. Without `nodeId`, any broker is used.
    */
   features(nodeId?: number, options?: RequestOptions): Promise<ReadonlyMap<string, number>>;
 
-  /** A topic, looked up when it is not known. undefined: the brokers do not know it. */
+  /** Returns a topic's metadata, fetching it if needed. Undefined if the brokers do not know the topic. */
   topic(name: string, options?: { readonly allowAutoCreation?: boolean }): Promise<TopicImage | undefined>;
 
   /**
-   * Asks for the metadata of these topics (all that parts are interested in when left out). Calls at once share a request.
-   * Between two for the same topic there is a pause, unless the caller knows that it has changed.
+   * Refreshes the metadata of these topics and of all watched topics. Concurrent calls share a request. Repeated
+   * refreshes of one topic back off, unless `haveChanged` says that the topic is known to have changed.
    */
   refresh(topics?: readonly string[], haveChanged?: boolean): Promise<void>;
 
-  /** Keeps the metadata of topics fresh (`metadataMaxAgeMs`) until it is given back. */
+  /** Refreshes the topics' metadata every `metadataMaxAgeMs` until the result is released. */
   watch(topics: readonly string[]): { release(): void };
 
-  /** What a Produce or Fetch answer said of a leader (KIP-951): used at once when it is newer than what is known. */
+  /** Applies a leader hint from a Produce or Fetch response (KIP-951) if it is newer than the cached leader. */
   learnLeader(topic: string, partition: number, leader: { nodeId: number; epoch: number }, node?: BrokerNode): void;
 
-  /** The leader is not there any more, or says that it is none: looks again soon, many at once with one request. */
+  /** Marks a partition's cached leader as stale and schedules a refresh. Concurrent calls share a request. */
   doubt(topic: string, partition: number): void;
 
-  /** The coordinator's node id, looked up when it is not known. Rejects as `ask`, and with what FindCoordinator said. */
+  /**
+   * Returns the coordinator's node ID, looking it up if needed. Rejects like `ask`, or with FindCoordinator's error.
+   */
   coordinator(type: CoordinatorType, key: string, options?: RequestOptions): Promise<number>;
-  /** The next `coordinator` asks anew. */
+  /** Drops the cached coordinator, so that the next `coordinator` call looks it up. */
   forgetCoordinator(type: CoordinatorType, key: string): void;
 
-  /** Closes the connections of a lane: parked requests fail with DISCONNECTED. */
+  /** Closes the connections with this name to all brokers. Their pending requests fail with DISCONNECTED. */
   closeLane(lane: ConnectionName): void;
 
-  /** A timer from the clock port; kept so that parts need no port of their own. */
+  /** Starts a timer on the client's clock. */
   after(delayMs: number, run: () => void): Timer;
 }

@@ -1,13 +1,13 @@
 import type { Timer } from '@trunkline/kernel';
 import { FindCoordinator, isRetriable } from '@trunkline/protocol';
-import type { ClientConfig } from '../config.js';
-import { backoffMs } from '../backoff.js';
+import type { ClientSettings } from '../config.js';
+import { jitteredRetryMs } from '../backoff.js';
 import type { Nodes } from '../connection/nodes.js';
 import { KafkaError } from '../error.js';
 import type { RequestOptions, Cluster, CoordinatorType } from './cluster.js';
 
 const KEY_TYPES = { group: 0, transaction: 1, share: 2 } as const;
-/** Least versions for many keys at once, and for each type. */
+/** The minimum FindCoordinator versions for batched lookups and for each coordinator type. */
 const BATCH_VERSION = 4;
 const VERSION_MIN = { group: 0, transaction: 1, share: 6 } as const;
 const KNOWN_MAX = 10_000;
@@ -25,111 +25,112 @@ interface Lookup {
   readonly type: CoordinatorType;
   readonly key: string;
   readonly deadlineMs: number;
-  tried: number;
+  attempts: number;
   readonly settle: (error: KafkaError | undefined, nodeId: number) => void;
 }
 
 /**
- * Who coordinates which group, transaction or share partition: looked up once, until somebody says it is not so. Keys
- * that are asked for in one turn of the event loop share a request.
+ * Caches the coordinator of each group, transactional ID and share partition until it is invalidated. Lookups made in
+ * the same tick share a request.
  */
 export class Coordinators {
   readonly #known = new Map<string, number>();
-  readonly #asking = new Map<string, Promise<number>>();
-  #gathered: Lookup[] = [];
-  readonly #paused = new Map<Lookup, Timer>();
+  readonly #inFlight = new Map<string, Promise<number>>();
+  #queued: Lookup[] = [];
+  readonly #retrying = new Map<Lookup, Timer>();
 
   constructor(
     private readonly cluster: Cluster,
-    private readonly config: ClientConfig,
+    private readonly config: ClientSettings,
     private readonly nodes: Nodes,
   ) {}
 
-  /** A lookup that several wait for takes `requestTimeoutMs` at most; each caller waits only as long as it wants. */
+  /** A shared lookup takes at most `requestTimeoutMs`. Each caller can stop waiting sooner. */
   find(type: CoordinatorType, key: string, options: RequestOptions): Promise<number> {
     const id = `${type}/${key}`;
     const known = this.#known.get(id);
     if (known !== undefined) return Promise.resolve(known);
-    let asking = this.#asking.get(id);
-    if (asking === undefined) {
-      asking = this.#look(type, key).finally(() => this.#asking.delete(id));
-      this.#asking.set(id, asking);
-      asking.catch(() => {}); // Every caller may have gone by then.
+    let lookup = this.#inFlight.get(id);
+    if (lookup === undefined) {
+      lookup = this.#lookUp(type, key).finally(() => this.#inFlight.delete(id));
+      this.#inFlight.set(id, lookup);
+      lookup.catch(() => {}); // Every caller may have stopped waiting by then.
     }
-    return this.#within(asking, options, `coordinator of ${type} ${key}`);
+    return this.#withDeadline(lookup, options, `coordinator of ${type} ${key}`);
   }
 
   forget(type: CoordinatorType, key: string): void {
     this.#known.delete(`${type}/${key}`);
   }
 
-  /** The broker cannot be reached: whatever it coordinated may be elsewhere. */
+  /** Invalidates everything that an unreachable broker coordinated. */
   forgetNode(nodeId: number): void {
     for (const [id, known] of this.#known) if (known === nodeId) this.#known.delete(id);
   }
 
   close(reason: KafkaError): void {
-    for (const [lookup, timer] of this.#paused) {
+    for (const [lookup, timer] of this.#retrying) {
       timer.cancel();
       lookup.settle(reason, -1);
     }
-    this.#paused.clear();
+    this.#retrying.clear();
   }
 
-  #within(asking: Promise<number>, options: RequestOptions, about: string): Promise<number> {
+  #withDeadline(lookup: Promise<number>, options: RequestOptions, about: string): Promise<number> {
     const { timeoutMs, signal } = options;
-    if ((timeoutMs === undefined || timeoutMs >= this.config.requestTimeoutMs) && signal === undefined) return asking;
+    if ((timeoutMs === undefined || timeoutMs >= this.config.requestTimeoutMs) && signal === undefined) return lookup;
     return new Promise((resolve, reject) => {
-      const over = (error: KafkaError): void => {
+      const fail = (error: KafkaError): void => {
         timer.cancel();
         signal?.removeEventListener('abort', aborted);
         reject(error);
       };
-      const aborted = (): void => over(new KafkaError('ABORTED', 'the caller gave it up', { cause: signal?.reason }));
+      const aborted = (): void =>
+        fail(new KafkaError('ABORTED', "the caller's signal was aborted", { cause: signal?.reason }));
       const limitMs = timeoutMs ?? this.config.requestTimeoutMs;
       const timer = this.cluster.after(limitMs, () =>
-        over(new KafkaError('TIMED_OUT', `not found within ${Math.round(limitMs)} ms`, { about })),
+        fail(new KafkaError('TIMED_OUT', `not found within ${Math.round(limitMs)} ms`, { about })),
       );
       if (signal?.aborted === true) return aborted();
       signal?.addEventListener('abort', aborted, { once: true });
-      asking.then(
+      lookup.then(
         (nodeId) => {
           timer.cancel();
           signal?.removeEventListener('abort', aborted);
           resolve(nodeId);
         },
-        (reason: unknown) => over(KafkaError.from(reason, 'DISCONNECTED', about)),
+        (reason: unknown) => fail(KafkaError.from(reason, 'DISCONNECTED', about)),
       );
     });
   }
 
-  #look(type: CoordinatorType, key: string): Promise<number> {
+  #lookUp(type: CoordinatorType, key: string): Promise<number> {
     return new Promise((resolve, reject) => {
       const deadlineMs = this.#nowMs() + this.config.requestTimeoutMs;
       const settle = (error: KafkaError | undefined, nodeId: number): void => {
         if (error === undefined) resolve(nodeId);
         else reject(error);
       };
-      this.#gather({ type, key, deadlineMs, tried: 0, settle });
+      this.#enqueue({ type, key, deadlineMs, attempts: 0, settle });
     });
   }
 
-  #gather(lookup: Lookup): void {
-    this.#gathered.push(lookup);
-    if (this.#gathered.length > 1) return;
+  #enqueue(lookup: Lookup): void {
+    this.#queued.push(lookup);
+    if (this.#queued.length > 1) return;
     queueMicrotask(() => {
-      const gathered = this.#gathered;
-      this.#gathered = [];
+      const queued = this.#queued;
+      this.#queued = [];
       for (const type of Object.keys(KEY_TYPES)) {
-        const lookups = gathered.filter((one) => one.type === type);
+        const lookups = queued.filter((one) => one.type === type);
         for (let at = 0; at < lookups.length; at += KEYS_PER_REQUEST_MAX)
-          void this.#ask(lookups.slice(at, at + KEYS_PER_REQUEST_MAX));
+          void this.#send(lookups.slice(at, at + KEYS_PER_REQUEST_MAX));
       }
     });
   }
 
-  /** Rejects never. */
-  async #ask(lookups: readonly Lookup[]): Promise<void> {
+  /** Never rejects. */
+  async #send(lookups: readonly Lookup[]): Promise<void> {
     const [first] = lookups;
     if (first === undefined) return;
     const { type, key, deadlineMs } = first;
@@ -139,36 +140,38 @@ export class Coordinators {
       const { version, body } = await this.cluster.askAgain(
         { kind: 'anyone' },
         FindCoordinator,
-        (asked) => (asked >= BATCH_VERSION ? { keyType, coordinatorKeys } : { key, keyType }),
+        (negotiated) => (negotiated >= BATCH_VERSION ? { keyType, coordinatorKeys } : { key, keyType }),
         { timeoutMs: Math.max(1, deadlineMs - this.#nowMs()), versionMin: VERSION_MIN[type] },
       );
       if (version < BATCH_VERSION) {
-        this.#told(first, body);
-        for (const other of lookups.slice(1)) void this.#ask([other]);
+        this.#onResult(first, body);
+        for (const other of lookups.slice(1)) void this.#send([other]);
         return;
       }
       const found = new Map(body.coordinators.map((one) => [one.key, one]));
-      for (const lookup of lookups) this.#told(lookup, found.get(lookup.key));
+      for (const lookup of lookups) this.#onResult(lookup, found.get(lookup.key));
     } catch (reason) {
       const error = KafkaError.from(reason, 'DISCONNECTED', `coordinator of ${type} ${key}`);
       for (const lookup of lookups) lookup.settle(error, -1);
     }
   }
 
-  #told(lookup: Lookup, found: Found | undefined): void {
+  #onResult(lookup: Lookup, found: Found | undefined): void {
     const about = `coordinator of ${lookup.type} ${lookup.key}`;
     if (found === undefined)
-      return lookup.settle(new KafkaError('PROTOCOL_VIOLATION', 'the answer leaves the key out', { about }), -1);
+      return lookup.settle(
+        new KafkaError('PROTOCOL_VIOLATION', 'the FindCoordinator response does not include this key', { about }),
+        -1,
+      );
     if (found.errorCode === 0) return lookup.settle(undefined, this.#learn(lookup, found));
-    const { retryBackoffMs, retryBackoffMaxMs } = this.config;
-    const pauseMs = backoffMs(++lookup.tried, retryBackoffMs, retryBackoffMaxMs, this.cluster.ports.random);
-    if (!isRetriable(found.errorCode) || this.#nowMs() + pauseMs >= lookup.deadlineMs)
+    const delayMs = jitteredRetryMs(this.config, ++lookup.attempts, this.cluster.ports.random);
+    if (!isRetriable(found.errorCode) || this.#nowMs() + delayMs >= lookup.deadlineMs)
       return lookup.settle(KafkaError.ofCode(found.errorCode, about, found.errorMessage), -1);
-    const timer = this.cluster.after(pauseMs, () => {
-      this.#paused.delete(lookup);
-      this.#gather(lookup);
+    const timer = this.cluster.after(delayMs, () => {
+      this.#retrying.delete(lookup);
+      this.#enqueue(lookup);
     });
-    this.#paused.set(lookup, timer);
+    this.#retrying.set(lookup, timer);
   }
 
   #learn({ type, key }: Lookup, { nodeId, host, port }: Found): number {

@@ -2,8 +2,8 @@ import { ZERO_UUID } from '@trunkline/kernel';
 import { type Decoded, type Metadata, errorCode } from '@trunkline/protocol';
 import type { BrokerNode, ClusterImage, PartitionImage, TopicImage } from './cluster.js';
 
-export type MetadataAnswer = Decoded<(typeof Metadata)['response']>;
-type TopicAnswer = MetadataAnswer['topics'][number];
+export type MetadataResponse = Decoded<(typeof Metadata)['response']>;
+type TopicResponse = MetadataResponse['topics'][number];
 
 export const EMPTY_IMAGE: ClusterImage = Object.freeze({
   clusterId: undefined,
@@ -16,28 +16,28 @@ export const EMPTY_IMAGE: ClusterImage = Object.freeze({
 const UNKNOWN_TOPIC = errorCode('UNKNOWN_TOPIC_OR_PARTITION');
 const UNKNOWN_TOPIC_ID = errorCode('UNKNOWN_TOPIC_ID');
 const INVALID_TOPIC = errorCode('INVALID_TOPIC_EXCEPTION');
-const GONE = new Set([UNKNOWN_TOPIC, UNKNOWN_TOPIC_ID, INVALID_TOPIC]);
+const DELETED_CODES = new Set([UNKNOWN_TOPIC, UNKNOWN_TOPIC_ID, INVALID_TOPIC]);
 
 /**
- * The image after a Metadata answer: brokers as it names them, the topics that it tells of, the others as they were.
+ * Applies a Metadata response. It replaces the brokers and the topics that it includes; other topics are kept.
  *
- * A leader's reign never goes back: of two that tell of one partition of one topic the higher epoch is kept (KIP-320);
- * another topic id is another topic.
+ * A partition's leader epoch never decreases (KIP-320). A different topic ID means a different topic.
  */
-export function imageAfter(image: ClusterImage, answer: MetadataAnswer): ClusterImage {
+export function imageAfter(image: ClusterImage, response: MetadataResponse): ClusterImage {
   const brokers = new Map<number, BrokerNode>();
-  for (const { nodeId, host, port, rack } of answer.brokers)
+  for (const { nodeId, host, port, rack } of response.brokers)
     brokers.set(nodeId, Object.freeze({ nodeId, host, port, rack: rack ?? undefined }));
   const topics = new Map(image.topics);
-  for (const told of answer.topics) {
-    if (told.name === null) continue;
-    if (GONE.has(told.errorCode)) topics.delete(told.name);
-    else if (told.errorCode === 0) topics.set(told.name, topicAfter(topics.get(told.name), told, told.name));
+  for (const reported of response.topics) {
+    if (reported.name === null) continue;
+    if (DELETED_CODES.has(reported.errorCode)) topics.delete(reported.name);
+    else if (reported.errorCode === 0)
+      topics.set(reported.name, topicAfter(topics.get(reported.name), reported, reported.name));
   }
-  return imageOf(answer.clusterId ?? undefined, answer.controllerId, brokers, topics);
+  return imageOf(response.clusterId ?? undefined, response.controllerId, brokers, topics);
 }
 
-/** The image without any of these topics. */
+/** Returns the image without these topics. */
 export function imageWithout(image: ClusterImage, names: readonly string[]): ClusterImage {
   if (!names.some((name) => image.topics.has(name))) return image;
   const topics = new Map(image.topics);
@@ -45,7 +45,7 @@ export function imageWithout(image: ClusterImage, names: readonly string[]): Clu
   return imageOf(image.clusterId, image.controllerId, image.brokers, topics);
 }
 
-/** The image after a leader that Produce or Fetch told of (KIP-951); the same image when that is nothing new. */
+/** Applies a leader hint from Produce or Fetch (KIP-951). Returns the same image if the hint is not newer. */
 export function imageAfterLeader(
   image: ClusterImage,
   topicName: string,
@@ -76,12 +76,12 @@ function imageOf(
   return Object.freeze({ clusterId, controllerId, brokers, topics, topicsById });
 }
 
-function topicAfter(known: TopicImage | undefined, told: TopicAnswer, name: string): TopicImage {
-  const before = known !== undefined && isSame(known, told) ? known.partitions : [];
+function topicAfter(known: TopicImage | undefined, reported: TopicResponse, name: string): TopicImage {
+  const before = known !== undefined && isSame(known, reported) ? known.partitions : [];
   const partitions: PartitionImage[] = [];
-  for (const next of told.partitions.toSorted((left, right) => left.partitionIndex - right.partitionIndex)) {
+  for (const next of reported.partitions.toSorted((left, right) => left.partitionIndex - right.partitionIndex)) {
     const { partitionIndex: partition, leaderId: leader, leaderEpoch, replicaNodes: replicas, isrNodes: isr } = next;
-    // What stands behind a gap, or a second time, cannot be addressed by its index.
+    // The array is indexed by partition, so duplicates and partitions after a gap are skipped.
     if (partition !== partitions.length) continue;
     const old = before[partition];
     const isOlder = old !== undefined && leaderEpoch >= 0 && leaderEpoch < old.leaderEpoch;
@@ -89,12 +89,12 @@ function topicAfter(known: TopicImage | undefined, told: TopicAnswer, name: stri
   }
   return Object.freeze({
     name,
-    topicId: told.topicId,
-    isInternal: told.isInternal,
+    topicId: reported.topicId,
+    isInternal: reported.isInternal,
     partitions: Object.freeze(partitions),
   });
 }
 
-function isSame(known: TopicImage, told: TopicAnswer): boolean {
-  return known.topicId === told.topicId || known.topicId === ZERO_UUID || told.topicId === ZERO_UUID;
+function isSame(known: TopicImage, reported: TopicResponse): boolean {
+  return known.topicId === reported.topicId || known.topicId === ZERO_UUID || reported.topicId === ZERO_UUID;
 }

@@ -1,11 +1,11 @@
 import { type Timer, invariant } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions, type Decoded, isRetriable } from '@trunkline/protocol';
 import { CLIENT_ALIASES, withCurrentNames, withFormerNames } from '../deprecated-options.js';
-import type { ClientConfig } from '../config.js';
-import { backoffMs } from '../backoff.js';
+import type { ClientConfig, ClientSettings } from '../config.js';
+import { jitteredRetryMs } from '../backoff.js';
 import type { BrokerConnection } from '../connection/broker-connection.js';
-import type { Node } from '../connection/node.js';
-import { CONTROL_LANE, Nodes } from '../connection/nodes.js';
+import type { Node } from '../connection/managed-connection.js';
+import { CONTROL_CONNECTION, Nodes } from '../connection/nodes.js';
 import { Request } from '../connection/request.js';
 import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
@@ -25,34 +25,34 @@ import type {
   TopicImage,
 } from './cluster.js';
 import { Coordinators } from './coordinators.js';
-import { MetadataKeeper } from './metadata-keeper.js';
-import { Pauses, abortedBy } from './pauses.js';
+import { MetadataCache } from './metadata-cache.js';
+import { RetryTimers, abortedBy } from './retry-timers.js';
 
 const VERSION_MAX = 32_767;
-const GREETING = { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0' };
+const SOFTWARE = { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0' };
 
-/** The cluster over real connections: lanes to its brokers, its metadata, its coordinators. */
+/** Implements {@link Cluster} over real connections. */
 export class KafkaCluster implements Cluster {
-  readonly config: ClientConfig;
+  readonly config: ClientSettings;
   readonly #nodes: Nodes;
-  readonly #metadata: MetadataKeeper;
+  readonly #metadata: MetadataCache;
   readonly #coordinators: Coordinators;
-  readonly #pauses: Pauses;
+  readonly #timers: RetryTimers;
   #closed: KafkaError | undefined;
 
   constructor(
     given: ClientConfig,
     readonly ports: ClientPorts,
   ) {
-    const config = withCurrentNames(given, CLIENT_ALIASES);
-    this.config = config === given ? given : withFormerNames(config, CLIENT_ALIASES);
+    const config = withCurrentNames(given, CLIENT_ALIASES) as ClientSettings;
+    this.config = config === given ? config : withFormerNames(config, CLIENT_ALIASES);
     this.#nodes = new Nodes(config.bootstrap, {
       config,
       ports,
-      troubled: (node) => this.#troubled(node),
+      onConnectionError: (node) => this.#onConnectionError(node),
     });
-    this.#pauses = new Pauses(ports.clock);
-    this.#metadata = new MetadataKeeper(this, config, this.#nodes, this.#pauses);
+    this.#timers = new RetryTimers(ports.clock);
+    this.#metadata = new MetadataCache(this, config, this.#nodes, this.#timers);
     this.#coordinators = new Coordinators(this, config, this.#nodes);
   }
 
@@ -73,9 +73,9 @@ export class KafkaCluster implements Cluster {
     api: A,
     body: BodyOf<A>,
     options: SendOptions,
-    answered: ResponseCallback<A>,
+    callback: ResponseCallback<A>,
   ): void {
-    const request = this.#request(api, body, options, this.#deadlineMs(options), false, answered);
+    const request = this.#request(api, body, options, this.#deadlineMs(options), false, callback);
     this.#enqueue(this.#nodes.get(nodeId), nodeId, request, options.lane);
   }
 
@@ -85,10 +85,10 @@ export class KafkaCluster implements Cluster {
     body: BodyOf<A>,
     options: RequestOptions = {},
   ): Promise<BrokerResponse<A>> {
-    return this.#ask(target, api, body, options, options.avoid);
+    return this.#requestWithFailover(target, api, body, options, options.avoid);
   }
 
-  async #ask<A extends AnyApi>(
+  async #requestWithFailover<A extends AnyApi>(
     target: Target,
     api: A,
     body: BodyOf<A>,
@@ -97,21 +97,22 @@ export class KafkaCluster implements Cluster {
   ): Promise<BrokerResponse<A>> {
     const deadlineMs = this.#deadlineMs(options);
     let avoided = avoid;
-    for (let tried = 1; ; tried++) {
+    for (let attempt = 1; ; attempt++) {
       const nodeId = await this.#resolve(target, options, deadlineMs, avoided);
       const request: { sent?: Request<A> } = {};
       try {
-        return await this.#askNode(nodeId, api, body, options, deadlineMs, target.kind !== 'node', request);
+        return await this.#requestFromNode(nodeId, api, body, options, deadlineMs, target.kind !== 'node', request);
       } catch (reason) {
         const error = KafkaError.from(reason, 'DISCONNECTED');
-        const hasLeft = request.sent !== undefined && request.sent.version >= 0;
-        const isFinal = hasLeft || target.kind === 'node' || !error.retriable || error.code === 'OVERLOADED';
-        const pauseMs = this.#pauseMs(tried);
-        if (isFinal || this.#nowMs() + pauseMs >= deadlineMs) throw error;
+        const wasSent = request.sent !== undefined && request.sent.version >= 0;
+        const isFinal = wasSent || target.kind === 'node' || !error.retriable || error.code === 'OVERLOADED';
+        const delayMs = this.#delayMs(attempt);
+        if (isFinal || this.#nowMs() + delayMs >= deadlineMs) throw error;
         avoided = nodeId;
         if (target.kind === 'coordinator') this.forgetCoordinator(target.type, target.key);
-        // Another broker may answer at once; only a second round of failures is paused for.
-        if (target.kind !== 'anyone' || !this.#mayTryAtOnce(tried)) await this.#pauses.pause(pauseMs, options.signal);
+        // Another broker may respond immediately, so back off only after every broker has been tried.
+        if (target.kind !== 'anyone' || !this.#canRetryImmediately(attempt))
+          await this.#timers.sleep(delayMs, options.signal);
       }
     }
   }
@@ -120,29 +121,29 @@ export class KafkaCluster implements Cluster {
     target: Target,
     api: A,
     body: BodyOf<A>,
-    options: RequestOptions & { readonly codeOf?: (answer: Decoded<A['response']>) => number },
+    options: RequestOptions & { readonly codeOf?: (response: Decoded<A['response']>) => number },
   ): Promise<BrokerResponse<A>> {
     const deadlineMs = this.#deadlineMs(options);
     const { codeOf } = options;
-    /** Who could not answer now; another broker may, which is not cut off from its own. */
+    /** The broker that last returned a retriable error. It may be partitioned from the others, so prefer another. */
     let avoided: number | undefined;
-    for (let tried = 1; ; tried++) {
+    for (let attempt = 1; ; attempt++) {
       let last: KafkaError;
       try {
         const timeoutMs = Math.max(1, deadlineMs - this.#nowMs());
-        const answer = await this.#ask(target, api, body, { ...options, timeoutMs }, avoided);
-        const code = codeOf === undefined ? 0 : codeOf(answer.body);
-        if (code === 0 || !isRetriable(code)) return answer;
-        avoided = answer.nodeId;
-        last = KafkaError.ofCode(code, `${api.name} at broker ${answer.nodeId}`)!;
+        const response = await this.#requestWithFailover(target, api, body, { ...options, timeoutMs }, avoided);
+        const code = codeOf === undefined ? 0 : codeOf(response.body);
+        if (code === 0 || !isRetriable(code)) return response;
+        avoided = response.nodeId;
+        last = KafkaError.ofCode(code, `${api.name} at broker ${response.nodeId}`)!;
       } catch (reason) {
         last = KafkaError.from(reason, 'DISCONNECTED');
         if (!last.retriable) throw last;
       }
-      const pauseMs = this.#pauseMs(tried);
-      if (this.#nowMs() + pauseMs >= deadlineMs) throw last;
-      this.#look(target, last);
-      await this.#pauses.pause(pauseMs, options.signal);
+      const delayMs = this.#delayMs(attempt);
+      if (this.#nowMs() + delayMs >= deadlineMs) throw last;
+      this.#invalidate(target, last);
+      await this.#timers.sleep(delayMs, options.signal);
     }
   }
 
@@ -150,7 +151,7 @@ export class KafkaCluster implements Cluster {
     const { versions } = await this.#connected(nodeId, options);
     const version = versions.pick(api, options.versionMin ?? 0, options.versionMax ?? VERSION_MAX);
     if (version !== undefined) return version;
-    throw new KafkaError('UNSUPPORTED_BROKER', `it knows no version of ${api.name} that fits`, {
+    throw new KafkaError('UNSUPPORTED_BROKER', `no supported version of ${api.name} is in the required range`, {
       about: nodeId === undefined ? 'the cluster' : `broker ${nodeId}`,
     });
   }
@@ -176,7 +177,7 @@ export class KafkaCluster implements Cluster {
   }
 
   doubt(topic: string, _partition: number): void {
-    this.#metadata.doubt(topic);
+    this.#metadata.invalidate(topic);
   }
 
   coordinator(type: CoordinatorType, key: string, options: RequestOptions = {}): Promise<number> {
@@ -188,19 +189,19 @@ export class KafkaCluster implements Cluster {
   }
 
   closeLane(lane: ConnectionName): void {
-    invariant(lane !== CONTROL_LANE, 'the control lane belongs to all');
-    this.#nodes.closeLane(lane);
+    invariant(lane !== CONTROL_CONNECTION, 'the control connection is shared and cannot be closed');
+    this.#nodes.closeConnections(lane);
   }
 
   after(delayMs: number, run: () => void): Timer {
     return this.ports.clock.after(delayMs, run);
   }
 
-  /** Closes every connection. What is in flight or waits fails with CLOSED. */
+  /** Closes every connection. In-flight and queued requests fail with CLOSED. */
   close(): void {
     if (this.#closed !== undefined) return;
     this.#closed = new KafkaError('CLOSED', 'the client is closed');
-    this.#pauses.close(this.#closed);
+    this.#timers.close(this.#closed);
     this.#metadata.close(this.#closed);
     this.#coordinators.close(this.#closed);
     this.#nodes.close(this.#closed);
@@ -219,42 +220,47 @@ export class KafkaCluster implements Cluster {
     body: BodyOf<A>,
     options: SendOptions,
     deadlineMs: number,
-    failsWithAttempt: boolean,
-    answered: ResponseCallback<A>,
+    failsOnConnectError: boolean,
+    callback: ResponseCallback<A>,
   ): Request<A> {
     const { versionMin = 0, versionMax = VERSION_MAX, noAnswer = false } = options;
-    return new Request(api, body, versionMin, versionMax, deadlineMs, !noAnswer, failsWithAttempt, answered);
+    return new Request(api, body, versionMin, versionMax, deadlineMs, !noAnswer, failsOnConnectError, callback);
   }
 
-  #enqueue<A extends AnyApi>(node: Node | undefined, nodeId: number, request: Request<A>, lane = CONTROL_LANE): void {
+  #enqueue<A extends AnyApi>(
+    node: Node | undefined,
+    nodeId: number,
+    request: Request<A>,
+    lane = CONTROL_CONNECTION,
+  ): void {
     const failed =
       this.#closed ??
       (node?.address === undefined
-        ? new KafkaError('UNREACHABLE', 'the cluster does not name it now', { about: `broker ${nodeId}` })
-        : this.#nodes.lane(node, lane).enqueue(request as unknown as Request));
+        ? new KafkaError('UNREACHABLE', 'the broker is not in the cluster metadata', { about: `broker ${nodeId}` })
+        : this.#nodes.connection(node, lane).enqueue(request as unknown as Request));
     if (failed === undefined) return;
-    if (node?.address === undefined) this.#metadata.doubtBrokers();
+    if (node?.address === undefined) this.#metadata.invalidateBrokers();
     queueMicrotask(() => request.fail(failed));
   }
 
-  #askNode<A extends AnyApi>(
+  #requestFromNode<A extends AnyApi>(
     nodeId: number,
     api: A,
     body: BodyOf<A>,
     options: RequestOptions,
     deadlineMs: number,
-    failsWithAttempt: boolean,
-    made: { sent?: Request<A> },
+    failsOnConnectError: boolean,
+    tracked: { sent?: Request<A> },
   ): Promise<BrokerResponse<A>> {
     return new Promise((resolve, reject) => {
       const { signal } = options;
       const aborted = (): void => request.fail(abortedBy(signal));
-      const request = this.#request(api, body, options, deadlineMs, failsWithAttempt, (error, answer) => {
+      const request = this.#request(api, body, options, deadlineMs, failsOnConnectError, (error, response) => {
         signal?.removeEventListener('abort', aborted);
-        if (answer === undefined) reject(error ?? new KafkaError('DISCONNECTED', 'no answer came'));
-        else resolve(answer);
+        if (response === undefined) reject(error ?? new KafkaError('DISCONNECTED', 'no response was received'));
+        else resolve(response);
       });
-      made.sent = request;
+      tracked.sent = request;
       if (signal?.aborted === true) return aborted();
       signal?.addEventListener('abort', aborted, { once: true });
       this.#enqueue(this.#nodes.get(nodeId), nodeId, request, options.lane);
@@ -267,7 +273,7 @@ export class KafkaCluster implements Cluster {
         return target.nodeId;
       case 'anyone': {
         const rebootstraps = this.config.metadataRecoveryStrategy === 'rebootstrap';
-        return this.#nodes.anyone(this.ports.random, rebootstraps, avoided).nodeId;
+        return this.#nodes.pickAny(this.ports.random, rebootstraps, avoided).nodeId;
       }
       case 'controller': {
         if (this.image.controllerId < 0 || avoided !== undefined) await this.refresh([]);
@@ -284,49 +290,48 @@ export class KafkaCluster implements Cluster {
 
   async #connected(nodeId: number | undefined, options: RequestOptions): Promise<BrokerConnection> {
     if (nodeId === undefined) return await this.#anyConnected(options);
-    const open = this.#laneOf(nodeId, options.lane)?.connection;
+    const open = this.#connectionOf(nodeId, options.lane)?.connection;
     if (open !== undefined) return open;
-    await this.ask({ kind: 'node', nodeId }, ApiVersions, GREETING, options);
-    const connection = this.#laneOf(nodeId, options.lane)?.connection;
+    await this.ask({ kind: 'node', nodeId }, ApiVersions, SOFTWARE, options);
+    const connection = this.#connectionOf(nodeId, options.lane)?.connection;
     if (connection !== undefined) return connection;
-    throw new KafkaError('DISCONNECTED', 'the connection ended at once', { about: `broker ${nodeId}` });
+    throw new KafkaError('DISCONNECTED', 'the connection closed immediately', { about: `broker ${nodeId}` });
   }
 
-  /** Whoever ends, or leaves the cluster, while it is asked is not waited for: the next one is asked. */
+  /** Moves on to another broker if the chosen one disconnects or leaves the cluster during the request. */
   async #anyConnected(options: RequestOptions): Promise<BrokerConnection> {
     const deadlineMs = this.#deadlineMs(options);
     let nodeId = await this.#resolve({ kind: 'anyone' }, options, deadlineMs);
     for (;;) {
-      const open = this.#laneOf(nodeId, options.lane)?.connection;
+      const open = this.#connectionOf(nodeId, options.lane)?.connection;
       if (open !== undefined) return open;
       const timeoutMs = Math.max(1, deadlineMs - this.#nowMs());
-      ({ nodeId } = await this.askAgain({ kind: 'anyone' }, ApiVersions, GREETING, { ...options, timeoutMs }));
+      ({ nodeId } = await this.askAgain({ kind: 'anyone' }, ApiVersions, SOFTWARE, { ...options, timeoutMs }));
     }
   }
 
-  #laneOf(nodeId: number, lane: ConnectionName = CONTROL_LANE) {
-    return this.#nodes.get(nodeId)?.lanes.get(lane);
+  #connectionOf(nodeId: number, lane: ConnectionName = CONTROL_CONNECTION) {
+    return this.#nodes.get(nodeId)?.connections.get(lane);
   }
 
-  #mayTryAtOnce(tried: number): boolean {
-    return tried < this.config.bootstrap.length + this.image.brokers.size;
+  #canRetryImmediately(attempt: number): boolean {
+    return attempt < this.config.bootstrap.length + this.image.brokers.size;
   }
 
-  /** After a failure: what may have changed is looked up anew. */
-  #look(target: Target, last: KafkaError): void {
+  /** Invalidates the cached coordinator or broker list that the error casts doubt on. */
+  #invalidate(target: Target, last: KafkaError): void {
     if (target.kind === 'coordinator' && !last.is('COORDINATOR_LOAD_IN_PROGRESS', 'CONCURRENT_TRANSACTIONS'))
       this.forgetCoordinator(target.type, target.key);
-    if (target.kind === 'controller' || last.is('UNREACHABLE', 'NOT_CONTROLLER')) this.#metadata.doubtBrokers();
+    if (target.kind === 'controller' || last.is('UNREACHABLE', 'NOT_CONTROLLER')) this.#metadata.invalidateBrokers();
   }
 
-  #troubled(node: Node): void {
+  #onConnectionError(node: Node): void {
     if (this.#closed !== undefined) return;
     this.#coordinators.forgetNode(node.nodeId);
-    if (node.nodeId >= 0) this.#metadata.doubtBrokers();
+    if (node.nodeId >= 0) this.#metadata.invalidateBrokers();
   }
 
-  #pauseMs(failures: number): number {
-    const { retryBackoffMs, retryBackoffMaxMs } = this.config;
-    return backoffMs(failures, retryBackoffMs, retryBackoffMaxMs, this.ports.random);
+  #delayMs(failures: number): number {
+    return jitteredRetryMs(this.config, failures, this.ports.random);
   }
 }

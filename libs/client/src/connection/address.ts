@@ -2,7 +2,7 @@ import type { Address } from '@trunkline/kernel';
 
 const PORT_MAX = 65_535;
 
-/** `host:port`, `[ipv6]:port` or `unix:/path` as an address; undefined for anything else. */
+/** Parses `host:port`, `[ipv6]:port` or `unix:/path`. Returns undefined for anything else. */
 export function parseAddress(text: string): Address | undefined {
   if (text.startsWith('unix:')) {
     const path = text.slice('unix:'.length);
@@ -16,13 +16,13 @@ export function parseAddress(text: string): Address | undefined {
   return { host, port };
 }
 
-/** An address as people write it. */
+/** Formats an address in the syntax of {@link parseAddress}. */
 export function formatAddress(address: Address): string {
   if ('path' in address) return `unix:${address.path}`;
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
-/** Whether both are the same place, as text: names are not resolved. */
+/** Compares two addresses as strings, without resolving host names. */
 export function sameAddress(left: Address, right: Address): boolean {
   return formatAddress(left) === formatAddress(right);
 }

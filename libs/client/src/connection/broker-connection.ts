@@ -1,7 +1,7 @@
 import { type Address, type Link, type Timer, asError } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions } from '@trunkline/protocol';
 import type { BrokerResponse, BodyOf } from '../cluster/cluster.js';
-import type { ClientConfig } from '../config.js';
+import type { ClientSettings } from '../config.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
 import { formatAddress } from './address.js';
@@ -12,24 +12,24 @@ import { type BrokerVersions, afterApiVersions } from './versions.js';
 
 const SOFTWARE = { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0.1.0' };
 const API_VERSIONS_TRIES = 3;
-/** How long the last bytes of a connection that is closed in order may take. */
+/** How long a graceful close may take to flush written bytes. */
 const LAST_BYTES_TIMEOUT_MS = 1_000;
-/** The part of a session's life after which a new one is asked for, percent (KIP-368: 85 to 95). */
+/** Re-authentication starts after 85% to 95% of the session lifetime (KIP-368). */
 const REAUTHENTICATE_FROM_PERCENT = 85;
 const REAUTHENTICATE_SPREAD_PERCENT = 11;
-/** A broker that grants a session of 1 ms is not asked a thousand times a second. */
+/** A lower bound, so that a 1 ms session does not cause a thousand authentications per second. */
 const REAUTHENTICATE_MS_MIN = 500;
 
 export interface ConnectionOwner {
-  /** There may be room for another request. */
-  room(): void;
-  /** Nobody has used it for `connectionsMaxIdleMs`; nothing is in flight. */
+  /** The connection may have capacity for another request. */
+  capacityAvailable(): void;
+  /** The connection has been idle for `connectionsMaxIdleMs`, with nothing in flight. */
   idle(): void;
-  /** It has ended; called once, only after it was open. */
+  /** The connection has closed. Called once, and only if it had been open. */
   ended(reason: KafkaError): void;
 }
 
-/** A connection that is open, agreed upon and authenticated: the machine with its link and its timers. */
+/** An open, negotiated and authenticated connection: a {@link Connection} with its link and timers. */
 export class BrokerConnection {
   versions!: BrokerVersions;
   readonly #connection: Connection;
@@ -38,23 +38,23 @@ export class BrokerConnection {
   #sessionTimer: Timer | undefined;
   #idleTimer: Timer | undefined;
   #usedMs = 0;
-  #endsInOrder = false;
+  #isClosingGracefully = false;
   #owner: ConnectionOwner | undefined;
   #authenticating = false;
-  #giveUp: ((reason: KafkaError) => void) | undefined;
+  #abortHandshake: ((reason: KafkaError) => void) | undefined;
 
   private constructor(
     private readonly link: Link,
     nodeId: number,
     address: Address,
-    private readonly config: ClientConfig,
+    private readonly config: ClientSettings,
     private readonly ports: ClientPorts,
   ) {
     const about = nodeId < 0 ? `broker at ${formatAddress(address)}` : `broker ${nodeId} at ${formatAddress(address)}`;
     const effects = {
       write: (chunks: readonly Uint8Array[]) => link.write(chunks),
       end: (reason: KafkaError) => this.#end(reason),
-      room: () => this.#owner?.room(),
+      capacityAvailable: () => this.#owner?.capacityAvailable(),
     };
     this.#connection = new Connection({ nodeId, about, clientId: config.clientId }, config, effects, config.observer);
     link.open({
@@ -69,16 +69,16 @@ export class BrokerConnection {
   }
 
   /**
-   * Connects, agrees on versions and authenticates within `connectTimeoutMs`. Rejects with KafkaError.
+   * Connects, negotiates versions and authenticates within `connectTimeoutMs`. Rejects with a KafkaError.
    *
-   * `begun` gets the connection as soon as there is a link, so that it can be given up before it is of use.
+   * `onLinked` receives the connection as soon as the link exists, so that it can be closed during the handshake.
    */
   static async open(
     nodeId: number,
     address: Address,
-    config: ClientConfig,
+    config: ClientSettings,
     ports: ClientPorts,
-    begun: (connection: BrokerConnection) => void,
+    onLinked: (connection: BrokerConnection) => void,
   ): Promise<BrokerConnection> {
     const deadlineMs = ports.clock.monotonicMs() + config.connectTimeoutMs;
     let link: Link;
@@ -89,9 +89,9 @@ export class BrokerConnection {
       throw new KafkaError('UNREACHABLE', asError(reason).message, { about, cause: reason });
     }
     const opened = new BrokerConnection(link, nodeId, address, config, ports);
-    begun(opened);
+    onLinked(opened);
     try {
-      opened.versions = await opened.#agree(deadlineMs);
+      opened.versions = await opened.#negotiate(deadlineMs);
       await opened.#authenticate(deadlineMs);
     } catch (reason) {
       const error = KafkaError.from(reason, 'UNREACHABLE', opened.#connection.identity.about);
@@ -101,7 +101,7 @@ export class BrokerConnection {
     return opened;
   }
 
-  /** Who hears of room and of the end. */
+  /** Sets the owner, which is notified of capacity, idleness and closure. */
   ownedBy(owner: ConnectionOwner): void {
     this.#owner = owner;
     const { ended } = this.#connection;
@@ -110,7 +110,7 @@ export class BrokerConnection {
     this.#watchIdle(this.config.connectionsMaxIdleMs);
   }
 
-  /** The node's id is known now: it was asked by a bootstrap address. */
+  /** Sets the node ID of a connection that was opened to a bootstrap address. */
   adoptedBy(nodeId: number): void {
     this.#connection.identity = { ...this.#connection.identity, nodeId };
   }
@@ -119,33 +119,33 @@ export class BrokerConnection {
     return this.#connection.inFlight;
   }
 
-  /** Until when the broker wants to be left alone; -Infinity: not. */
-  get mutedUntilMs(): number {
-    return this.#connection.mutedUntilMs;
+  /** When the broker's throttle ends; -Infinity if the connection is not throttled. */
+  get throttledUntilMs(): number {
+    return this.#connection.throttledUntilMs;
   }
 
-  get hasRoom(): boolean {
-    return !this.#authenticating && this.#connection.hasRoom;
+  get hasCapacity(): boolean {
+    return !this.#authenticating && this.#connection.hasCapacity;
   }
 
-  /** Sends a request in the best version. Gives the error instead when it cannot leave. */
+  /** Sends a request in the highest common version. Returns an error if it cannot be sent. */
   transmit(nowMs: number, request: Request): KafkaError | undefined {
     const { api, versionMin, versionMax } = request;
     const version = this.versions.pick(api, versionMin, versionMax);
-    if (version === undefined) return this.#tooOld(api, versionMin, versionMax);
+    if (version === undefined) return this.#unsupportedError(api, versionMin, versionMax);
     const failed = this.#connection.transmit(nowMs, request, version);
     this.#usedMs = nowMs;
-    if (failed === undefined) this.#arm(nowMs);
+    if (failed === undefined) this.#scheduleWake(nowMs);
     return failed;
   }
 
-  /** Ends it once what was written has left. For a connection on which nothing is in flight. */
-  closeInOrder(reason: KafkaError): void {
-    this.#endsInOrder = true;
+  /** Closes the connection after flushing written bytes. Nothing may be in flight. */
+  closeGracefully(reason: KafkaError): void {
+    this.#isClosingGracefully = true;
     this.#connection.end(reason);
   }
 
-  /** Ends it at once: what is in flight fails with DISCONNECTED, or CLOSED when that is the reason. */
+  /** Closes immediately. In-flight requests fail with DISCONNECTED, or with CLOSED if that is the reason. */
   close(reason: KafkaError): void {
     this.#connection.end(reason);
   }
@@ -153,11 +153,11 @@ export class BrokerConnection {
   #received(nowMs: number, bytes: Uint8Array): void {
     if (!this.#authenticating) this.#usedMs = nowMs;
     this.#connection.received(nowMs, bytes);
-    // An answer may have told to wait: nothing else would wake the connection then.
-    if (this.#connection.ended === undefined) this.#arm(nowMs);
+    // The response may have started a throttle, and nothing else would schedule its end.
+    if (this.#connection.ended === undefined) this.#scheduleWake(nowMs);
   }
 
-  /** One timer for as long as it is open: use moves a number, not the timer. */
+  /** Activity only updates a timestamp, which avoids resetting the timer on every request. */
   #watchIdle(delayMs: number): void {
     this.#idleTimer = this.ports.clock.after(delayMs, () => {
       const { connectionsMaxIdleMs } = this.config;
@@ -169,7 +169,7 @@ export class BrokerConnection {
     });
   }
 
-  #arm(nowMs: number): void {
+  #scheduleWake(nowMs: number): void {
     const { wakeAtMs } = this.#connection;
     if (wakeAtMs >= this.#timerDueMs) return;
     this.#timer?.cancel();
@@ -178,7 +178,7 @@ export class BrokerConnection {
       this.#timerDueMs = Infinity;
       const now = this.ports.clock.monotonicMs();
       this.#connection.wake(now);
-      if (this.#connection.ended === undefined) this.#arm(now);
+      if (this.#connection.ended === undefined) this.#scheduleWake(now);
     });
   }
 
@@ -186,43 +186,50 @@ export class BrokerConnection {
     this.#timer?.cancel();
     this.#sessionTimer?.cancel();
     this.#idleTimer?.cancel();
-    this.#giveUp?.(reason);
-    if ((reason.code === 'CLOSED' || this.#endsInOrder) && this.link.pendingBytes > 0) this.#endInOrder();
+    this.#abortHandshake?.(reason);
+    if ((reason.code === 'CLOSED' || this.#isClosingGracefully) && this.link.pendingBytes > 0) this.#flushAndClose();
     else this.link.destroy();
     this.#owner?.ended(reason);
   }
 
-  /** What was written still leaves, if the broker takes it soon. */
-  #endInOrder(): void {
+  /** Flushes written bytes if the broker accepts them in time. */
+  #flushAndClose(): void {
     this.link.end();
     this.#timer = this.ports.clock.after(LAST_BYTES_TIMEOUT_MS, () => this.link.destroy());
   }
 
-  /** One of the connection's own requests: before all others, and without the limits. */
-  #askOwn<A extends AnyApi>(api: A, version: number, body: BodyOf<A>, deadlineMs: number): Promise<BrokerResponse<A>> {
+  /** Sends a handshake request, ahead of queued requests and regardless of the in-flight limits. */
+  #sendHandshake<A extends AnyApi>(
+    api: A,
+    version: number,
+    body: BodyOf<A>,
+    deadlineMs: number,
+  ): Promise<BrokerResponse<A>> {
     return new Promise((resolve, reject) => {
-      const request = new Request(api, body, 0, version, deadlineMs, true, true, (error, answer) => {
-        if (answer === undefined) reject(error ?? new KafkaError('DISCONNECTED', 'no answer came'));
-        else resolve(answer);
+      const request = new Request(api, body, 0, version, deadlineMs, true, true, (error, response) => {
+        if (response === undefined) reject(error ?? new KafkaError('DISCONNECTED', 'no response was received'));
+        else resolve(response);
       });
       const nowMs = this.ports.clock.monotonicMs();
       const failed = this.#connection.transmit(nowMs, request as unknown as Request, version);
       if (failed !== undefined) reject(failed);
-      else this.#arm(nowMs);
+      else this.#scheduleWake(nowMs);
     });
   }
 
-  async #agree(deadlineMs: number): Promise<BrokerVersions> {
+  async #negotiate(deadlineMs: number): Promise<BrokerVersions> {
     let version = ApiVersions.versions[1];
     const { about } = this.#connection.identity;
-    for (let tried = 0; tried < API_VERSIONS_TRIES; tried++) {
-      const { body } = await this.#askOwn(ApiVersions, version, SOFTWARE, deadlineMs);
+    for (let attempt = 0; attempt < API_VERSIONS_TRIES; attempt++) {
+      const { body } = await this.#sendHandshake(ApiVersions, version, SOFTWARE, deadlineMs);
       const next = afterApiVersions(version, body);
       if ('versions' in next) return next.versions;
-      if ('errorCode' in next) KafkaError.check(next.errorCode, about, 'it does not tell its versions');
-      else version = next.askIn;
+      if ('errorCode' in next) KafkaError.check(next.errorCode, about, 'the broker rejected ApiVersions');
+      else version = next.retryVersion;
     }
-    throw new KafkaError('UNSUPPORTED_BROKER', 'it knows no version of ApiVersions that it says it knows', { about });
+    throw new KafkaError('UNSUPPORTED_BROKER', 'the broker rejects every ApiVersions version that it advertises', {
+      about,
+    });
   }
 
   async #authenticate(deadlineMs: number): Promise<void> {
@@ -231,53 +238,53 @@ export class BrokerConnection {
     const { about } = this.#connection.identity;
     const exchanging = authenticate(sasl, this.ports, about, (api, body) => {
       const version = this.versions.pick(api, 0, api.versions[1]);
-      if (version === undefined) throw this.#tooOld(api, 0, api.versions[1]);
-      return this.#askOwn(api, version, body, deadlineMs);
+      if (version === undefined) throw this.#unsupportedError(api, 0, api.versions[1]);
+      return this.#sendHandshake(api, version, body, deadlineMs);
     });
-    const { sessionLifetimeMs } = await this.#inTime(exchanging, deadlineMs);
+    const { sessionLifetimeMs } = await this.#withDeadline(exchanging, deadlineMs);
     if (sessionLifetimeMs <= 0) return;
     const percent = REAUTHENTICATE_FROM_PERCENT + this.ports.random.below(REAUTHENTICATE_SPREAD_PERCENT);
     const delayMs = Math.max(REAUTHENTICATE_MS_MIN, Math.floor((sessionLifetimeMs * percent) / 100));
-    this.#sessionTimer = this.ports.clock.after(delayMs, () => void this.#authenticateAgain());
+    this.#sessionTimer = this.ports.clock.after(delayMs, () => void this.#reauthenticate());
   }
 
-  /** A token that never comes must not hold up the lane. */
-  async #inTime<T>(exchanging: Promise<T>, deadlineMs: number): Promise<T> {
+  /** Enforces the deadline, so that a token provider that never resolves cannot block the connection. */
+  async #withDeadline<T>(exchanging: Promise<T>, deadlineMs: number): Promise<T> {
     const { clock } = this.ports;
     let timer: Timer | undefined;
     const overdue = new Promise<never>((_, reject) => {
-      this.#giveUp = reject;
+      this.#abortHandshake = reject;
       timer = clock.after(Math.max(0, deadlineMs - clock.monotonicMs()), () => {
         const { about } = this.#connection.identity;
-        reject(new KafkaError('TIMED_OUT', 'authentication took too long', { about }));
+        reject(new KafkaError('TIMED_OUT', 'authentication timed out', { about }));
       });
     });
     try {
       return await Promise.race([exchanging, overdue]);
     } finally {
-      this.#giveUp = undefined;
+      this.#abortHandshake = undefined;
       timer?.cancel();
     }
   }
 
-  /** No request of others may come in between: they wait until it is over (KIP-368). */
-  async #authenticateAgain(): Promise<void> {
+  /** Re-authenticates (KIP-368). Other requests wait, because none may be interleaved with the exchange. */
+  async #reauthenticate(): Promise<void> {
     this.#authenticating = true;
     try {
       await this.#authenticate(this.ports.clock.monotonicMs() + this.config.connectTimeoutMs);
       this.#authenticating = false;
-      this.#owner?.room();
+      this.#owner?.capacityAvailable();
     } catch (reason) {
       this.close(KafkaError.from(reason, 'DISCONNECTED', this.#connection.identity.about));
     }
   }
 
-  #tooOld(api: AnyApi, versionMin: number, versionMax: number): KafkaError {
+  #unsupportedError(api: AnyApi, versionMin: number, versionMax: number): KafkaError {
     const range = this.versions.rangeOf(api);
-    const knows = range === undefined ? 'does not know it' : `knows versions ${range[0]} to ${range[1]}`;
+    const supported = range === undefined ? 'does not support it' : `supports versions ${range[0]} to ${range[1]}`;
     const first = Math.max(versionMin, api.versions[0]);
     const last = Math.min(versionMax, api.versions[1]);
-    const detail = `${api.name} is needed in version ${first} to ${last}, and the broker ${knows}`;
+    const detail = `${api.name} version ${first} to ${last} is required, but the broker ${supported}`;
     return new KafkaError('UNSUPPORTED_BROKER', detail, { about: this.#connection.identity.about });
   }
 }

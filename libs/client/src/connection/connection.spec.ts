@@ -19,11 +19,11 @@ let log: string[];
 let written: Uint8Array[];
 let connection: Connection;
 
-function make(limits: Partial<ConnectionLimits> = {}, observer: ClientObserver = {}): Connection {
+function create(limits: Partial<ConnectionLimits> = {}, observer: ClientObserver = {}): Connection {
   const effects = {
     write: (chunks: readonly Uint8Array[]) => void written.push(concatBytes(chunks)),
     end: (reason: KafkaError) => void log.push(`end ${reason.code}`),
-    room: () => {},
+    capacityAvailable: () => {},
   };
   const identity = { nodeId: 1, about: 'broker 1 at a:1', clientId: 'test' };
   return new Connection(identity, { ...LIMITS, ...limits }, effects, observer);
@@ -32,15 +32,15 @@ function make(limits: Partial<ConnectionLimits> = {}, observer: ClientObserver =
 beforeEach(() => {
   log = [];
   written = [];
-  connection = make();
+  connection = create();
 });
 
-/** Sends a request named `name`; how it ends comes into the log. */
-function ask(name: string, deadlineMs = 1_000, over: { group?: string; nowMs?: number } = {}): Request {
+/** Sends a request named `name` and logs its outcome. */
+function send(name: string, deadlineMs = 1_000, over: { group?: string; nowMs?: number } = {}): Request {
   const body = { groupId: over.group ?? 'g', generationId: 1, memberId: name };
-  const request = new Request(Heartbeat, body, 0, 99, deadlineMs, true, false, (error, answer) => {
+  const request = new Request(Heartbeat, body, 0, 99, deadlineMs, true, false, (error, response) => {
     log.push(
-      `${name}: ${error === undefined ? (answer as BrokerResponse<typeof Heartbeat>).body.errorCode : error.message}`,
+      `${name}: ${error === undefined ? (response as BrokerResponse<typeof Heartbeat>).body.errorCode : error.message}`,
     );
   }) as unknown as Request;
   const failed = connection.transmit(over.nowMs ?? 0, request, 4);
@@ -48,7 +48,7 @@ function ask(name: string, deadlineMs = 1_000, over: { group?: string; nowMs?: n
   return request;
 }
 
-function answer(correlationId: number, errorCode = 0, api: AnyApi = Heartbeat): Uint8Array {
+function response(correlationId: number, errorCode = 0, api: AnyApi = Heartbeat): Uint8Array {
   return concatBytes(encodeResponse(api, 4, correlationId, { throttleTimeMs: 0, errorCode }));
 }
 
@@ -56,173 +56,177 @@ function throttled(correlationId: number, throttleTimeMs: number, version = 4): 
   return concatBytes(encodeResponse(Heartbeat, version, correlationId, { throttleTimeMs, errorCode: 0 }));
 }
 
-describe('a connection', () => {
-  it('answers requests in their order', () => {
-    ask('a');
-    ask('b');
-    connection.received(1, concatBytes([answer(0, 25), answer(1, 27)]));
+describe('Connection', () => {
+  it('completes requests in order', () => {
+    send('a');
+    send('b');
+    connection.received(1, concatBytes([response(0, 25), response(1, 27)]));
     expect(log).toEqual(['a: 25', 'b: 27']);
     expect(connection.inFlight).toBe(0);
   });
 
-  it('numbers requests and begins anew behind 2^31 - 1', () => {
-    const sent = [ask('a'), ask('b')].map(({ correlationId }) => correlationId);
+  it('assigns consecutive correlation IDs', () => {
+    const sent = [send('a'), send('b')].map(({ correlationId }) => correlationId);
     expect(sent).toEqual([0, 1]);
   });
 
-  it('puts an answer together that comes in pieces', () => {
-    ask('a');
-    for (const byte of answer(0, 7)) connection.received(1, Uint8Array.of(byte));
+  it('reassembles a fragmented response', () => {
+    send('a');
+    for (const byte of response(0, 7)) connection.received(1, Uint8Array.of(byte));
     expect(log).toEqual(['a: 7']);
   });
 
-  it('holds to the limit of requests in flight', () => {
-    ask('a');
-    ask('b');
-    expect(connection.hasRoom).toBe(true);
-    ask('c');
-    expect(connection.hasRoom).toBe(false);
-    connection.received(1, answer(0));
-    expect(connection.hasRoom).toBe(true);
+  it('enforces the in-flight request limit', () => {
+    send('a');
+    send('b');
+    expect(connection.hasCapacity).toBe(true);
+    send('c');
+    expect(connection.hasCapacity).toBe(false);
+    connection.received(1, response(0));
+    expect(connection.hasCapacity).toBe(true);
   });
 
-  it('holds to the limit of bytes in flight, but lets one request of any length leave', () => {
-    expect(connection.hasRoom).toBe(true);
-    ask('a', 1_000, { group: 'g'.repeat(2_000) });
-    expect(connection.hasRoom).toBe(false);
-    connection.received(1, answer(0));
-    expect(connection.hasRoom).toBe(true);
+  it('enforces the in-flight byte limit but allows a single request of any size', () => {
+    expect(connection.hasCapacity).toBe(true);
+    send('a', 1_000, { group: 'g'.repeat(2_000) });
+    expect(connection.hasCapacity).toBe(false);
+    connection.received(1, response(0));
+    expect(connection.hasCapacity).toBe(true);
   });
 
-  it('ends when an answer is overdue, for what is behind it cannot come', () => {
-    ask('a', 500);
-    ask('b', 900);
+  it('closes when a response is overdue, because later responses cannot arrive', () => {
+    send('a', 500);
+    send('b', 900);
     connection.wake(connection.wakeAtMs);
     expect(log).toEqual([
       'end TIMED_OUT',
-      expect.stringMatching(/^b: \[DISCONNECTED\].*no answer to Heartbeat within 500 ms/),
-      expect.stringMatching(/^a: \[TIMED_OUT\] broker 1 at a:1: no answer to Heartbeat within 500 ms/),
+      expect.stringMatching(/^b: \[DISCONNECTED\].*no response to Heartbeat within 500 ms/),
+      expect.stringMatching(/^a: \[TIMED_OUT\] broker 1 at a:1: no response to Heartbeat within 500 ms/),
     ]);
   });
 
-  it('ends for the request that is due first, though another left before it', () => {
-    ask('a', 900);
-    ask('b', 500);
+  it('times out on the earliest deadline, even if that request was sent later', () => {
+    send('a', 900);
+    send('b', 500);
     expect(connection.wakeAtMs).toBe(500);
     connection.wake(500);
     expect(log).toEqual(['end TIMED_OUT', expect.stringMatching(/^a: \[DISC/), expect.stringMatching(/^b: \[TIMED/)]);
   });
 
-  it('wakes for nobody when everything is answered', () => {
-    ask('a', 500);
-    connection.received(1, answer(0));
+  it('needs no timer once every request is complete', () => {
+    send('a', 500);
+    connection.received(1, response(0));
     connection.wake(500);
     expect(log).toEqual(['a: 0']);
     expect(connection.wakeAtMs).toBe(Infinity);
   });
 
-  it('fails what is in flight when the link has gone', () => {
-    ask('a');
+  it('fails in-flight requests when the link closes', () => {
+    send('a');
     connection.end({ code: 'DISCONNECTED', detail: 'gone' } as KafkaError);
-    ask('b');
+    send('b');
     expect(log).toEqual(['end DISCONNECTED', expect.stringMatching(/^a: .*gone/), 'b did not leave: DISCONNECTED']);
   });
 
-  it('drops the answer to a request that was given up', () => {
-    const request = ask('a');
-    ask('b');
+  it('discards the response to an aborted request', () => {
+    const request = send('a');
+    send('b');
     request.fail({ code: 'ABORTED', message: 'given up' } as KafkaError);
-    connection.received(1, concatBytes([answer(0, 1), answer(1, 2)]));
+    connection.received(1, concatBytes([response(0, 1), response(1, 2)]));
     expect(log).toEqual(['a: given up', 'b: 2']);
   });
 
-  it('expects no answer to a request that gets none', () => {
+  it('expects no response to an acks=0 request', () => {
     const body = { transactionalId: null, acks: 0, timeoutMs: 1, topicData: [] };
     const request = new Request(Produce, body, 0, 99, 1, false, false, () => void log.push('settled'));
     connection.transmit(0, request as unknown as Request, 9);
     expect(connection.inFlight).toBe(0);
-    ask('a');
-    connection.received(1, answer(1));
+    send('a');
+    connection.received(1, response(1));
     expect(log).toEqual(['a: 0']);
   });
 
-  it('refuses a body that the version cannot say, and goes on', () => {
+  it('rejects a body that the version cannot encode and stays open', () => {
     const body = { groupId: 'g', generationId: 1, memberId: 'm', groupInstanceId: 'static' };
     const request = new Request(Heartbeat, body, 0, 0, 1, true, false, () => {});
     expect(connection.transmit(0, request as unknown as Request, 0)?.code).toBe('UNSUPPORTED_BROKER');
-    ask('a');
-    connection.received(1, answer(0));
+    send('a');
+    connection.received(1, response(0));
     expect(log).toEqual(['a: 0']);
   });
 
-  it('tells its observer what left and came', () => {
-    connection = make(
+  it('notifies the observer of requests and responses', () => {
+    connection = create(
       {},
       {
         requestSent: (api, nodeId, bytes) => void log.push(`sent ${api} ${nodeId} ${bytes > 0}`),
-        responseReceived: (api, nodeId, tookMs) => void log.push(`answered ${api} ${nodeId} ${tookMs}`),
+        responseReceived: (api, nodeId, tookMs) => void log.push(`completed ${api} ${nodeId} ${tookMs}`),
         throttled: (api, _, throttleTimeMs) => void log.push(`throttled ${api} ${throttleTimeMs}`),
       },
     );
-    ask('a', 1_000, { nowMs: 10 });
+    send('a', 1_000, { nowMs: 10 });
     connection.received(15, concatBytes(encodeResponse(Heartbeat, 4, 0, { throttleTimeMs: 9, errorCode: 0 })));
-    expect(log).toEqual(['sent Heartbeat 1 true', 'answered Heartbeat 1 5', 'throttled Heartbeat 9', 'a: 0']);
+    expect(log).toEqual(['sent Heartbeat 1 true', 'completed Heartbeat 1 5', 'throttled Heartbeat 9', 'a: 0']);
   });
 });
 
-describe('a connection whose broker asks it to wait', () => {
-  it('has no room until the throttle time is over, and says when that is', () => {
-    const rooms: number[] = [];
-    const effects = { write: () => {}, end: () => {}, room: () => void rooms.push(rooms.length) };
+describe('a throttled connection', () => {
+  it('has no capacity until the throttle ends, and reports that time', () => {
+    const notifications: number[] = [];
+    const effects = {
+      write: () => {},
+      end: () => {},
+      capacityAvailable: () => void notifications.push(notifications.length),
+    };
     connection = new Connection({ nodeId: 1, about: 'a', clientId: 'test' }, LIMITS, effects, {});
-    ask('a');
+    send('a');
     connection.received(100, throttled(0, 250));
-    expect([connection.hasRoom, connection.mutedUntilMs, connection.wakeAtMs]).toEqual([false, 350, 350]);
+    expect([connection.hasCapacity, connection.throttledUntilMs, connection.wakeAtMs]).toEqual([false, 350, 350]);
     connection.wake(349);
-    expect([connection.hasRoom, connection.wakeAtMs]).toEqual([false, 350]);
-    const before = rooms.length;
+    expect([connection.hasCapacity, connection.wakeAtMs]).toEqual([false, 350]);
+    const before = notifications.length;
     connection.wake(350);
-    expect([connection.hasRoom, connection.wakeAtMs, rooms.length - before]).toEqual([true, Infinity, 1]);
+    expect([connection.hasCapacity, connection.wakeAtMs, notifications.length - before]).toEqual([true, Infinity, 1]);
   });
 
-  it('goes by the word that reaches farthest', () => {
-    ask('a');
-    ask('b');
+  it('uses the throttle that ends last', () => {
+    send('a');
+    send('b');
     connection.received(0, concatBytes([throttled(0, 500), throttled(1, 100)]));
-    expect(connection.mutedUntilMs).toBe(500);
+    expect(connection.throttledUntilMs).toBe(500);
   });
 
-  it('is not held up for longer than maxThrottleMs, whatever the broker says', () => {
-    ask('a');
+  it('is blocked for at most maxThrottleMs', () => {
+    send('a');
     connection.received(0, throttled(0, 2 ** 31 - 1));
     connection.wake(59_999);
-    expect(connection.hasRoom).toBe(false);
+    expect(connection.hasCapacity).toBe(false);
     connection.wake(60_000);
-    expect(connection.hasRoom).toBe(true);
+    expect(connection.hasCapacity).toBe(true);
   });
 
-  it('does not wait when it may not be made to, or when the time is below zero', () => {
-    connection = make({ maxThrottleMs: 0 });
-    ask('a');
+  it('ignores the throttle if maxThrottleMs is 0 or the time is negative', () => {
+    connection = create({ maxThrottleMs: 0 });
+    send('a');
     connection.received(0, throttled(0, 500));
-    expect(connection.hasRoom).toBe(true);
-    connection = make();
-    ask('a');
+    expect(connection.hasCapacity).toBe(true);
+    connection = create();
+    send('a');
     connection.received(0, throttled(0, -500));
-    expect(connection.hasRoom).toBe(true);
+    expect(connection.hasCapacity).toBe(true);
   });
 
-  it('does not wait for versions with which the broker itself has waited', () => {
+  it('ignores the throttle in versions where the broker delays the response itself', () => {
     const body = { groupId: 'g', generationId: 1, memberId: 'm' };
     const request = new Request(Heartbeat, body, 0, 99, 1_000, true, false, () => {});
     connection.transmit(0, request as unknown as Request, 1);
     connection.received(0, throttled(0, 500, 1));
-    expect(connection.hasRoom).toBe(true);
+    expect(connection.hasCapacity).toBe(true);
   });
 
-  it('holds what is in flight to its deadline meanwhile', () => {
-    ask('a', 500);
-    ask('b', 200);
+  it('still enforces in-flight deadlines', () => {
+    send('a', 500);
+    send('b', 200);
     connection.received(0, throttled(0, 300));
     expect(connection.wakeAtMs).toBe(200);
     connection.wake(200);
@@ -232,41 +236,50 @@ describe('a connection whose broker asks it to wait', () => {
 
 describe('a connection to a hostile broker', () => {
   const violations: readonly [what: string, bytes: () => Uint8Array, says: RegExp][] = [
-    ['another correlation id', () => answer(7), /correlation id 0 was due, and one with 7 came/],
-    ['a negative correlation id', () => answer(-1), /and one with -1 came/],
-    ['a negative size', () => Uint8Array.of(255, 255, 255, 255), /an answer of -1 bytes was announced/],
-    ['a size of 2 GiB', () => Uint8Array.of(127, 255, 255, 255), /2147483647 bytes was announced; 10000 are allowed/],
-    ['a body that is too short', () => Uint8Array.of(0, 0, 0, 6, 0, 0, 0, 0, 0, 1), /Heartbeat version 4 is broken/],
-    ['no body', () => Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0), /is broken/],
+    ['a wrong correlation id', () => response(7), /correlation id 0, got correlation id 7/],
+    ['a negative correlation id', () => response(-1), /got correlation id -1/],
+    ['a negative size', () => Uint8Array.of(255, 255, 255, 255), /a response of -1 bytes was announced/],
+    ['a size of zero', () => Uint8Array.of(0, 0, 0, 0), /0 bytes was announced; the minimum is 4/],
+    ['a size too small for a correlation id', () => Uint8Array.of(0, 0, 0, 3), /the minimum is 4/],
+    ['a size just above the limit', () => Uint8Array.of(0, 0, 0x27, 0x11), /10001 bytes was announced/],
     [
-      'bytes that are left over',
+      'a size at the limit, for its body',
+      () => concatBytes([Uint8Array.of(0, 0, 0x27, 0x10), new Uint8Array(10_000)]),
+      /trailing bytes/,
+    ],
+    ['a TLS alert', () => Uint8Array.of(0x15, 3, 3, 0), /this port may require TLS/],
+    ['a size of 2 GiB', () => Uint8Array.of(127, 255, 255, 255), /2147483647 bytes was announced; the limit is 10000/],
+    ['a body that is too short', () => Uint8Array.of(0, 0, 0, 6, 0, 0, 0, 0, 0, 1), /Heartbeat version 4 is malformed/],
+    ['no body', () => Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0), /is malformed/],
+    [
+      'trailing bytes',
       () => {
-        const bytes = concatBytes([answer(0), Uint8Array.of(1, 2)]);
+        const bytes = concatBytes([response(0), Uint8Array.of(1, 2)]);
         new DataView(bytes.buffer).setInt32(0, bytes.length - 4);
         return bytes;
       },
-      /2 bytes are left over/,
+      /2 unexpected trailing bytes/,
     ],
   ];
-  for (const [what, bytes, says] of violations)
-    it(`ends on ${what} and says why; the others are disconnected`, () => {
-      ask('a');
-      ask('b');
+  for (const [what, bytes, expected] of violations)
+    it(`closes on ${what} with the reason, and fails other requests with DISCONNECTED`, () => {
+      send('a');
+      send('b');
       connection.received(1, bytes());
       const last = log.pop();
       expect(last).toMatch(/^a: \[PROTOCOL_VIOLATION\] broker 1 at a:1: /);
-      expect(last).toMatch(says);
+      expect(last).toMatch(expected);
       expect(log).toEqual(['end PROTOCOL_VIOLATION', expect.stringMatching(/^b: \[DISCONNECTED\]/)]);
-      connection.received(2, answer(1));
+      connection.received(2, response(1));
       expect(connection.ended?.code).toBe('PROTOCOL_VIOLATION');
     });
 
-  it('ends on an answer that nobody asked for', () => {
-    connection.received(1, answer(0));
-    expect(connection.ended?.message).toMatch(/PROTOCOL_VIOLATION.*nothing was asked/);
+  it('closes on an unsolicited response', () => {
+    connection.received(1, response(0));
+    expect(connection.ended?.message).toMatch(/PROTOCOL_VIOLATION.*no request in flight/);
   });
 
-  it('takes no memory for counts that cannot be', () => {
+  it('allocates no memory for impossible array lengths', () => {
     const request = new Request(ListGroups, {}, 0, 99, 1_000, true, false, (error) => void log.push(error!.message));
     connection.transmit(0, request as unknown as Request, 3);
     const body = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x07, 0);
@@ -274,11 +287,11 @@ describe('a connection to a hostile broker', () => {
     expect(log.at(-1)).toMatch(/PROTOCOL_VIOLATION/);
   });
 
-  it('survives any bytes at all', () => {
+  it('survives arbitrary bytes', () => {
     let state = 1;
     const next = (): number => (state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0) >>> 16;
     for (let round = 0; round < 2_000; round++) {
-      connection = make();
+      connection = create();
       const request = new Request(FindCoordinator, { coordinatorKeys: ['k'] }, 0, 99, 1, true, false, () => {});
       connection.transmit(0, request as unknown as Request, 4);
       const body = Uint8Array.from({ length: 4 + (next() % 60) }, (_, at) => (at < 5 ? 0 : next() & 0xff));

@@ -1,20 +1,26 @@
 import { ApiError, byteLength } from '@trunkline/kernel';
-import { type AnyApi, type Encodable, READ_LIMITS, type ReadLimits, encodeRequest } from '@trunkline/protocol';
+import {
+  type AnyApi,
+  type Encodable,
+  FrameAssembler,
+  READ_LIMITS,
+  type ReadLimits,
+  encodeRequest,
+} from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
 import { Fifo } from './fifo.js';
-import { FrameSplitter } from './frame-splitter.js';
 import type { Request } from './request.js';
-import { readCorrelationId, readResponse } from './response.js';
+import { checkResponseSize, readCorrelationId, readResponse } from './response.js';
 import { clientWaits, throttleTimeOf } from './throttle.js';
 
-/** What a connection wants done. */
+/** The I/O that a connection delegates to its owner. */
 export interface ConnectionEffects {
   write(chunks: readonly Uint8Array[]): void;
-  /** Close the link: nothing is written any more, what comes is not read. */
+  /** Closes the link. Nothing is written or read afterwards. */
   end(reason: KafkaError): void;
-  /** There may be room for another request. */
-  room(): void;
+  /** The connection may have capacity for another request. */
+  capacityAvailable(): void;
 }
 
 export interface ConnectionLimits {
@@ -27,29 +33,29 @@ export interface ConnectionLimits {
 
 export interface ConnectionIdentity {
   readonly nodeId: number;
-  /** `broker 3 at 10.0.0.7:9092`. */
+  /** Identifies the connection in errors: `broker 3 at 10.0.0.7:9092`. */
   readonly about: string;
   readonly clientId: string;
 }
 
 /**
- * One connection as a machine: requests and bytes in, bytes and answers out. It knows no socket, timer or clock.
+ * The state machine of one connection: requests and bytes in, bytes and responses out. It has no socket, timer or
+ * clock.
  *
- * A broker answers in the order of the requests, so one answer that never comes holds up all behind it: past a request's
- * deadline the connection ends. Whatever a broker may not send ends it too, with PROTOCOL_VIOLATION; what else was in
- * flight fails with DISCONNECTED.
+ * A broker responds in request order, so one missing response blocks all later ones. The connection therefore closes
+ * when a request's deadline passes. It also closes on any invalid response, with PROTOCOL_VIOLATION. Other in-flight
+ * requests then fail with DISCONNECTED.
  */
 export class Connection {
-  readonly #splitter: FrameSplitter;
+  readonly #frames: FrameAssembler;
   readonly #inFlight = new Fifo<Request>();
   #bytesInFlight = 0;
   #nextCorrelationId = 0;
   #ended: KafkaError | undefined;
   #wakeAtMs = Infinity;
   #nowMs = 0;
-  #mutedUntilMs = -Infinity;
+  #throttledUntilMs = -Infinity;
   readonly #readLimits: ReadLimits;
-  readonly #frame = (frame: Uint8Array): void => this.#answer(frame);
 
   constructor(
     public identity: ConnectionIdentity,
@@ -57,7 +63,7 @@ export class Connection {
     private readonly effects: ConnectionEffects,
     private readonly observer: ClientObserver,
   ) {
-    this.#splitter = new FrameSplitter(limits.maxResponseBytes);
+    this.#frames = new FrameAssembler((size) => checkResponseSize(size, limits.maxResponseBytes));
     this.#readLimits = Object.freeze({ ...READ_LIMITS, decodedBytesMax: limits.maxDecodedBytes });
   }
 
@@ -69,19 +75,19 @@ export class Connection {
     return this.#inFlight.length;
   }
 
-  /** When {@link wake} wants to be called; Infinity: never. May be earlier than necessary, never later. */
+  /** When {@link wake} must be called, or Infinity. It may be earlier than necessary but never later. */
   get wakeAtMs(): number {
     return this.#wakeAtMs;
   }
 
-  /** Until when the broker wants to be left alone (KIP-219), at most `maxThrottleMs` from its word; -Infinity: not. */
-  get mutedUntilMs(): number {
-    return this.#mutedUntilMs;
+  /** When the broker's throttle (KIP-219) ends, capped at `maxThrottleMs`; -Infinity if not throttled. */
+  get throttledUntilMs(): number {
+    return this.#throttledUntilMs;
   }
 
-  /** Whether another request may leave now. */
-  get hasRoom(): boolean {
-    if (this.#ended !== undefined || this.#mutedUntilMs !== -Infinity) return false;
+  /** Whether another request can be sent now. */
+  get hasCapacity(): boolean {
+    if (this.#ended !== undefined || this.#throttledUntilMs !== -Infinity) return false;
     const { maxInFlightRequests, maxInFlightRequestBytes } = this.limits;
     return (
       this.#inFlight.length === 0 ||
@@ -89,7 +95,7 @@ export class Connection {
     );
   }
 
-  /** Sends a request in a version. Gives the error instead when its body cannot be written in that version. */
+  /** Sends a request in the given version. Returns an error if the body cannot be encoded in that version. */
   transmit(nowMs: number, request: Request, version: number): KafkaError | undefined {
     if (this.#ended !== undefined) return this.#disconnected(this.#ended);
     const correlationId = this.#nextCorrelationId;
@@ -100,7 +106,7 @@ export class Connection {
       const header = { correlationId, clientId: this.identity.clientId };
       chunks = encodeRequest(api, version, header, value as Encodable<AnyApi['request']>);
     } catch (reason) {
-      return this.#unwritable(request, version, reason);
+      return this.#encodingError(request, version, reason);
     }
     this.#nextCorrelationId = correlationId === 0x7fff_ffff ? 0 : correlationId + 1;
     request.version = version;
@@ -109,7 +115,7 @@ export class Connection {
     request.sentBytes = byteLength(chunks);
     this.effects.write(chunks);
     this.observer.requestSent?.(api.name, this.identity.nodeId, request.sentBytes);
-    if (!request.expectsAnswer) return undefined;
+    if (!request.expectsResponse) return undefined;
     this.#inFlight.push(request);
     this.#bytesInFlight += request.sentBytes;
     if (request.deadlineMs < this.#wakeAtMs) this.#wakeAtMs = request.deadlineMs;
@@ -120,29 +126,30 @@ export class Connection {
     if (this.#ended !== undefined) return;
     this.#nowMs = nowMs;
     try {
-      this.#splitter.push(bytes, this.#frame);
+      this.#frames.push(bytes);
+      for (let frame = this.#frames.next(); frame !== undefined; frame = this.#frames.next()) this.#onFrame(frame);
     } catch (reason) {
       if (!(reason instanceof KafkaError)) throw reason;
-      this.#violated(this.#inFlight.shift(), reason.detail, reason.advice);
+      this.#protocolViolation(this.#inFlight.shift(), reason.detail, reason.advice);
     }
-    if (this.#ended === undefined) this.effects.room();
+    if (this.#ended === undefined) this.effects.capacityAvailable();
   }
 
-  /** Ends the connection when the answer to a request is overdue; lets requests leave again when a throttle is over. */
+  /** Closes the connection if a response is overdue, and resumes sending when a throttle has ended. */
   wake(nowMs: number): void {
     if (this.#ended !== undefined) return;
-    const isMuteOver = this.#mutedUntilMs !== -Infinity && nowMs >= this.#mutedUntilMs;
-    if (isMuteOver) this.#mutedUntilMs = -Infinity;
-    let earliest = this.#mutedUntilMs === -Infinity ? Infinity : this.#mutedUntilMs;
+    const isThrottleOver = this.#throttledUntilMs !== -Infinity && nowMs >= this.#throttledUntilMs;
+    if (isThrottleOver) this.#throttledUntilMs = -Infinity;
+    let earliest = this.#throttledUntilMs === -Infinity ? Infinity : this.#throttledUntilMs;
     for (const request of this.#inFlight) {
       if (request.deadlineMs <= nowMs) return this.#overdue(request, nowMs);
       if (request.deadlineMs < earliest) earliest = request.deadlineMs;
     }
     this.#wakeAtMs = earliest;
-    if (isMuteOver) this.effects.room();
+    if (isThrottleOver) this.effects.capacityAvailable();
   }
 
-  /** The link has gone, or whoever owns the connection gives it up. What is in flight fails with DISCONNECTED. */
+  /** Closes the connection, because the link closed or the owner asked. In-flight requests fail with DISCONNECTED. */
   end(reason: KafkaError): void {
     if (this.#ended !== undefined) return;
     this.#ended = reason;
@@ -153,37 +160,43 @@ export class Connection {
     for (const request of lost) this.#fail(request, this.#disconnected(reason));
   }
 
-  #answer(frame: Uint8Array): void {
+  #onFrame(frame: Uint8Array): void {
     if (this.#ended !== undefined) return;
     const correlationId = readCorrelationId(frame);
     const request = this.#inFlight.shift();
     if (request === undefined)
-      return this.#violated(undefined, `an answer with correlation id ${correlationId} came, though nothing was asked`);
+      return this.#protocolViolation(
+        undefined,
+        `received a response with correlation id ${correlationId} with no request in flight`,
+      );
     if (correlationId !== request.correlationId) {
-      const wanted = `the answer to ${request.api.name} with correlation id ${request.correlationId} was due`;
-      return this.#violated(request, `${wanted}, and one with ${correlationId} came`);
+      const wanted = `expected the ${request.api.name} response with correlation id ${request.correlationId}`;
+      return this.#protocolViolation(request, `${wanted}, got correlation id ${correlationId}`);
     }
     this.#bytesInFlight -= request.sentBytes;
-    if (request.settled) return; // Its caller gave it up.
+    if (request.settled) return; // The caller aborted it.
     const { api, version } = request;
     let body;
     try {
       body = readResponse(api, version, frame, this.#readLimits);
     } catch (reason) {
       if (!(reason instanceof ApiError)) throw reason;
-      return this.#violated(request, `the answer to ${api.name} version ${version} is broken: ${reason.detail}`);
+      return this.#protocolViolation(
+        request,
+        `the response to ${api.name} version ${version} is malformed: ${reason.detail}`,
+      );
     }
     const throttleTimeMs = throttleTimeOf(body);
-    if (throttleTimeMs > 0 && clientWaits(api, version)) this.#mute(throttleTimeMs);
+    if (throttleTimeMs > 0 && clientWaits(api, version)) this.#throttle(throttleTimeMs);
     this.#observe(request, frame.length, throttleTimeMs);
     request.succeed(this.identity.nodeId, body);
   }
 
-  /** The longest word counts, as in Java. What the connection itself asks (authentication) is not held up. */
-  #mute(throttleTimeMs: number): void {
+  /** The throttle that ends last applies, as in the Java client. Authentication requests are exempt. */
+  #throttle(throttleTimeMs: number): void {
     const untilMs = this.#nowMs + Math.min(throttleTimeMs, this.limits.maxThrottleMs);
-    if (untilMs <= this.#nowMs || untilMs <= this.#mutedUntilMs) return;
-    this.#mutedUntilMs = untilMs;
+    if (untilMs <= this.#nowMs || untilMs <= this.#throttledUntilMs) return;
+    this.#throttledUntilMs = untilMs;
     if (untilMs < this.#wakeAtMs) this.#wakeAtMs = untilMs;
   }
 
@@ -197,13 +210,13 @@ export class Connection {
   #overdue(request: Request, nowMs: number): void {
     const { about } = this.identity;
     const waited = Math.round(nowMs - request.sentMs);
-    this.#inFlight.takeOut((other) => other === request);
-    const detail = `no answer to ${request.api.name} within ${waited} ms`;
-    this.end(new KafkaError('TIMED_OUT', `${detail}; answers come in order, so nothing behind it can come`, { about }));
-    this.#fail(request, new KafkaError('TIMED_OUT', detail, { about, advice: 'it may have had an effect' }));
+    this.#inFlight.removeWhere((other) => other === request);
+    const detail = `no response to ${request.api.name} within ${waited} ms`;
+    this.end(new KafkaError('TIMED_OUT', `${detail}, which blocks all later responses on this connection`, { about }));
+    this.#fail(request, new KafkaError('TIMED_OUT', detail, { about, advice: 'the request may have taken effect' }));
   }
 
-  #violated(request: Request | undefined, detail: string, advice?: string): void {
+  #protocolViolation(request: Request | undefined, detail: string, advice?: string): void {
     const { about } = this.identity;
     const reason = new KafkaError('PROTOCOL_VIOLATION', detail, { about, ...(advice !== undefined && { advice }) });
     this.end(reason);
@@ -217,11 +230,11 @@ export class Connection {
 
   #disconnected(reason: KafkaError): KafkaError {
     if (reason.code === 'CLOSED') return reason;
-    const detail = `the connection ended before the answer came (${reason.detail})`;
+    const detail = `the connection closed before the response arrived (${reason.detail})`;
     return new KafkaError('DISCONNECTED', detail, { about: this.identity.about, cause: reason });
   }
 
-  #unwritable(request: Request, version: number, reason: unknown): KafkaError {
+  #encodingError(request: Request, version: number, reason: unknown): KafkaError {
     const { about } = this.identity;
     if (!(reason instanceof ApiError)) return KafkaError.from(reason, 'MISUSE', about);
     const isOld = reason.code === 'UNSUPPORTED_VERSION';

@@ -1,4 +1,4 @@
-/** First in, first out, without moving what stays. */
+/** A FIFO queue that does not move the remaining elements on each `shift`. */
 export class Fifo<T> {
   #slots: (T | undefined)[] = [];
   #head = 0;
@@ -16,7 +16,7 @@ export class Fifo<T> {
   }
 
   shift(): T | undefined {
-    if (this.#slots.length === 1) return this.#slots.pop(); // So its head is 0, and a length that is set costs more.
+    if (this.#slots.length === 1) return this.#slots.pop(); // The head is 0 here, and `pop` is cheaper than assigning `length`.
     const value = this.#slots[this.#head];
     if (this.length === 0) return undefined;
     this.#slots[this.#head++] = undefined;
@@ -30,7 +30,7 @@ export class Fifo<T> {
     return value;
   }
 
-  /** Empties it, and gives what was in it. */
+  /** Removes and returns all elements. */
   drain(): T[] {
     const all = this.#slots.slice(this.#head) as T[];
     this.#slots = [];
@@ -38,13 +38,13 @@ export class Fifo<T> {
     return all;
   }
 
-  /** Takes out those for which `leaves` says true, and gives them. */
-  takeOut(leaves: (value: T) => boolean): T[] {
-    const left: T[] = [];
-    const stay: T[] = [];
-    for (const value of this.drain()) (leaves(value) ? left : stay).push(value);
-    this.#slots = stay;
-    return left;
+  /** Removes and returns the elements that match the predicate. */
+  removeWhere(matches: (value: T) => boolean): T[] {
+    const removed: T[] = [];
+    const kept: T[] = [];
+    for (const value of this.drain()) (matches(value) ? removed : kept).push(value);
+    this.#slots = kept;
+    return removed;
   }
 
   *[Symbol.iterator](): Iterator<T> {

@@ -25,12 +25,12 @@ async function start(): Promise<TestBroker> {
   return test;
 }
 
-describe('a network of links', () => {
-  it('lets a client talk with a broker in its own process, at every address', async () => {
+describe('LinkNetwork', () => {
+  it('connects a client to an in-process broker at every address', async () => {
     const { broker } = await start();
-    const asked: Address[] = [];
+    const addresses: Address[] = [];
     const client = clientOf((address) => {
-      asked.push(address);
+      addresses.push(address);
       return broker.link();
     });
     const topics = [{ name: 't', numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] }];
@@ -38,11 +38,11 @@ describe('a network of links', () => {
     expect((await client.cluster.topic('t'))?.partitions).toHaveLength(2);
     const [nodeId] = client.cluster.image.brokers.keys();
     expect(await client.cluster.versionOf(nodeId!, CreateTopics)).toBe(7);
-    expect(asked.length).toBeGreaterThan(1);
-    expect(asked[0]).toEqual({ host: 'embedded', port: 1 });
+    expect(addresses.length).toBeGreaterThan(1);
+    expect(addresses[0]).toEqual({ host: 'embedded', port: 1 });
   });
 
-  it('reads and writes records over a link', async () => {
+  it('produces a record over a link', async () => {
     const test = await start();
     const client = clientOf(() => test.broker.link());
     const topics = [{ name: 'r', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }];
@@ -51,7 +51,7 @@ describe('a network of links', () => {
     expect(Number(sent.offset)).toBe(0);
   });
 
-  it('finds the broker again after it was started anew', async () => {
+  it('reconnects after the broker restarts', async () => {
     const test = await start();
     const client = clientOf(() => test.broker.link());
     await client.connect();
@@ -60,23 +60,23 @@ describe('a network of links', () => {
     expect(client.cluster.image.brokers.size).toBe(1);
   });
 
-  it('refuses addresses that nobody answers at', async () => {
+  it('refuses connections to unknown addresses', async () => {
     const client = clientOf(() => undefined);
     await expect(client.connect()).rejects.toThrow(/UNREACHABLE.*ECONNREFUSED embedded:1/);
   });
 
-  it('takes a broker that has closed as nobody', async () => {
+  it('refuses connections to a closed broker', async () => {
     const network = new LinkNetwork(() => {
       throw new Error('closed');
     });
     await expect(network.connect({ host: 'a', port: 1 }, 10)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
   });
 
-  it('leaves other addresses to the network beyond', async () => {
-    const beyond = new LinkNetwork((address) => {
+  it('delegates unknown addresses to the fallback network', async () => {
+    const fallback = new LinkNetwork((address) => {
       throw new Error(`beyond ${'host' in address ? address.host : ''}`);
     });
-    const network = new LinkNetwork(() => undefined, beyond);
+    const network = new LinkNetwork(() => undefined, fallback);
     await expect(network.connect({ host: 'far', port: 1 }, 10)).rejects.toMatchObject({
       cause: { message: 'beyond far' },
     });

@@ -1,20 +1,20 @@
 import type { Address, Link, Listener, Network } from '@trunkline/kernel';
 import { formatAddress } from './address.js';
 
-/** Gives a new link to what answers at an address; undefined: nobody there, or none of ours. */
+/** Opens a link to the broker at an address. Returns undefined if no in-process broker has that address. */
 export type LinkTo = (address: Address) => Link | undefined;
 
 /**
- * A network of links instead of sockets: a client on it talks with brokers in its own process, byte for byte as over TCP.
+ * A network of in-process links. A client exchanges the same bytes with an embedded broker as it would over TCP.
  *
- * `linkTo` is asked for every address, those that metadata names too: for one embedded broker it is
- * `() => broker.link()`. Addresses that it does not know go to `beyond`, or are refused as by a machine without a
- * listener (ECONNREFUSED). Nothing can listen here.
+ * `linkTo` is called for every address, including those from metadata; for a single embedded broker it is `() =>
+ * broker.link()`. Addresses that it does not know go to the fallback network, or fail with ECONNREFUSED if there is
+ * none. This network cannot listen.
  */
 export class LinkNetwork implements Network {
   constructor(
     private readonly linkTo: LinkTo,
-    private readonly beyond?: Network,
+    private readonly fallback?: Network,
   ) {}
 
   listen(address: Address): Promise<Listener> {
@@ -28,7 +28,7 @@ export class LinkNetwork implements Network {
     } catch (reason) {
       return Promise.reject(systemError('ECONNREFUSED', address, reason));
     }
-    return this.beyond?.connect(address, timeoutMs) ?? Promise.reject(systemError('ECONNREFUSED', address));
+    return this.fallback?.connect(address, timeoutMs) ?? Promise.reject(systemError('ECONNREFUSED', address));
   }
 }
 

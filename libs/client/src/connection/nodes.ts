@@ -2,12 +2,11 @@ import type { Address, Random } from '@trunkline/kernel';
 import type { BrokerNode } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { sameAddress } from './address.js';
-import { BrokerLane, type LaneOwner } from './lane.js';
-import { Node } from './node.js';
+import { ManagedConnection, type ManagedConnectionOwner, Node } from './managed-connection.js';
 
-export const CONTROL_LANE = 'control';
+export const CONTROL_CONNECTION = 'control';
 
-/** Every broker that is known, with its connections; and the addresses to ask while none is known. */
+/** The known brokers and their connections, plus the bootstrap addresses. */
 export class Nodes {
   readonly #known = new Map<number, Node>();
   readonly #bootstrap: readonly Node[];
@@ -15,7 +14,7 @@ export class Nodes {
 
   constructor(
     bootstrap: readonly Address[],
-    private readonly owner: LaneOwner,
+    private readonly owner: ManagedConnectionOwner,
   ) {
     this.#bootstrap = bootstrap.map((address, at) => new Node(-1 - at, address));
   }
@@ -24,36 +23,37 @@ export class Nodes {
     return nodeId < 0 ? this.#bootstrap[-1 - nodeId] : this.#known.get(nodeId);
   }
 
-  lane(node: Node, name: string): BrokerLane {
-    const open = node.lanes.get(name);
+  connection(node: Node, name: string): ManagedConnection {
+    const open = node.connections.get(name);
     if (open !== undefined) return open;
-    const lane = new BrokerLane(node, name, this.owner);
-    if (this.#closed === undefined) node.lanes.set(name, lane);
-    else lane.close(this.#closed);
-    return lane;
+    const connection = new ManagedConnection(node, name, this.owner);
+    if (this.#closed === undefined) node.connections.set(name, connection);
+    else connection.close(this.#closed);
+    return connection;
   }
 
-  /** Whether no known broker can be reached, or none is known. */
+  /** Whether every known broker is unreachable, or none is known. */
   get allFail(): boolean {
     for (const node of this.#known.values()) if (node.address !== undefined && !node.isFailing) return false;
     return true;
   }
 
   /**
-   * A broker for what any can answer: the least busy of those that are connected, else one that did not fail, else one of
-   * the bootstrap addresses when `rebootstraps`, else whichever may be tried first. `avoided` only when there is no other.
+   * Picks a broker for a request that any can serve. In order of preference: the least busy connected broker, one
+   * without recent failures, and the one whose backoff ends first, including bootstrap addresses if `rebootstraps` is
+   * set. `avoided` is picked only if there is no other.
    */
-  anyone(random: Random, rebootstraps: boolean, avoided?: number): Node {
+  pickAny(random: Random, rebootstraps: boolean, avoided?: number): Node {
     const known = [...this.#known.values()].filter(({ address }) => address !== undefined);
     for (const nodes of [known, this.#bootstrap]) {
       const connected = nodes.filter((node) => {
-        const lane = node.lanes.get(CONTROL_LANE);
-        return node.nodeId !== avoided && lane?.isConnected === true && !lane.isMuted;
+        const connection = node.connections.get(CONTROL_CONNECTION);
+        return node.nodeId !== avoided && connection?.isConnected === true && !connection.isThrottled;
       });
       if (connected.length > 0) return connected.reduce((best, node) => (loadOf(node) < loadOf(best) ? node : best));
     }
     const mayTry = known.filter((node) => !node.isFailing && node.nodeId !== avoided);
-    const free = mayTry.filter((node) => node.lanes.get(CONTROL_LANE)?.isMuted !== true);
+    const free = mayTry.filter((node) => node.connections.get(CONTROL_CONNECTION)?.isThrottled !== true);
     if (free.length > 0) return free[random.below(free.length)]!;
     if (mayTry.length > 0) return mayTry[random.below(mayTry.length)]!;
     const others = rebootstraps || known.length === 0 ? [...known, ...this.#bootstrap] : known;
@@ -61,19 +61,19 @@ export class Nodes {
     return this.#soonest(first.length > 0 ? first : others, random);
   }
 
-  /** What the cluster says now. A broker that moved, or is not named any more, is not asked where it was. */
+  /** Applies the broker list from metadata. The old address of a moved or removed broker is no longer used. */
   update(brokers: ReadonlyMap<number, BrokerNode>): void {
     for (const [nodeId, { host, port }] of brokers) this.learn(nodeId, { host, port });
     for (const [nodeId, node] of this.#known) if (!brokers.has(nodeId)) this.#leave(nodeId, node);
     if (brokers.size > 0) this.#settleBootstrap();
   }
 
-  /** Forgets where every broker was: only bootstrap addresses are asked (KIP-1102). */
+  /** Forgets every broker's address, so that only the bootstrap addresses are used (KIP-1102). */
   forget(): void {
-    const reason = new KafkaError('DISCONNECTED', 'the client bootstraps again');
+    const reason = new KafkaError('DISCONNECTED', 'the client is bootstrapping again');
     for (const node of this.#known.values()) {
       node.address = undefined;
-      for (const lane of node.lanes.values()) lane.reconnect(reason);
+      for (const connection of node.connections.values()) connection.reconnect(reason);
     }
   }
 
@@ -92,55 +92,57 @@ export class Nodes {
     const reason = new KafkaError('DISCONNECTED', 'the broker has moved to another address', {
       about: `broker ${nodeId}`,
     });
-    for (const lane of node.lanes.values()) lane.reconnect(reason);
+    for (const connection of node.connections.values()) connection.reconnect(reason);
   }
 
-  closeLane(name: string): void {
-    const reason = new KafkaError('DISCONNECTED', `the lane ${name} was closed`);
+  closeConnections(name: string): void {
+    const reason = new KafkaError('DISCONNECTED', `the connection ${name} was closed`);
     for (const node of [...this.#known.values(), ...this.#bootstrap]) {
-      const lane = node.lanes.get(name);
-      if (lane === undefined) continue;
-      node.lanes.delete(name);
-      lane.close(reason);
+      const connection = node.connections.get(name);
+      if (connection === undefined) continue;
+      node.connections.delete(name);
+      connection.close(reason);
     }
   }
 
   close(reason: KafkaError): void {
     this.#closed = reason;
     for (const node of [...this.#known.values(), ...this.#bootstrap]) {
-      for (const lane of node.lanes.values()) lane.close(reason);
-      node.lanes.clear();
+      for (const connection of node.connections.values()) connection.close(reason);
+      node.connections.clear();
     }
   }
 
-  /** What is in flight there may still be answered; with nothing in flight nothing is kept of it. */
+  /** Removes a broker. Connections with pending requests stay open, because responses may still arrive. */
   #leave(nodeId: number, node: Node): void {
     node.address = undefined;
-    for (const [name, lane] of node.lanes) {
-      if (lane.load > 0) continue;
-      node.lanes.delete(name);
-      lane.close(
-        new KafkaError('DISCONNECTED', 'the cluster does not name it any more', { about: `broker ${nodeId}` }),
+    for (const [name, connection] of node.connections) {
+      if (connection.load > 0) continue;
+      node.connections.delete(name);
+      connection.close(
+        new KafkaError('DISCONNECTED', 'the broker is no longer in the cluster metadata', {
+          about: `broker ${nodeId}`,
+        }),
       );
     }
-    if (node.lanes.size === 0) this.#known.delete(nodeId);
+    if (node.connections.size === 0) this.#known.delete(nodeId);
   }
 
-  /** A connection to a bootstrap address that is a broker's own becomes that broker's; others go once they are idle. */
+  /** Hands a bootstrap connection to the broker with the same address. Other bootstrap connections close once idle. */
   #settleBootstrap(): void {
     for (const seed of this.#bootstrap) {
-      const lane = seed.lanes.get(CONTROL_LANE);
-      if (lane === undefined) continue;
+      const connection = seed.connections.get(CONTROL_CONNECTION);
+      if (connection === undefined) continue;
       const owner = [...this.#known.values()].find(
         ({ address }) => address !== undefined && seed.address !== undefined && sameAddress(address, seed.address),
       );
-      if (owner !== undefined && !owner.lanes.has(CONTROL_LANE)) {
-        seed.lanes.delete(CONTROL_LANE);
-        owner.lanes.set(CONTROL_LANE, lane);
-        lane.adoptedBy(owner);
-      } else if (lane.load === 0) {
-        seed.lanes.delete(CONTROL_LANE);
-        lane.close(new KafkaError('DISCONNECTED', 'the brokers themselves are known now'));
+      if (owner !== undefined && !owner.connections.has(CONTROL_CONNECTION)) {
+        seed.connections.delete(CONTROL_CONNECTION);
+        owner.connections.set(CONTROL_CONNECTION, connection);
+        connection.adoptedBy(owner);
+      } else if (connection.load === 0) {
+        seed.connections.delete(CONTROL_CONNECTION);
+        connection.close(new KafkaError('DISCONNECTED', 'the bootstrap connection is no longer needed'));
       }
     }
   }
@@ -153,5 +155,5 @@ export class Nodes {
 }
 
 function loadOf(node: Node): number {
-  return node.lanes.get(CONTROL_LANE)?.load ?? 0;
+  return node.connections.get(CONTROL_CONNECTION)?.load ?? 0;
 }

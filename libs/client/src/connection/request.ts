@@ -2,49 +2,49 @@ import type { AnyApi, Decoded } from '@trunkline/protocol';
 import type { BrokerResponse, ResponseCallback, BodyOf } from '../cluster/cluster.js';
 import type { KafkaError } from '../error.js';
 
-/** One request on its way: waiting, in flight, or settled. */
+/** A request that is queued, in flight or settled. */
 export class Request<A extends AnyApi = AnyApi> {
   version = -1;
   correlationId = -1;
   sentMs = 0;
   sentBytes = 0;
   settled = false;
-  #answered: ResponseCallback<A>;
+  #callback: ResponseCallback<A>;
 
   constructor(
     readonly api: A,
     readonly body: BodyOf<A>,
     readonly versionMin: number,
     readonly versionMax: number,
-    /** Of the monotonic clock. */
+    /** On the monotonic clock. */
     readonly deadlineMs: number,
-    /** False for a Produce with acks=0: the broker says nothing. */
-    readonly expectsAnswer: boolean,
-    /** Whether the first attempt to connect that fails, fails this too. */
-    readonly failsWithAttempt: boolean,
-    answered: ResponseCallback<A>,
+    /** False for Produce with acks=0, which has no response. */
+    readonly expectsResponse: boolean,
+    /** Whether the request fails as soon as one connection attempt fails. */
+    readonly failsOnConnectError: boolean,
+    callback: ResponseCallback<A>,
   ) {
-    this.#answered = answered;
+    this.#callback = callback;
   }
 
-  /** The caller hears nothing more after the first of these. */
+  /** Only the first call of `fail`, `succeed` or `written` reaches the callback. */
   fail(error: KafkaError): void {
     if (this.settled) return;
     this.settled = true;
-    this.#answered(error, undefined);
+    this.#callback(error, undefined);
   }
 
   succeed(nodeId: number, body: Decoded<A['response']>): void {
     if (this.settled) return;
     this.settled = true;
-    const answer: BrokerResponse<A> = { version: this.version, nodeId, body };
-    this.#answered(undefined, answer);
+    const response: BrokerResponse<A> = { version: this.version, nodeId, body };
+    this.#callback(undefined, response);
   }
 
-  /** It left, and no answer is expected. */
-  left(): void {
+  /** Completes a request that expects no response. */
+  written(): void {
     if (this.settled) return;
     this.settled = true;
-    this.#answered(undefined, undefined);
+    this.#callback(undefined, undefined);
   }
 }

@@ -1,8 +1,9 @@
 import type { AnyApi } from '@trunkline/protocol';
 
 /**
- * The version of each API from which on brokers answer a throttled request at once and leave the waiting to the client
- * (KIP-219); before, the answer came late. By API key, as Java's `shouldClientThrottle` has it; not named there: never.
+ * By API key, the first version in which a broker responds to a throttled request immediately and expects the client to
+ * wait (KIP-219). In earlier versions the broker delays the response instead. The table follows the Java client's
+ * `shouldClientThrottle`; the client never waits for APIs that are not listed.
  */
 const CLIENT_WAITS_SINCE: ReadonlyMap<number, number> = new Map([
   [0, 6], // Produce
@@ -51,13 +52,13 @@ const CLIENT_WAITS_SINCE: ReadonlyMap<number, number> = new Map([
   [75, 0], // DescribeTopicPartitions
 ]);
 
-/** The throttle time that an answer tells, ms; 0: none. */
+/** Returns a response's throttle time in milliseconds, or 0. */
 export function throttleTimeOf(body: object): number {
-  const told: unknown = Reflect.get(body, 'throttleTimeMs');
-  return typeof told === 'number' && told > 0 ? told : 0;
+  const value: unknown = Reflect.get(body, 'throttleTimeMs');
+  return typeof value === 'number' && value > 0 ? value : 0;
 }
 
-/** Whether it is the client that has to wait when an answer of this version tells a throttle time. */
+/** Whether the client must honour the throttle time in a response of this version. */
 export function clientWaits(api: AnyApi, version: number): boolean {
   return version >= (CLIENT_WAITS_SINCE.get(api.key) ?? Infinity);
 }

@@ -1,21 +1,22 @@
 import { type AnyApi, ApiVersions, type Decoded, errorCode } from '@trunkline/protocol';
 
-/** Which versions a broker speaks, and which features its cluster has turned on. */
+/** The API versions that a broker supports and the features that its cluster has enabled. */
 export class BrokerVersions {
   readonly #ranges = new Map<number, readonly [first: number, last: number]>();
   /** The level of each finalized feature (`transaction.version`, `group.version`, `share.version`, …; KIP-584). */
   readonly features: ReadonlyMap<string, number>;
 
-  constructor(answer: Decoded<(typeof ApiVersions)['response']>) {
-    for (const { apiKey, minVersion, maxVersion } of answer.apiKeys) this.#ranges.set(apiKey, [minVersion, maxVersion]);
-    this.features = new Map(answer.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]));
+  constructor(response: Decoded<(typeof ApiVersions)['response']>) {
+    for (const { apiKey, minVersion, maxVersion } of response.apiKeys)
+      this.#ranges.set(apiKey, [minVersion, maxVersion]);
+    this.features = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]));
   }
 
   rangeOf(api: AnyApi): readonly [first: number, last: number] | undefined {
     return this.#ranges.get(api.key);
   }
 
-  /** The latest version that both sides know within the bounds; undefined when there is none. */
+  /** Returns the highest version within the bounds that both sides support, if there is one. */
   pick(api: AnyApi, versionMin: number, versionMax: number): number | undefined {
     const range = this.#ranges.get(api.key);
     if (range === undefined) return undefined;
@@ -24,14 +25,15 @@ export class BrokerVersions {
   }
 }
 
-/** What to do after an answer to ApiVersions: done, or ask again in an earlier version (KIP-511). */
+/** Interprets an ApiVersions response: the versions, an older version to retry with (KIP-511), or an error. */
 export function afterApiVersions(
-  asked: number,
-  answer: Decoded<(typeof ApiVersions)['response']>,
-): { readonly versions: BrokerVersions } | { readonly askIn: number } | { readonly errorCode: number } {
-  if (answer.errorCode === 0) return { versions: new BrokerVersions(answer) };
-  if (answer.errorCode !== errorCode('UNSUPPORTED_VERSION') || asked === 0) return { errorCode: answer.errorCode };
-  const told = answer.apiKeys.find(({ apiKey }) => apiKey === ApiVersions.key);
-  const version = told === undefined ? 0 : Math.min(told.maxVersion, asked - 1);
-  return { askIn: Math.max(0, version) };
+  requested: number,
+  response: Decoded<(typeof ApiVersions)['response']>,
+): { readonly versions: BrokerVersions } | { readonly retryVersion: number } | { readonly errorCode: number } {
+  if (response.errorCode === 0) return { versions: new BrokerVersions(response) };
+  if (response.errorCode !== errorCode('UNSUPPORTED_VERSION') || requested === 0)
+    return { errorCode: response.errorCode };
+  const advertised = response.apiKeys.find(({ apiKey }) => apiKey === ApiVersions.key);
+  const version = advertised === undefined ? 0 : Math.min(advertised.maxVersion, requested - 1);
+  return { retryVersion: Math.max(0, version) };
 }

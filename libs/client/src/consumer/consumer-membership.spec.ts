@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { OffsetFetch } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
-import { type TestClient, clusterThat, startTestClient } from '../../test/test-client.js';
+import { type TestClient, interceptRequests, startTestClient } from '../../test/test-client.js';
 import type { KafkaClient } from '../client.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { TopicPartition } from '../topic-partition.js';
 import { Consumer } from './consumer.js';
 
-/** The cluster as one sees it for whom committed offsets take until `opened`. */
+/** Wraps a cluster so that OffsetFetch waits until `opened` resolves. */
 function slowOffsets(cluster: Cluster, opened: Promise<void>): Cluster {
-  return clusterThat(cluster, async (api, options) => {
+  return interceptRequests(cluster, async (api, options) => {
     if (api.key === OffsetFetch.key) await opened;
     return options;
   });
@@ -24,15 +24,15 @@ describe('a consumer in a group', () => {
   });
   afterAll(() => test?.close());
 
-  it('hears nothing of a partition that is taken before its position is known', async () => {
+  it('does not notify its listener of a partition that is revoked before its position is known', async () => {
     let open: () => void = () => {};
     const opened = new Promise<void>((resolve) => (open = resolve));
     const group = { groupId: 'slow', topics: ['mail'], heartbeatMs: 50 };
-    const heard: string[] = [];
-    const hear = (what: string) => (partitions: readonly TopicPartition[]) =>
-      void heard.push(`${what} ${partitions.map(({ partition }) => partition).join()}`);
+    const calls: string[] = [];
+    const record = (what: string) => (partitions: readonly TopicPartition[]) =>
+      void calls.push(`${what} ${partitions.map(({ partition }) => partition).join()}`);
     const first = new Consumer(slowOffsets(client.cluster, opened), { reset: 'earliest' });
-    const listener = { onAssigned: hear('gets'), onRevoked: hear('loses'), onLost: hear('loses') };
+    const listener = { onAssigned: record('gets'), onRevoked: record('loses'), onLost: record('loses') };
     await first.subscribe(group, listener);
     const second = client.consumer({ reset: 'earliest' });
     await second.subscribe(group);
@@ -40,10 +40,10 @@ describe('a consumer in a group', () => {
     open();
     await until('the first has the other', () => first.assignment.length === 1);
     const [kept] = first.assignment;
-    await until('the first hears of it', () => heard.length > 0);
-    expect(heard).toEqual([`gets ${kept!.partition}`]);
+    await until('the first listener is notified', () => calls.length > 0);
+    expect(calls).toEqual([`gets ${kept!.partition}`]);
     await second.close();
     await first.close();
-    expect(heard.filter((line) => line.startsWith('loses')).join()).toContain(String(kept!.partition));
+    expect(calls.filter((line) => line.startsWith('loses')).join()).toContain(String(kept!.partition));
   });
 });

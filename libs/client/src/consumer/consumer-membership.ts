@@ -1,4 +1,4 @@
-import { asError } from '@trunkline/kernel';
+import { asError, sleep } from '@trunkline/kernel';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { GroupMember } from '../group/group-member.js';
@@ -7,26 +7,28 @@ import type { GroupOffset } from '../group/offsets.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 import type { ConsumerSettings } from './consumer-options.js';
 import type { ConsumerPartitions, ConsumerPosition } from './consumer-partitions.js';
-import { pause } from './pause.js';
 import type { PartitionQueue } from './partition-queue.js';
 
-/** Hears what a group gives and takes. */
+/** Rebalance callbacks of a {@link Consumer}. */
 export interface ConsumerListener {
-  /** These are read from now on; records of them come once this has resolved. One may `seek` here. */
+  /** These partitions were assigned. Their records are returned once this resolves, so it can call `seek`. */
   onAssigned?(partitions: readonly TopicPartition[]): void | Promise<void>;
-  /** Finish and commit these: others get them when this has resolved, or at `revokeTimeoutMs`. No record of them comes any more. */
+  /**
+   * These partitions were revoked and return no more records. Finish and commit them here: other members get them once
+   * this resolves, or after `revokeTimeoutMs`.
+   */
   onRevoked?(partitions: readonly TopicPartition[]): void | Promise<void>;
-  /** Others may read these already: no commit of them is taken. */
+  /** These partitions were lost. Other members may already be consuming them, and commits for them are rejected. */
   onLost?(partitions: readonly TopicPartition[]): void;
 }
 
-/** A consumer's place in its group: positions from what is committed, commits of what is done. */
+/** Connects a consumer to its group: starts from committed offsets and commits processed ones. */
 export class ConsumerMembership {
   readonly member: GroupMember;
-  /** Given by the group, by name; positions may still be on their way. The object tells one giving from the next. */
-  readonly #given = new Map<string, object>();
-  /** Those that the listener was told of, and not yet that they are taken. */
-  readonly #told = new Set<string>();
+  /** The assigned partitions by name, whose positions may still be loading. The token identifies one assignment. */
+  readonly #assignedTokens = new Map<string, object>();
+  /** The partitions that the listener was given and has not yet been asked to give up. */
+  readonly #notified = new Set<string>();
   #committedAtMs: number;
   #isCommitting = false;
   #isClosing = false;
@@ -41,14 +43,14 @@ export class ConsumerMembership {
     this.#committedAtMs = this.#nowMs();
     this.member = new GroupMember(cluster, options, {
       onAssigned: (given) => this.#assigned(given),
-      onRevoked: (taken) => this.#revoked(taken),
+      onRevoked: (revoked) => this.#revoked(revoked),
       onLost: (lost) => this.#lost(lost),
       onFailed: (error) => this.partitions.fail(error),
     });
   }
 
-  /** Missing: what is done of all partitions. */
-  async commit(offsets: readonly GroupOffset[] = this.#done(this.partitions.all)): Promise<void> {
+  /** Commits the given offsets. Default: the processed offsets of all partitions. */
+  async commit(offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all)): Promise<void> {
     await this.member.commit(offsets);
     for (const { topic, partition, offset } of offsets) {
       const queue = this.partitions.find({ topic, partition });
@@ -56,68 +58,68 @@ export class ConsumerMembership {
     }
   }
 
-  /** Commits what is done when it is time; what fails is committed the next time. */
+  /** Commits processed offsets once the interval has passed. A failed commit is repeated at the next interval. */
   autoCommit(nowMs: number): void {
     const { autoCommitIntervalMs } = this.settings;
     if (autoCommitIntervalMs === 0 || this.#isCommitting || nowMs - this.#committedAtMs < autoCommitIntervalMs) return;
     this.#committedAtMs = nowMs;
-    const offsets = this.#done(this.partitions.all);
+    const offsets = this.#processedOffsets(this.partitions.all);
     if (offsets.length === 0) return;
     this.#isCommitting = true;
     void this.#commitQuietly(offsets).finally(() => (this.#isCommitting = false));
   }
 
-  /** What is done is committed, and the group left. */
+  /** Commits processed offsets and leaves the group. */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
-    await this.member.close(deadlineMs); // Commits in onRevoked.
-    this.#given.clear();
+    await this.member.close(deadlineMs); // The commit happens in onRevoked.
+    this.#assignedTokens.clear();
   }
 
   async #assigned(given: readonly TopicPartition[]): Promise<void> {
     const token = {};
-    for (const one of given) this.#given.set(nameOfPartition(one), token);
-    const isOurs = (one: TopicPartition): boolean => this.#given.get(nameOfPartition(one)) === token;
-    const queues = await this.#placed(given, token);
-    // Positions take their time: what was taken meanwhile was never theirs to hear of.
-    const ours = given.filter(isOurs);
-    if (ours.length === 0) return;
-    for (const one of ours) this.#told.add(nameOfPartition(one));
-    await this.listener.onAssigned?.(ours);
+    for (const one of given) this.#assignedTokens.set(nameOfPartition(one), token);
+    const isAssigned = (one: TopicPartition): boolean => this.#assignedTokens.get(nameOfPartition(one)) === token;
+    const queues = await this.#startPartitions(given, token);
+    // Loading positions takes time. The listener is not notified of partitions that were revoked meanwhile.
+    const owned = given.filter(isAssigned);
+    if (owned.length === 0) return;
+    for (const one of owned) this.#notified.add(nameOfPartition(one));
+    await this.listener.onAssigned?.(owned);
     for (const queue of queues) {
-      if (!isOurs(queue)) continue;
-      queue.isHeld = false;
-      this.partitions.readied(queue);
+      if (!isAssigned(queue)) continue;
+      queue.isWithheld = false;
+      this.partitions.markReady(queue);
     }
   }
 
-  /** Finds positions, again and again while the partitions are ours, and begins to fetch. */
-  async #placed(given: readonly TopicPartition[], token: object): Promise<PartitionQueue[]> {
+  /** Loads positions, retrying while the partitions are still assigned, and starts fetching. */
+  async #startPartitions(given: readonly TopicPartition[], token: object): Promise<PartitionQueue[]> {
     const { retryBackoffMaxMs } = this.settings.fetcher;
     for (;;) {
-      const ours = given.filter((one) => this.#given.get(nameOfPartition(one)) === token);
-      if (ours.length === 0 || this.#isClosing) return [];
+      const owned = given.filter((one) => this.#assignedTokens.get(nameOfPartition(one)) === token);
+      if (owned.length === 0 || this.#isClosing) return [];
       try {
-        const positions = await this.#positions(ours);
-        const still = positions.filter((one) => this.#given.get(nameOfPartition(one)) === token);
+        const positions = await this.#positions(owned);
+        const still = positions.filter((one) => this.#assignedTokens.get(nameOfPartition(one)) === token);
         return still.map((position) => this.#add(position));
       } catch (reason) {
-        const error = KafkaError.from(reason, 'UNREACHABLE', 'positions of the group');
+        const error = KafkaError.from(reason, 'UNREACHABLE', "the group's positions");
         if (!error.retriable) {
           this.partitions.fail(error);
           return [];
         }
-        this.cluster.ports.logger.warn('positions of a group are not known yet', { reason: error.message });
-        await pause(this.cluster, retryBackoffMaxMs, this.partitions.signal);
+        this.cluster.ports.logger.warn("failed to load the group's positions; retrying", { reason: error.message });
+        await sleep(this.cluster, retryBackoffMaxMs, this.partitions.signal);
       }
     }
   }
 
-  async #positions(ours: readonly TopicPartition[]): Promise<ConsumerPosition[]> {
-    const committed = await this.member.committed(ours);
+  async #positions(owned: readonly TopicPartition[]): Promise<ConsumerPosition[]> {
+    const committed = await this.member.committed(owned);
     const known: ConsumerPosition[] = [];
     const unknown: TopicPartition[] = [];
-    for (const [index, one] of ours.entries()) {
+    for (const [index, one] of owned.entries()) {
       const position = committed[index];
       if (position === undefined) unknown.push(one);
       else known.push(position);
@@ -126,41 +128,41 @@ export class ConsumerMembership {
   }
 
   #add(position: ConsumerPosition): PartitionQueue {
-    this.partitions.remove(position); // Of an earlier giving, whose end its listener still works on.
+    this.partitions.remove(position); // The listener may still be handling the revocation of an earlier assignment.
     const queue = this.partitions.add(position, true);
     queue.committed = position.offset;
     return queue;
   }
 
-  async #revoked(taken: readonly TopicPartition[]): Promise<void> {
-    for (const one of taken) this.#given.delete(nameOfPartition(one));
-    const queues = taken.map((one) => this.partitions.find(one)).filter((queue) => queue !== undefined);
-    for (const queue of queues) queue.isHeld = true;
-    const told = this.#untold(taken);
+  async #revoked(revoked: readonly TopicPartition[]): Promise<void> {
+    for (const one of revoked) this.#assignedTokens.delete(nameOfPartition(one));
+    const queues = revoked.map((one) => this.partitions.find(one)).filter((queue) => queue !== undefined);
+    for (const queue of queues) queue.isWithheld = true;
+    const notified = this.#takeNotified(revoked);
     try {
-      if (told.length > 0) await this.listener.onRevoked?.(told);
-      // Beyond its time the group has given them to others, who may have committed more.
+      if (notified.length > 0) await this.listener.onRevoked?.(notified);
+      // After revokeTimeoutMs the group has reassigned them, and the new owners may have committed later offsets.
       const held = new Set(this.member.assigned.map(nameOfPartition));
       const still = queues.filter((queue) => this.partitions.find(queue) === queue && held.has(nameOfPartition(queue)));
-      if (this.settings.autoCommitIntervalMs > 0) await this.#commitQuietly(this.#done(still));
+      if (this.settings.autoCommitIntervalMs > 0) await this.#commitQuietly(this.#processedOffsets(still));
     } finally {
-      // Lost and given anew meanwhile, it is read by another queue, which stays.
+      // A partition that was lost and reassigned meanwhile has a new queue, which must stay.
       for (const queue of queues) if (this.partitions.find(queue) === queue) this.partitions.remove(queue);
     }
   }
 
   #lost(lost: readonly TopicPartition[]): void {
     for (const one of lost) {
-      this.#given.delete(nameOfPartition(one));
+      this.#assignedTokens.delete(nameOfPartition(one));
       this.partitions.remove(one);
     }
-    const told = this.#untold(lost);
-    if (told.length > 0) this.listener.onLost?.(told);
+    const notified = this.#takeNotified(lost);
+    if (notified.length > 0) this.listener.onLost?.(notified);
   }
 
-  /** Of these, those that the listener knows as its own; it hears of their end now. */
-  #untold(partitions: readonly TopicPartition[]): TopicPartition[] {
-    return partitions.filter((one) => this.#told.delete(nameOfPartition(one)));
+  /** Returns those of the partitions that the listener was given, and marks them as given up. */
+  #takeNotified(partitions: readonly TopicPartition[]): TopicPartition[] {
+    return partitions.filter((one) => this.#notified.delete(nameOfPartition(one)));
   }
 
   async #commitQuietly(offsets: readonly GroupOffset[]): Promise<void> {
@@ -171,10 +173,15 @@ export class ConsumerMembership {
     }
   }
 
-  #done(queues: readonly PartitionQueue[]): GroupOffset[] {
+  #processedOffsets(queues: readonly PartitionQueue[]): GroupOffset[] {
     return queues
-      .filter(({ done, committed }) => done !== committed)
-      .map(({ topic, partition, done, doneEpoch }) => ({ topic, partition, offset: done, leaderEpoch: doneEpoch }));
+      .filter(({ processed: done, committed }) => done !== committed)
+      .map(({ topic, partition, processed: done, processedEpoch }) => ({
+        topic,
+        partition,
+        offset: done,
+        leaderEpoch: processedEpoch,
+      }));
   }
 
   #nowMs(): number {

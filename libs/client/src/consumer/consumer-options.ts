@@ -1,13 +1,13 @@
 import { KafkaError } from '../error.js';
 import { type FetcherOptions, type FetcherSettings, fetcherSettings } from './fetcher-options.js';
 
-/** How a consumer reads. Kafka's names in brackets; those of fetching stand in {@link FetcherOptions}. */
+/** Options of a consumer, in addition to {@link FetcherOptions}. Kafka's names are in brackets. */
 export interface ConsumerOptions extends FetcherOptions {
-  /** [max.poll.records] Records that one `poll` gives at most. Default 500. */
+  /** [max.poll.records] The most records that one `poll` returns. Default: 500. */
   readonly maxPollRecords?: number;
   /**
-   * [enable.auto.commit, auto.commit.interval.ms] In a group: how often what was handed out and is done is committed,
-   * milliseconds; 0: never. A record is done when the next one (or the next `poll`) is asked for. Default 5,000.
+   * [enable.auto.commit, auto.commit.interval.ms] How often a consumer in a group commits processed records; 0 disables
+   * auto-commit. A record counts as processed when the next record or `poll` is requested. Default: 5,000 ms.
    */
   readonly autoCommitIntervalMs?: number;
 }
@@ -20,13 +20,13 @@ export interface ConsumerSettings {
 
 export const CONSUMER_DEFAULTS = Object.freeze({ maxPollRecords: 500, autoCommitIntervalMs: 5_000 });
 
-/** The options over the defaults. Throws KafkaError MISUSE that names the option, its value and what is allowed. */
+/** Applies the defaults. Throws MISUSE with the option, its value and the allowed values. */
 export function consumerSettings(options: ConsumerOptions = {}): ConsumerSettings {
   const { maxPollRecords, autoCommitIntervalMs, ...fetching } = options;
   return Object.freeze({
     fetcher: fetcherSettings(fetching),
-    maxPollRecords: whole('maxPollRecords', maxPollRecords ?? CONSUMER_DEFAULTS.maxPollRecords, 1, 1_000_000),
-    autoCommitIntervalMs: whole(
+    maxPollRecords: requireInteger('maxPollRecords', maxPollRecords ?? CONSUMER_DEFAULTS.maxPollRecords, 1, 1_000_000),
+    autoCommitIntervalMs: requireInteger(
       'autoCommitIntervalMs',
       autoCommitIntervalMs ?? CONSUMER_DEFAULTS.autoCommitIntervalMs,
       0,
@@ -35,8 +35,8 @@ export function consumerSettings(options: ConsumerOptions = {}): ConsumerSetting
   });
 }
 
-function whole(option: string, value: number, lowest: number, highest: number): number {
+function requireInteger(option: string, value: number, lowest: number, highest: number): number {
   if (Number.isInteger(value) && value >= lowest && value <= highest) return value;
-  const advice = `give a whole number from ${lowest} to ${highest}`;
-  throw new KafkaError('MISUSE', `${option} is ${String(value)}`, { about: 'consumer', advice });
+  const advice = `use an integer from ${lowest} to ${highest}`;
+  throw new KafkaError('MISUSE', `invalid ${option}: ${String(value)}`, { about: 'consumer', advice });
 }

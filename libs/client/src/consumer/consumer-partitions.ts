@@ -1,7 +1,7 @@
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
-import type { MoveReason } from './fetch-event.js';
+import type { MoveReason } from './fetch/fetch-event.js';
 import type { FetchedPartition } from './fetched-partition.js';
 import type { FetchedRecord } from './fetched-record.js';
 import { type FetchSink, Fetcher } from './fetcher.js';
@@ -9,21 +9,21 @@ import type { ConsumerSettings } from './consumer-options.js';
 import { type FoundOffset, type OffsetSpec, offsetsFor } from './offsets.js';
 import { PartitionQueue } from './partition-queue.js';
 
-/** A position in a partition, with the leader epoch of the record before it where that is known. */
+/** A position in a partition, with the leader epoch of the preceding record if known. */
 export interface ConsumerPosition extends TopicPartition {
   readonly offset: number;
   readonly leaderEpoch?: number | undefined;
 }
 
-/** The partitions that a consumer reads: what is fetched of each, whose turn it is, and what went wrong. */
+/** A consumer's partitions: their fetched records, the round-robin order among them, and pending errors. */
 export class ConsumerPartitions implements FetchSink {
   readonly fetcher: Fetcher;
   readonly #queues = new Map<string, PartitionQueue>();
-  /** Those that may have something, the longest waiting first. */
+  /** Partitions that may have records, longest waiting first. */
   readonly #ready = new Set<PartitionQueue>();
   readonly #errors: KafkaError[] = [];
-  /** Records that the partition whose turn it is has given in it. */
-  #turn = 0;
+  /** The number of records returned in a row from the current partition. */
+  #consecutive = 0;
   readonly #abort = new AbortController();
   readonly #drained = (queue: PartitionQueue, bytes: number): void => {
     this.fetcher.drained(queue.topic, queue.partition, bytes);
@@ -32,13 +32,13 @@ export class ConsumerPartitions implements FetchSink {
   constructor(
     private readonly cluster: Cluster,
     private readonly settings: ConsumerSettings,
-    /** Something may be there to be handed out, or thrown. */
+    /** Called when a record or an error may be available. */
     private readonly wake: () => void,
   ) {
     this.fetcher = new Fetcher(cluster, settings.fetcher, this);
   }
 
-  /** Aborted when nothing is read any more. */
+  /** Aborted when the consumer stops. */
   get signal(): AbortSignal {
     return this.#abort.signal;
   }
@@ -54,13 +54,16 @@ export class ConsumerPartitions implements FetchSink {
   get(about: TopicPartition): PartitionQueue {
     const queue = this.find(about);
     if (queue !== undefined) return queue;
-    const advice = 'assign it, or wait until the group does';
-    throw new KafkaError('MISUSE', 'it is not assigned', { about: `topic ${about.topic}/${about.partition}`, advice });
+    const advice = 'assign it, or wait until the group assigns it';
+    throw new KafkaError('MISUSE', 'the partition is not assigned to this consumer', {
+      about: `topic ${about.topic}/${about.partition}`,
+      advice,
+    });
   }
 
-  add({ topic, partition, offset, leaderEpoch = -1 }: ConsumerPosition, isHeld = false): PartitionQueue {
+  add({ topic, partition, offset, leaderEpoch = -1 }: ConsumerPosition, isWithheld = false): PartitionQueue {
     const queue = new PartitionQueue(topic, partition, offset, leaderEpoch, this.#drained);
-    queue.isHeld = isHeld;
+    queue.isWithheld = isWithheld;
     this.fetcher.add(topic, partition, offset, leaderEpoch);
     this.#queues.set(`${topic}/${partition}`, queue);
     return queue;
@@ -92,49 +95,49 @@ export class ConsumerPartitions implements FetchSink {
     const queue = this.get(about);
     queue.isPaused = false;
     this.fetcher.resume(about.topic, about.partition);
-    this.readied(queue);
+    this.markReady(queue);
   }
 
-  /** It may have something now. */
-  readied(queue: PartitionQueue): void {
+  /** Marks a partition as ready if it can return records. */
+  markReady(queue: PartitionQueue): void {
     if (!queue.isReady) return;
     this.#ready.add(queue);
     this.wake();
   }
 
-  /** To be thrown by the next who asks for records. */
+  /** Queues an error for the next call that requests records. */
   fail(error: KafkaError): void {
     this.#errors.push(error);
     this.wake();
   }
 
-  /** What went wrong and was not told yet; told once. */
+  /** Removes and returns the next queued error. */
   takeError(): KafkaError | undefined {
     return this.#errors.shift();
   }
 
-  /** The next record: of one partition until it has none or its turn is over. `handed` hears of the queue it came from. */
-  next(handed: (queue: PartitionQueue) => void): FetchedRecord | undefined {
+  /** Returns the next record, staying on one partition for up to `maxPollRecords`. `onDelivered` receives its queue. */
+  next(onDelivered: (queue: PartitionQueue) => void): FetchedRecord | undefined {
     for (const queue of this.#ready) {
       const record = queue.isReady ? this.#nextOf(queue) : undefined;
       if (record === undefined) {
         this.#ready.delete(queue);
-        this.#turn = 0;
+        this.#consecutive = 0;
         continue;
       }
-      handed(queue);
-      if (++this.#turn >= this.settings.maxPollRecords) {
-        this.#turn = 0;
+      onDelivered(queue);
+      if (++this.#consecutive >= this.settings.maxPollRecords) {
+        this.#consecutive = 0;
         this.#ready.delete(queue);
-        this.#ready.add(queue); // Behind the others.
+        this.#ready.add(queue); // Move it to the back.
       }
       return record;
     }
     return undefined;
   }
 
-  /** Takes up to `max` records, from each partition in its turn. */
-  take(max: number, handed: (queue: PartitionQueue) => void): FetchedRecord[] {
+  /** Takes up to `max` records, visiting partitions in round-robin order. */
+  take(max: number, onDelivered: (queue: PartitionQueue) => void): FetchedRecord[] {
     const records: FetchedRecord[] = [];
     for (const queue of this.#ready) {
       const before = records.length;
@@ -143,24 +146,24 @@ export class ConsumerPartitions implements FetchSink {
         if (record === undefined) break;
         records.push(record);
       }
-      if (records.length > before) handed(queue);
+      if (records.length > before) onDelivered(queue);
       this.#ready.delete(queue);
       if (records.length < max) continue;
-      if (queue.isReady) this.#ready.add(queue); // Behind the others.
+      if (queue.isReady) this.#ready.add(queue); // Move it to the back.
       break;
     }
     return records;
   }
 
-  /** Where these are read from when nobody says: as the reset policy has it. Rejects with the first error. */
+  /** Looks up start positions by the reset policy. Rejects with the first error. */
   async reset(partitions: readonly TopicPartition[]): Promise<ConsumerPosition[]> {
     if (partitions.length === 0) return [];
     const { reset } = this.settings.fetcher;
     if (reset !== 'none') return await this.lookUp(partitions, reset);
     const { topic, partition } = partitions[0]!;
-    throw new KafkaError('OFFSET_OUT_OF_RANGE', 'there is no position to begin at', {
+    throw new KafkaError('OFFSET_OUT_OF_RANGE', 'there is no position to start from, and reset is none', {
       about: `topic ${topic}/${partition}`,
-      advice: 'give an offset, commit one first, or choose a reset policy',
+      advice: 'assign an offset, commit one first, or set reset to earliest or latest',
     });
   }
 
@@ -178,19 +181,19 @@ export class ConsumerPartitions implements FetchSink {
     const queue = this.find(fetched);
     if (queue === undefined) return;
     queue.push(fetched);
-    this.readied(queue);
+    this.markReady(queue);
   }
 
   failed(topic: string, partition: number, error: KafkaError): void {
     const queue = this.find({ topic, partition });
-    // One that stands still already has said why.
+    // A partition that has already failed has reported its error.
     if (queue !== undefined && !queue.isFailed) this.fail(error);
   }
 
   moved(topic: string, partition: number, from: number, to: number, reason: MoveReason): void {
     this.cluster.ports.logger.warn('a position was reset', { topic, partition, from, to, reason });
     const queue = this.find({ topic, partition });
-    // Forward, what waits still comes first. Back, or to another topic of the name: what waits is not true any more.
+    // After a forward reset, buffered records are still valid. After a rewind or a re-created topic, they are not.
     if (queue !== undefined && (to < from || reason !== 'out-of-range')) this.seek({ topic, partition, offset: to });
   }
 

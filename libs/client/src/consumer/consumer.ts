@@ -11,18 +11,23 @@ import type { FetchedRecord } from './fetched-record.js';
 import type { OffsetSpec } from './offsets.js';
 import type { PartitionQueue } from './partition-queue.js';
 
-/** A partition to be read. `offset` missing: what the reset policy says, or where it is read already. */
+/** A partition to consume. Without `offset` it keeps its current position, or starts by the reset policy. */
 export interface Assignment extends TopicPartition {
   readonly offset?: number | OffsetName;
 }
 type OffsetName = Exclude<OffsetSpec, number>;
 
 /**
- * Reads partitions, ahead of who asks: those that it was assigned, or that a group shares out. Records come by `poll` or by
+ * Consumes partitions that are assigned manually or by a group, and prefetches their records. Read them with `poll` or
  * `for await`.
  *
- * A partition that cannot be read throws once, where records are asked for, with an error that names the offset; then the
- * others go on, and it stands still until somebody seeks.
+ * If a partition cannot be read, the next read throws once, with an error that names the offset. The other partitions
+ * continue, and the failed one stays stopped until `seek`.
+ *
+ * @example
+ * const consumer = client.consumer({ reset: 'earliest' });
+ * await consumer.subscribe({ groupId: 'mail', topics: ['orders'] });
+ * for await (const record of consumer) console.log(record.offset, record.value);
  */
 export class Consumer implements AsyncIterable<FetchedRecord> {
   readonly #settings: ConsumerSettings;
@@ -31,9 +36,9 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   #wake: (() => void) | undefined;
   #isClosed = false;
   #closing: Promise<void> | undefined;
-  /** Whose records were handed out last: with the next asking they are done. */
-  readonly #handed = new Set<PartitionQueue>();
-  readonly #hand = (queue: PartitionQueue): void => void this.#handed.add(queue);
+  /** The queues of the records returned last. Those records count as processed at the next read. */
+  readonly #delivered = new Set<PartitionQueue>();
+  readonly #onDelivered = (queue: PartitionQueue): void => void this.#delivered.add(queue);
 
   constructor(
     private readonly cluster: Cluster,
@@ -43,17 +48,17 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     this.#partitions = new ConsumerPartitions(cluster, this.#settings, () => this.#wake?.());
   }
 
-  /** What is read now. */
+  /** The partitions that are currently assigned. */
   get assignment(): readonly TopicPartition[] {
     return this.#partitions.all.map(({ topic, partition }) => ({ topic, partition }));
   }
 
-  /** The member of the group, for transactional offset commits; undefined without a group. */
+  /** The member's identity, for transactional offset commits. Undefined without a group. */
   get groupMetadata(): GroupMetadata | undefined {
     return this.#membership?.member.generation;
   }
 
-  /** Why something is not read now, though it should be; undefined when everything is. */
+  /** The message of the error that is keeping the consumer from reading a partition; undefined while it is healthy. */
   get lastError(): string | undefined {
     return this.#membership?.member.lastError ?? this.#partitions.fetcher.lastError?.message;
   }
@@ -64,17 +69,18 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   /**
-   * Reads exactly these from now on. Those that are read already and come without an offset go on where they are.
+   * Replaces the assignment. A partition that is already assigned and has no `offset` keeps its position.
    *
-   * Rejects when a position cannot be found: with what ListOffsets said, TIMED_OUT, or OFFSET_OUT_OF_RANGE when there is
-   * no reset policy; then nothing has changed.
+   * Rejects, without changing anything, if a position cannot be found: with the ListOffsets error, TIMED_OUT, or
+   * OFFSET_OUT_OF_RANGE if `reset` is `none`.
    */
   async assign(assignments: readonly Assignment[]): Promise<void> {
-    this.#open();
-    if (this.#membership !== undefined) throw misuse('a consumer in a group is assigned by the group');
+    this.#throwIfClosed();
+    if (this.#membership !== undefined)
+      throw misuse('assign() cannot be used after subscribe(), because the group assigns the partitions');
     const wanted = new Map(assignments.map((one) => [`${one.topic}/${one.partition}`, one]));
     const positions = await this.#positions([...wanted.values()]);
-    this.#open();
+    this.#throwIfClosed();
     for (const { topic, partition } of this.#partitions.all) {
       if (!wanted.has(`${topic}/${partition}`)) this.#partitions.remove({ topic, partition });
     }
@@ -85,13 +91,14 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   /**
-   * Joins a group and reads what it shares out, from what the group has committed; where nothing is, as the reset policy
-   * says. Resolves with the first assignment, which may be empty. Rejects as GroupMember does when it cannot be a member.
+   * Joins a group and consumes the assigned partitions from their committed offsets, or by the reset policy where there
+   * is none. Resolves with the first assignment, which may be empty. Rejects like {@link GroupMember.ready}.
    */
   async subscribe(options: GroupOptions, listener: ConsumerListener = {}): Promise<void> {
-    this.#open();
-    if (this.#membership !== undefined) throw misuse('it is subscribed already');
-    if (this.#partitions.all.length > 0) throw misuse('partitions are assigned by hand already');
+    this.#throwIfClosed();
+    if (this.#membership !== undefined) throw misuse('the consumer is already subscribed');
+    if (this.#partitions.all.length > 0)
+      throw misuse('subscribe() cannot be used while partitions are assigned manually');
     const { clientRack, isolationLevel } = this.#settings.fetcher;
     const rack = clientRack === '' ? undefined : clientRack;
     this.#membership = new ConsumerMembership(
@@ -105,19 +112,19 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   /**
-   * The next records, of one or more partitions; waits for the first at most so long. Empty: there was none in time, or
-   * the consumer was closed meanwhile. What an earlier `poll` gave counts as done.
+   * Returns the next records of one or more partitions, waiting up to `maxWaitMs` for the first. The result is empty
+   * after a timeout or if the consumer closes. The records of the previous `poll` now count as processed.
    *
-   * Throws what went wrong with a partition (FetchError names the place), once; MISUSE when two wait at once; CLOSED.
+   * Throws a partition's error once (a FetchError has the offset), MISUSE for concurrent reads, or CLOSED.
    */
   async poll(maxWaitMs: number): Promise<readonly FetchedRecord[]> {
-    this.#ask();
+    this.#startRead();
     const { maxPollRecords } = this.#settings;
     let records = this.#take(maxPollRecords);
     if (records.length > 0 || maxWaitMs <= 0) return records;
     const deadlineMs = this.#nowMs() + maxWaitMs;
     for (let leftMs = maxWaitMs; leftMs > 0; leftMs = deadlineMs - this.#nowMs()) {
-      await this.#woken(leftMs);
+      await this.#waitForWake(leftMs);
       if (this.#isClosed) return [];
       records = this.#take(maxPollRecords);
       if (records.length > 0) return records;
@@ -125,29 +132,29 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     return records;
   }
 
-  /** The records one by one, without an end until the consumer is closed. Leaving the loop leaves the consumer as it is. */
+  /** Yields records until the consumer is closed. Leaving the loop does not close the consumer. */
   [Symbol.asyncIterator](): AsyncIterator<FetchedRecord, undefined, void> {
     return {
       next: () => this.#next(),
       return: async () => {
-        this.#settle();
+        this.#markProcessed();
         return { done: true, value: undefined };
       },
     };
   }
 
-  /** The offset of the next record that is handed out. Throws MISUSE for a partition that is not assigned. */
+  /** The offset of the next record to be returned. Throws MISUSE if the partition is not assigned. */
   position(topic: string, partition: number): number {
     return this.#partitions.get({ topic, partition }).position;
   }
 
-  /** Goes on at an offset. `leaderEpoch`: of the record before it, so that truncations are found (KIP-320). */
+  /** Moves to an offset. `leaderEpoch` is that of the preceding record and enables truncation detection (KIP-320). */
   seek(topic: string, partition: number, offset: number, leaderEpoch = -1): void {
-    this.#open();
+    this.#throwIfClosed();
     this.#partitions.seek({ topic, partition, offset, leaderEpoch });
   }
 
-  /** Missing: all that are assigned. Rejects with the first error of those that could not be looked up. */
+  /** Moves the partitions, by default all assigned ones, to their start. Rejects with the first lookup error. */
   async seekToBeginning(partitions: readonly TopicPartition[] = this.assignment): Promise<void> {
     await this.seekTo('earliest', partitions);
   }
@@ -156,9 +163,9 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     await this.seekTo('latest', partitions);
   }
 
-  /** Goes to the first record at a time (ms since 1970) or later, or to its end where there is none; or to either end. */
+  /** Moves to either end, or to the first record at or after an epoch-millisecond time (the end if there is none). */
   async seekTo(spec: OffsetSpec, partitions: readonly TopicPartition[] = this.assignment): Promise<void> {
-    this.#open();
+    this.#throwIfClosed();
     for (const partition of partitions) this.#partitions.get(partition);
     const found = await this.#partitions.lookUp(partitions, spec);
     const late = found.filter(({ offset }) => offset < 0);
@@ -168,7 +175,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     }
   }
 
-  /** Hands out nothing of them, and fetches nothing new, until they are resumed. They stay assigned. */
+  /** Stops returning and fetching records of these partitions until they are resumed. They stay assigned. */
   pause(partitions: readonly TopicPartition[] = this.assignment): void {
     for (const partition of partitions) this.#partitions.pause(partition);
   }
@@ -178,8 +185,8 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   /**
-   * Records between the position and the end of what this consumer may see, as of the last answer of the broker;
-   * undefined before the first. Offsets of control records count.
+   * The number of offsets between the position and the end that this consumer may read, as of the last fetch response.
+   * Undefined before the first response. Control records are counted.
    */
   lag(topic: string, partition: number): number | undefined {
     const { position } = this.#partitions.get({ topic, partition });
@@ -189,16 +196,19 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     return end === undefined || end < 0 ? undefined : Math.max(0, end - position);
   }
 
-  /** Commits these; missing: the positions, as if all that was handed out were done. Rejects as `GroupMember.commit`; MISUSE without a group. */
+  /**
+   * Commits the offsets. By default it commits the positions, treating every returned record as processed. Rejects like
+   * `GroupMember.commit`, or with MISUSE without a group.
+   */
   async commit(offsets?: readonly GroupOffset[]): Promise<void> {
-    if (this.#membership === undefined) throw misuse('only a consumer in a group can commit');
-    if (offsets === undefined) this.#settle();
+    if (this.#membership === undefined) throw misuse('commit() requires a group; call subscribe() first');
+    if (offsets === undefined) this.#markProcessed();
     await this.#membership.commit(offsets);
   }
 
   /**
-   * Ends reading: what was handed out counts as done and is committed (with `autoCommitIntervalMs`), the group is left.
-   * Who waits in `poll` or `for await` gets no more records. Resolves within `deadlineMs`, and never rejects.
+   * Stops consuming and leaves the group. Returned records count as processed, and are committed if auto-commit is on.
+   * A pending `poll` or `for await` ends without records. Resolves within `deadlineMs` and never rejects.
    */
   close(deadlineMs = 30_000): Promise<void> {
     this.#closing ??= this.#close(deadlineMs);
@@ -206,7 +216,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   async #close(deadlineMs: number): Promise<void> {
-    this.#settle();
+    this.#markProcessed();
     this.#isClosed = true;
     this.#wake?.();
     await this.#membership?.close(deadlineMs);
@@ -235,31 +245,31 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   #next(): Promise<IteratorResult<FetchedRecord, undefined>> {
     try {
       if (this.#isClosed) return Promise.resolve({ done: true, value: undefined });
-      this.#ask();
-      const record = this.#one();
-      return record === undefined ? this.#later() : Promise.resolve({ done: false, value: record });
+      this.#startRead();
+      const record = this.#nextRecord();
+      return record === undefined ? this.#waitForNext() : Promise.resolve({ done: false, value: record });
     } catch (reason) {
       return Promise.reject(KafkaError.from(reason, 'MISUSE'));
     }
   }
 
-  async #later(): Promise<IteratorResult<FetchedRecord, undefined>> {
+  async #waitForNext(): Promise<IteratorResult<FetchedRecord, undefined>> {
     for (;;) {
-      await this.#woken();
+      await this.#waitForWake();
       if (this.#isClosed) return { done: true, value: undefined };
-      const record = this.#one();
+      const record = this.#nextRecord();
       if (record !== undefined) return { done: false, value: record };
     }
   }
 
-  #one(): FetchedRecord | undefined {
-    const record = this.#partitions.next(this.#hand);
+  #nextRecord(): FetchedRecord | undefined {
+    const record = this.#partitions.next(this.#onDelivered);
     if (record === undefined) this.#throwError();
     return record;
   }
 
   #take(max: number): FetchedRecord[] {
-    const records = this.#partitions.take(max, this.#hand);
+    const records = this.#partitions.take(max, this.#onDelivered);
     if (records.length === 0) this.#throwError();
     return records;
   }
@@ -269,20 +279,20 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     if (error !== undefined) throw error;
   }
 
-  /** Somebody asks for more: what they had is done. */
-  #ask(): void {
-    this.#open();
-    if (this.#wake !== undefined) throw misuse('two wait for records at once');
-    this.#settle();
+  /** Starts a read, which marks the records returned so far as processed. */
+  #startRead(): void {
+    this.#throwIfClosed();
+    if (this.#wake !== undefined) throw misuse('another poll or iteration is already waiting for records');
+    this.#markProcessed();
     this.#membership?.autoCommit(this.#nowMs());
   }
 
-  #settle(): void {
-    for (const queue of this.#handed) queue.settle();
-    this.#handed.clear();
+  #markProcessed(): void {
+    for (const queue of this.#delivered) queue.markProcessed();
+    this.#delivered.clear();
   }
 
-  #woken(limitMs?: number): Promise<void> {
+  #waitForWake(limitMs?: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = limitMs === undefined ? undefined : this.cluster.after(limitMs, () => this.#wake?.());
       this.#wake = () => {
@@ -293,7 +303,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     });
   }
 
-  #open(): void {
+  #throwIfClosed(): void {
     if (this.#isClosed) throw new KafkaError('CLOSED', 'the consumer is closed', { about: 'consumer' });
   }
 

@@ -1,21 +1,21 @@
 import { KafkaError, type KafkaErrorName, type KafkaErrorOptions } from '../error.js';
 
-/** A partition and the place in it that an error is about. What is not known is undefined. */
+/** The partition and offsets that a {@link FetchError} refers to. Unknown values are omitted. */
 export interface FetchErrorLocation {
   readonly topic: string;
   readonly partition: number;
   /** The offset that could not be read. */
   readonly position: number;
-  /** Where reading may go on if what cannot be read is given up. */
+  /** The offset to seek to in order to skip the unreadable data. */
   readonly nextOffset?: number;
-  /** The log's bounds when it was looked: first readable offset, and the one to be written next. */
+  /** The log's first readable offset and next offset to write, at the time of the error. */
   readonly logStartOffset?: number;
   readonly logEndOffset?: number;
-  /** LOG_TRUNCATED: up to here the log still is what was read (KIP-320). */
+  /** For LOG_TRUNCATED: the offset at which the log diverges from what was read (KIP-320). */
   readonly divergentOffset?: number;
 }
 
-/** Why a partition cannot be read at its position: a KafkaError that names the place, so that one can act upon it. */
+/** A partition cannot be read at its position. The error carries the offsets needed to recover. */
 export class FetchError extends KafkaError {
   readonly topic: string;
   readonly partition: number;
@@ -27,18 +27,18 @@ export class FetchError extends KafkaError {
 
   constructor(
     code: KafkaErrorName,
-    place: FetchErrorLocation,
+    location: FetchErrorLocation,
     detail: string,
     options: Omit<KafkaErrorOptions, 'about'> = {},
   ) {
-    super(code, detail, { ...options, about: `topic ${place.topic}/${place.partition}` });
+    super(code, detail, { ...options, about: `topic ${location.topic}/${location.partition}` });
     this.name = 'FetchError';
-    this.topic = place.topic;
-    this.partition = place.partition;
-    this.position = place.position;
-    this.nextOffset = place.nextOffset;
-    this.logStartOffset = place.logStartOffset;
-    this.logEndOffset = place.logEndOffset;
-    this.divergentOffset = place.divergentOffset;
+    this.topic = location.topic;
+    this.partition = location.partition;
+    this.position = location.position;
+    this.nextOffset = location.nextOffset;
+    this.logStartOffset = location.logStartOffset;
+    this.logEndOffset = location.logEndOffset;
+    this.divergentOffset = location.divergentOffset;
   }
 }

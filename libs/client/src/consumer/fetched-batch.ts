@@ -4,16 +4,16 @@ import type { KafkaErrorName } from '../error.js';
 import { FetchError } from './fetch-error.js';
 import { FetchedRecord } from './fetched-record.js';
 
-/** With what, and how far, batches are unpacked. */
+/** The codecs and size limit for decompressing batches. */
 export interface DecompressionOptions {
   readonly codecs: Compression | undefined;
-  /** What one batch may grow to, bytes. */
+  /** The largest decompressed size of one batch, in bytes. */
   readonly decompressedBytesMax: number;
 }
 
 /**
- * A batch as it came, with the records from the position on. Nothing of its records is decoded until they are asked for;
- * a compressed batch is decompressed once, at the first.
+ * A fetched batch, exposing its records from the fetch position on. Records are decoded on demand. A compressed batch
+ * is decompressed once, on first access.
  */
 export class FetchedBatch {
   readonly #unpacking: DecompressionOptions;
@@ -24,7 +24,7 @@ export class FetchedBatch {
     readonly topic: string,
     readonly partition: number,
     readonly batch: RecordBatch,
-    /** Records below belong to somebody who has read them. */
+    /** Records below this offset are skipped. */
     from: number,
     unpacking: DecompressionOptions,
   ) {
@@ -32,30 +32,30 @@ export class FetchedBatch {
     this.#unpacking = unpacking;
   }
 
-  /** One behind the last offset that the batch stands for. */
+  /** The offset after the batch's last offset. */
   get nextOffset(): Offset {
     return this.batch.nextOffset;
   }
 
-  /** As it came, compressed or not. */
+  /** The size on the wire, whether or not the batch is compressed. */
   get sizeBytes(): number {
     return this.batch.sizeBytes;
   }
 
-  /** The records, each made when it is asked for. Throws FetchError, as {@link BatchReader.next} does. */
+  /** Yields the records, decoding each on demand. Throws FetchError like {@link BatchReader.next}. */
   *records(): Generator<FetchedRecord, void, void> {
     const reader = this.reader();
     for (let record = reader.next(); record !== undefined; record = reader.next()) yield record;
   }
 
-  /** The records without a generator, for those who read many. */
+  /** Returns a reader, which avoids the overhead of a generator. */
   reader(): BatchReader {
     return new BatchReader(this, this.#from);
   }
 
   /**
-   * The bytes of the records. Throws FetchError CORRUPT_MESSAGE, UNSUPPORTED_COMPRESSION_TYPE, or MESSAGE_TOO_LARGE for a
-   * batch that would grow beyond its limit.
+   * Returns the decompressed record bytes. Throws FetchError CORRUPT_MESSAGE, UNSUPPORTED_COMPRESSION_TYPE, or
+   * MESSAGE_TOO_LARGE if the batch exceeds the decompression limit.
    */
   recordBytes(): Uint8Array {
     if (this.#bytes !== undefined) return this.#bytes;
@@ -67,7 +67,7 @@ export class FetchedBatch {
     }
   }
 
-  /** What an error inside this batch is to its reader. `position` is the first offset that was not read. */
+  /** Converts a decoding error in this batch to a FetchError. `position` is the first offset that was not read. */
   broken(reason: unknown, position: number): unknown {
     if (!(reason instanceof ApiError)) return reason;
     const { topic, partition, nextOffset } = this;
@@ -77,12 +77,12 @@ export class FetchedBatch {
       reason.code as KafkaErrorName,
       { topic, partition, position, nextOffset },
       `cannot be read at offset ${position}: ${reason.detail}`,
-      { ...(!isIntact && { advice: `seek to ${nextOffset} to go on behind this batch` }), cause: reason },
+      { ...(!isIntact && { advice: `seek to ${nextOffset} to skip this batch` }), cause: reason },
     );
   }
 }
 
-/** Reads the records of a batch one after the other. */
+/** Reads the records of a batch sequentially. */
 export class BatchReader {
   readonly #batch: FetchedBatch;
   #from: number;
@@ -94,8 +94,8 @@ export class BatchReader {
   }
 
   /**
-   * The next record; undefined behind the last. Throws FetchError that names the offset when the batch cannot be
-   * decompressed or a record is broken; asked again, it throws again.
+   * Returns the next record, or undefined after the last. Throws a FetchError with the offset if the batch cannot be
+   * decompressed or a record is corrupt, and throws it again on every later call.
    */
   next(): FetchedRecord | undefined {
     const batch = this.#batch;

@@ -1,16 +1,16 @@
 import type { FetchedBatch } from './fetched-batch.js';
 
-/** What one answer held of one partition. */
+/** The data of one partition in a fetch response. */
 export interface FetchedPartition {
   readonly topic: string;
   readonly partition: number;
-  /** In order; control batches and, in read_committed, those of aborted transactions are left out. May be none. */
+  /** In offset order, and possibly empty. Control batches are omitted, as are aborted ones with read_committed. */
   readonly batches: readonly FetchedBatch[];
-  /** Where the next fetch begins. It may lie behind the last record: control batches have offsets too. */
+  /** The next fetch offset. It may be well past the last record, because control batches use offsets too. */
   readonly nextOffset: number;
-  /** Of the batches: what counts as waiting until it is told to be drained. */
+  /** The total size of the batches, which counts as buffered until it is passed to `Fetcher.drained`. */
   readonly sizeBytes: number;
-  /** The log as it was; -1 for what the broker did not say. */
+  /** The log's offsets at the time of the response; -1 where not reported. */
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;

@@ -2,10 +2,10 @@ import type { Offset } from '@trunkline/kernel';
 import { type LogRecord, NamedHeaders, type RecordCursor, type RecordHeader, headersAt } from '@trunkline/records';
 
 /**
- * A record as it was fetched: numbers, and views that are made when they are asked for, each time anew.
+ * A fetched record. Each access to `key`, `value` or `headers` creates new views.
  *
- * The views share memory with the whole answer of the broker. A record that is kept for long keeps that answer: copy what
- * is to be kept.
+ * The views share memory with the whole fetch response, so retaining a record retains that response. Copy what you
+ * keep.
  */
 export class FetchedRecord implements LogRecord {
   readonly offset: Offset;
@@ -38,12 +38,12 @@ export class FetchedRecord implements LogRecord {
     return this.#keyBytes < 0 ? null : this.#bytes.subarray(this.#keyFrom, this.#keyFrom + this.#keyBytes);
   }
 
-  /** null is a tombstone, not the same as empty. */
+  /** null is a tombstone, which differs from an empty value. */
   get value(): Uint8Array | null {
     return this.#valueBytes < 0 ? null : this.#bytes.subarray(this.#valueFrom, this.#valueFrom + this.#valueBytes);
   }
 
-  /** Bytes of the value; -1 for null. Without making a view. */
+  /** The value's length in bytes, or -1 for null. Does not create a view. */
   get valueBytes(): number {
     return this.#valueBytes;
   }
@@ -52,7 +52,7 @@ export class FetchedRecord implements LogRecord {
     return headersAt(this.#bytes, this.#headersAt);
   }
 
-  /** The same for who asks for a few of them by name. */
+  /** The headers, for looking up a few of them by name. */
   get headersByName(): NamedHeaders {
     return new NamedHeaders(this.#bytes, this.#headersAt, this.#end);
   }

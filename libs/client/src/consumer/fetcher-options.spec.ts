@@ -8,16 +8,16 @@ describe('fetcher options', () => {
     expect(Object.isFrozen(fetcherSettings({ maxWaitMs: 5 }))).toBe(true);
   });
 
-  it('name the option, its value and what is allowed', () => {
+  it('are rejected with the name, the value and the allowed range', () => {
     expect(() => fetcherSettings({ maxWaitMs: -1 })).toThrow(
-      '[MISUSE] fetcher: maxWaitMs is -1; give a whole number from 0 to 600000',
+      '[MISUSE] fetcher: invalid maxWaitMs: -1; use an integer from 0 to 600000',
     );
-    expect(() => fetcherSettings({ minBytes: 0.5 })).toThrow('minBytes is 0.5');
-    expect(() => consumerSettings({ maxPollRecords: 0 })).toThrow('maxPollRecords is 0; give a whole number from 1');
+    expect(() => fetcherSettings({ minBytes: 0.5 })).toThrow('invalid minBytes: 0.5');
+    expect(() => consumerSettings({ maxPollRecords: 0 })).toThrow('invalid maxPollRecords: 0; use an integer from 1');
   });
 
-  it('refuse words that mean nothing', () => {
+  it('reject an unknown enum value', () => {
     const options: { reset: 'earliest' } = JSON.parse('{ "reset": "smallest" }');
-    expect(() => fetcherSettings(options)).toThrow('reset is smallest; give earliest or latest or none');
+    expect(() => fetcherSettings(options)).toThrow('invalid reset: smallest; use earliest or latest or none');
   });
 });

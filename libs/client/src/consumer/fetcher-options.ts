@@ -8,43 +8,43 @@ import { KafkaError } from '../error.js';
 
 export type IsolationLevel = 'read_uncommitted' | 'read_committed';
 
-/** What happens to a position that is not in the log any more, or that the log was cut below. */
+/** How to handle a position that is out of range or that the log was truncated below. */
 export type ResetPolicy = 'earliest' | 'latest' | 'none';
 
-/** How partitions are read. Kafka's names in brackets. */
+/** Fetch options. Kafka's names are in brackets. */
 export interface FetcherOptions extends DeprecatedFetcherOptions {
-  /** [fetch.max.wait.ms] How long a broker may park a fetch, milliseconds. Default 500. */
+  /** [fetch.max.wait.ms] How long a broker may hold a fetch while it waits for data. Default: 500 ms. */
   readonly maxWaitMs?: number;
-  /** [fetch.min.bytes] A fetch is answered once there are so many bytes. Default 1. */
+  /** [fetch.min.bytes] The broker responds once this much data is available. Default: 1. */
   readonly minBytes?: number;
-  /** [fetch.max.bytes] Bytes of one answer; its first batch comes whatever its size. Default 52,428,800. */
+  /** [fetch.max.bytes] The size limit of a response. The first batch is returned even if larger. Default: 50 MiB. */
   readonly maxBytes?: number;
-  /** [max.partition.fetch.bytes] Bytes of one partition in an answer. Default 1,048,576. */
+  /** [max.partition.fetch.bytes] The size limit per partition in a response. Default: 1 MiB. */
   readonly partitionMaxBytes?: number;
-  /** Bytes that wait for their reader, a partition: from there on it is not fetched, until half is drained. Default 2,097,152. */
+  /** Buffered bytes per partition at which fetching stops, until half of them are drained. Default: 2 MiB. */
   readonly maxPartitionPrefetchBytes?: number;
   /**
-   * Bytes that wait for their readers, in all. From half of it on each partition has an equal share of the other half, so
-   * that one never starves another; with the answers under way it may be passed by `maxBytes`. Default 67,108,864.
+   * Buffered bytes in total. Once half is used, each partition is limited to an equal share of the other half, so that
+   * none can starve another. In-flight responses can exceed the limit by `maxBytes`. Default: 64 MiB.
    */
   readonly maxPrefetchBytes?: number;
-  /** [isolation.level] Default `read_uncommitted`. */
+  /** [isolation.level] Default: `read_uncommitted`. */
   readonly isolationLevel?: IsolationLevel;
-  /** [auto.offset.reset] `none`: the partition fails, with an error that tells where one may go on. Default `latest`. */
+  /** [auto.offset.reset] With `none`, the partition fails with an error that says where to seek. Default: `latest`. */
   readonly reset?: ResetPolicy;
-  /** [client.rack] Where this reader stands: brokers may then name a nearer replica (KIP-392). Default none. */
+  /** [client.rack] The client's rack, which lets brokers redirect it to a closer replica (KIP-392). Default: none. */
   readonly clientRack?: string;
-  /** [check.crcs] Whether each batch's checksum is checked when it comes. Default true. */
+  /** [check.crcs] Whether to verify each batch's checksum on arrival. Default: true. */
   readonly checkCrcs?: boolean;
-  /** What one compressed batch may grow to, bytes. Default 67,108,864. */
+  /** The largest decompressed size of one batch. Default: 64 MiB. */
   readonly maxDecompressedBytes?: number;
-  /** [request.timeout.ms] How much later than `maxWaitMs` an answer may come, milliseconds. Default 30,000. */
+  /** [request.timeout.ms] Time limit for a response, in addition to `maxWaitMs`. Default: 30,000 ms. */
   readonly requestTimeoutMs?: number;
-  /** [retry.backoff.ms] The first pause after an error, milliseconds; each further one doubles. Default 50. */
+  /** [retry.backoff.ms] Delay after an error; doubles with each further error. Default: 50 ms. */
   readonly retryBackoffMs?: number;
-  /** [retry.backoff.max.ms] The longest pause, milliseconds. Default 1,000. */
+  /** [retry.backoff.max.ms] Upper bound of the backoff. Default: 1,000 ms. */
   readonly retryBackoffMaxMs?: number;
-  /** [metadata.max.age.ms] How long a nearer replica is kept before the leader is asked again, milliseconds. Default 300,000. */
+  /** [metadata.max.age.ms] How long a preferred replica is used before the leader is consulted. Default: 300,000 ms. */
   readonly preferredReplicaMaxAgeMs?: number;
 }
 
@@ -71,7 +71,7 @@ export const FETCHER_DEFAULTS: FetcherSettings = withFormerNames(
   FETCHER_ALIASES,
 );
 
-/** Lowest and highest of each number. */
+/** The inclusive range of each numeric option. */
 const BOUNDS: Readonly<Record<NumberOption, readonly [lowest: number, highest: number]>> = {
   maxWaitMs: [0, 600_000],
   minBytes: [0, 2 ** 31 - 1],
@@ -97,7 +97,7 @@ const CHOICES = {
   reset: ['earliest', 'latest', 'none'],
 } as const satisfies { [Name in keyof FetcherSettings]?: readonly FetcherSettings[Name][] };
 
-/** The options over the defaults. Throws KafkaError MISUSE that names the option, its value and what is allowed. */
+/** Applies the defaults. Throws MISUSE with the option, its value and the allowed values. */
 export function fetcherSettings(options: FetcherOptions = {}): FetcherSettings {
   const settings: FetcherSettings = {
     ...FETCHER_DEFAULTS,
@@ -106,7 +106,7 @@ export function fetcherSettings(options: FetcherOptions = {}): FetcherSettings {
   for (const [name, [lowest, highest]] of Object.entries(BOUNDS)) {
     const value = settings[name as NumberOption];
     if (Number.isInteger(value) && value >= lowest && value <= highest) continue;
-    throw misuse(name, value, `a whole number from ${lowest} to ${highest}`);
+    throw misuse(name, value, `an integer from ${lowest} to ${highest}`);
   }
   for (const [name, allowed] of Object.entries(CHOICES)) {
     const value: string = settings[name as keyof typeof CHOICES];
@@ -120,5 +120,8 @@ function withoutUndefined(options: FetcherOptions): FetcherOptions {
 }
 
 function misuse(option: string, value: unknown, allowed: string): KafkaError {
-  return new KafkaError('MISUSE', `${option} is ${String(value)}`, { about: 'fetcher', advice: `give ${allowed}` });
+  return new KafkaError('MISUSE', `invalid ${option}: ${String(value)}`, {
+    about: 'fetcher',
+    advice: `use ${allowed}`,
+  });
 }

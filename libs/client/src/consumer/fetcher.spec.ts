@@ -3,7 +3,7 @@ import { type Uuid, concatBytes } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import { Fetch, ListOffsets, Metadata, OffsetForLeaderEpoch, type ResponseOf, errorCode } from '@trunkline/protocol';
 import { batchAt } from '../../test/fetch-script.js';
-import { ScriptedWorld, turns } from '../../test/scripted-world.js';
+import { ScriptedHarness, turns } from '../../test/scripted-harness.js';
 import type { KafkaCluster } from '../cluster/kafka-cluster.js';
 import type { ClientOptions } from '../config.js';
 import { KafkaError } from '../error.js';
@@ -11,15 +11,15 @@ import { Fetcher } from './fetcher.js';
 import type { FetcherOptions } from './fetcher-options.js';
 
 const TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid;
-type PartitionSays = Partial<ResponseOf<typeof Fetch>['responses'][number]['partitions'][number]>;
+type PartitionResult = Partial<ResponseOf<typeof Fetch>['responses'][number]['partitions'][number]>;
 
 const at = (offset: number, count: number): Uint8Array => batchAt(offset, count, { crc32c });
 
-function answer(
-  says: readonly PartitionSays[],
+function response(
+  respond: readonly PartitionResult[],
   over: Partial<ResponseOf<typeof Fetch>> = {},
 ): ResponseOf<typeof Fetch> {
-  const partitions = says.map((one, partitionIndex) => ({
+  const partitions = respond.map((one, partitionIndex) => ({
     partitionIndex,
     errorCode: 0,
     highWatermark: 100n,
@@ -38,16 +38,16 @@ function answer(
   };
 }
 
-/** A fetcher among scripted brokers: topic t, two partitions, broker 1 leads both. What it tells is written down. */
-class Reading {
-  readonly world = new ScriptedWorld();
+/** A fetcher on scripted brokers that logs its sink's calls. Broker 1 leads both partitions of topic t. */
+class FetcherHarness {
+  readonly harness = new ScriptedHarness();
   readonly cluster: KafkaCluster;
-  readonly told: string[] = [];
+  readonly log: string[] = [];
   readonly errors: KafkaError[] = [];
   readonly fetcher: Fetcher;
 
   constructor(options: FetcherOptions = {}, client: Partial<ClientOptions> = {}) {
-    this.cluster = this.world.start(2, client);
+    this.cluster = this.harness.start(2, client);
     this.lead(1, 1);
     this.fetcher = new Fetcher(
       this.cluster,
@@ -55,11 +55,11 @@ class Reading {
       {
         records: ({ partition, batches, sizeBytes }) => {
           const offsets = batches.flatMap((batch) => [...batch.records()].map(({ offset }) => offset));
-          this.told.push(`${partition}: ${offsets.join(' ')}`);
+          this.log.push(`${partition}: ${offsets.join(' ')}`);
           this.fetcher.drained('t', partition, sizeBytes);
         },
         failed: (_topic, partition, error) => {
-          this.told.push(`${partition} fails: ${error.code}`);
+          this.log.push(`${partition} fails: ${error.code}`);
           this.errors.push(error);
         },
       },
@@ -68,173 +68,179 @@ class Reading {
 
   lead(leader: number, epoch: number): void {
     const led = { leader, epoch };
-    this.world.brokers.topics = [{ name: 't', topicId: TOPIC_ID, leaders: [led, led] }];
+    this.harness.brokers.topics = [{ name: 't', topicId: TOPIC_ID, leaders: [led, led] }];
   }
 
-  /** Answers the fetches of a broker one after the other; then it is silent, as if they were parked. */
-  says(nodeId: number, answers: readonly ResponseOf<typeof Fetch>[]): void {
-    const left = [...answers];
-    this.world.broker(nodeId).on(Fetch, () => left.shift() ?? 'silence');
+  /** Responds to a broker's fetches in order and then stays silent, as in a long poll. */
+  respond(nodeId: number, responses: readonly ResponseOf<typeof Fetch>[]): void {
+    const left = [...responses];
+    this.harness.broker(nodeId).on(Fetch, () => left.shift() ?? 'silence');
   }
 
   async run(ms = 100): Promise<void> {
     await turns();
     for (let passedMs = 0; passedMs < ms; passedMs += 20) {
-      this.world.clock.advance(20);
+      this.harness.clock.advance(20);
       await turns();
     }
   }
 
   count(nodeId: number): number {
-    return this.world.broker(nodeId).count(Fetch);
+    return this.harness.broker(nodeId).count(Fetch);
   }
 }
 
-let reading: Reading;
+let fixture: FetcherHarness;
 afterEach(async () => {
-  reading.fetcher.stop();
-  await reading.world.end();
+  fixture.fetcher.stop();
+  await fixture.harness.end();
 });
 
 describe('Fetcher', () => {
-  it('hands out what came in the turn in which it came, and fetches on', async () => {
-    reading = new Reading();
-    reading.says(1, [answer([{ records: at(0, 2) }]), answer([{ records: at(2, 1) }])]);
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 0);
-    await reading.run();
-    expect(reading.told).toEqual(['0: 0 1', '0: 2']);
-    expect(reading.count(1)).toBe(3);
+  it('delivers records as they arrive and keeps fetching', async () => {
+    fixture = new FetcherHarness();
+    fixture.respond(1, [response([{ records: at(0, 2) }]), response([{ records: at(2, 1) }])]);
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run();
+    expect(fixture.log).toEqual(['0: 0 1', '0: 2']);
+    expect(fixture.count(1)).toBe(3);
   });
 
-  it('goes to the leader that an answer names, without asking for metadata', async () => {
-    reading = new Reading();
+  it('follows a leader hint without a metadata request', async () => {
+    fixture = new FetcherHarness();
     const currentLeader = { leaderId: 2, leaderEpoch: 2 };
-    const { host, port } = reading.world.broker(2);
-    const moved = answer([{ errorCode: errorCode('NOT_LEADER_OR_FOLLOWER'), currentLeader }], {
+    const { host, port } = fixture.harness.broker(2);
+    const moved = response([{ errorCode: errorCode('NOT_LEADER_OR_FOLLOWER'), currentLeader }], {
       nodeEndpoints: [{ nodeId: 2, host, port, rack: null }],
     });
-    reading.says(1, [moved]);
-    reading.says(2, [answer([{ records: at(0, 1) }])]);
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 0);
-    await reading.run(20);
-    const before = reading.world.broker(1).count(Metadata) + reading.world.broker(2).count(Metadata);
-    expect(reading.told).toEqual(['0: 0']);
+    fixture.respond(1, [moved]);
+    fixture.respond(2, [response([{ records: at(0, 1) }])]);
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run(20);
+    const before = fixture.harness.broker(1).count(Metadata) + fixture.harness.broker(2).count(Metadata);
+    expect(fixture.log).toEqual(['0: 0']);
     expect(before).toBe(1);
   });
 
-  it('asks a new leader whether what was read still is there, and says where the log was cut', async () => {
-    reading = new Reading();
-    reading.says(1, [answer([{ records: at(0, 5) }]), answer([{ errorCode: errorCode('FENCED_LEADER_EPOCH') }])]);
+  it('validates its position with a new leader and reports the truncation offset', async () => {
+    fixture = new FetcherHarness();
+    fixture.respond(1, [
+      response([{ records: at(0, 5) }]),
+      response([{ errorCode: errorCode('FENCED_LEADER_EPOCH') }]),
+    ]);
     for (const nodeId of [1, 2]) {
-      reading.world.broker(nodeId).on(OffsetForLeaderEpoch, () => ({
+      fixture.harness.broker(nodeId).on(OffsetForLeaderEpoch, () => ({
         throttleTimeMs: 0,
         topics: [{ topic: 't', partitions: [{ partition: 0, errorCode: 0, leaderEpoch: 1, endOffset: 3n }] }],
       }));
     }
-    await reading.cluster.refresh(['t']);
-    reading.lead(2, 5);
-    reading.fetcher.add('t', 0, 0);
-    await reading.run(2_000);
-    expect(reading.told).toEqual(['0: 0 1 2 3 4', '0 fails: LOG_TRUNCATED']);
-    expect(reading.errors[0]).toMatchObject({ position: 5, divergentOffset: 3, retriable: false });
-    expect(reading.count(2)).toBe(0);
+    await fixture.cluster.refresh(['t']);
+    fixture.lead(2, 5);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run(2_000);
+    expect(fixture.log).toEqual(['0: 0 1 2 3 4', '0 fails: LOG_TRUNCATED']);
+    expect(fixture.errors[0]).toMatchObject({ position: 5, divergentOffset: 3, retriable: false });
+    expect(fixture.count(2)).toBe(0);
   });
 
-  it('reads from the nearer replica that the leader names', async () => {
-    reading = new Reading({ clientRack: 'here' });
-    reading.says(1, [answer([{ preferredReadReplica: 2 }])]);
-    reading.says(2, [answer([{ records: at(0, 1) }])]);
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 0);
-    await reading.run();
-    expect(reading.told).toEqual(['0: 0']);
-    expect([reading.count(1), reading.count(2)]).toEqual([1, 2]);
-    expect(reading.world.broker(1).heard.find(({ api }) => api === 'Fetch')!.body).toMatchObject({ rackId: 'here' });
+  it('reads from the preferred replica', async () => {
+    fixture = new FetcherHarness({ clientRack: 'here' });
+    fixture.respond(1, [response([{ preferredReadReplica: 2 }])]);
+    fixture.respond(2, [response([{ records: at(0, 1) }])]);
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run();
+    expect(fixture.log).toEqual(['0: 0']);
+    expect([fixture.count(1), fixture.count(2)]).toEqual([1, 2]);
+    expect(fixture.harness.broker(1).heard.find(({ api }) => api === 'Fetch')!.body).toMatchObject({ rackId: 'here' });
   });
 
-  it('stops a partition at a corrupt batch, reads the other, and goes on behind it when it is told to', async () => {
-    reading = new Reading();
+  it('stops a partition at a corrupt batch, keeps reading the other, and resumes after a seek', async () => {
+    fixture = new FetcherHarness();
     const corrupt = at(2, 1);
     corrupt[corrupt.byteLength - 1]! ^= 1;
     const broken = concatBytes([at(0, 2), corrupt, at(3, 1)]);
-    reading.says(1, [answer([{ records: broken }, { records: at(0, 1) }]), answer([{}, { records: at(1, 1) }])]);
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 0);
-    reading.fetcher.add('t', 1, 0);
-    await reading.run();
-    expect(reading.told).toEqual(['0: 0 1', '0 fails: CORRUPT_MESSAGE', '1: 0', '1: 1']);
-    expect(reading.errors[0]).toMatchObject({ partition: 0, position: 2, nextOffset: 3 });
-    reading.says(1, [answer([{ records: at(3, 1) }])]);
-    reading.fetcher.seek('t', 0, 3);
-    await reading.run();
-    expect(reading.told.at(-1)).toBe('0: 3');
+    fixture.respond(1, [response([{ records: broken }, { records: at(0, 1) }]), response([{}, { records: at(1, 1) }])]);
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    fixture.fetcher.add('t', 1, 0);
+    await fixture.run();
+    expect(fixture.log).toEqual(['0: 0 1', '0 fails: CORRUPT_MESSAGE', '1: 0', '1: 1']);
+    expect(fixture.errors[0]).toMatchObject({ partition: 0, position: 2, nextOffset: 3 });
+    fixture.respond(1, [response([{ records: at(3, 1) }])]);
+    fixture.fetcher.seek('t', 0, 3);
+    await fixture.run();
+    expect(fixture.log.at(-1)).toBe('0: 3');
   });
 
-  it('says that a broker does not answer, and is well again when it does', async () => {
-    reading = new Reading({ requestTimeoutMs: 1_000 });
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 0);
-    await reading.run(1_600);
-    expect(reading.fetcher.lastError?.code).toBe('TIMED_OUT');
-    reading.says(1, [answer([{ records: at(0, 1) }])]);
-    await reading.run(3_000);
-    expect(reading.told).toEqual(['0: 0']);
-    expect(reading.fetcher.lastError).toBeUndefined();
+  it('reports an unresponsive broker in lastError until it recovers', async () => {
+    fixture = new FetcherHarness({ requestTimeoutMs: 1_000 });
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run(1_600);
+    expect(fixture.fetcher.lastError?.code).toBe('TIMED_OUT');
+    fixture.respond(1, [response([{ records: at(0, 1) }])]);
+    await fixture.run(3_000);
+    expect(fixture.log).toEqual(['0: 0']);
+    expect(fixture.fetcher.lastError).toBeUndefined();
   });
 
-  it('stops a partition whose sink throws, and the others go on', async () => {
-    reading = new Reading();
+  it('stops a partition whose sink throws, while the others continue', async () => {
+    fixture = new FetcherHarness();
     const failed: string[] = [];
     const offsets: number[] = [];
     const fetcher = new Fetcher(
-      reading.cluster,
+      fixture.cluster,
       {},
       {
         records: ({ partition, nextOffset }) => {
-          if (partition === 0) throw new Error('no room');
+          if (partition === 0) throw new Error('sink is full');
           offsets.push(nextOffset);
         },
         failed: (_topic, partition, error) => void failed.push(`${partition} ${error.message}`),
       },
     );
-    reading.says(1, [answer([{ records: at(0, 1) }, { records: at(0, 1) }]), answer([{}, { records: at(1, 1) }])]);
-    await reading.cluster.refresh(['t']);
+    fixture.respond(1, [
+      response([{ records: at(0, 1) }, { records: at(0, 1) }]),
+      response([{}, { records: at(1, 1) }]),
+    ]);
+    await fixture.cluster.refresh(['t']);
     fetcher.add('t', 0, 0);
     fetcher.add('t', 1, 0);
-    await reading.run();
+    await fixture.run();
     fetcher.stop();
-    expect(failed).toEqual(['0 [MISUSE] topic t/0: its sink threw: no room']);
+    expect(failed).toEqual(['0 [MISUSE] topic t/0: the fetch sink threw: sink is full']);
     expect(offsets).toEqual([1, 2]);
   });
 
-  it('names topics by name to a cluster that gave them no ids', async () => {
-    reading = new Reading();
-    reading.world.brokers.topics = [{ name: 't', leaders: [{ leader: 1, epoch: 1 }] }];
-    reading.says(1, [answer([{ records: at(0, 1) }])]);
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 0);
-    await reading.run();
-    expect(reading.told).toEqual(['0: 0']);
-    expect(reading.world.broker(1).heard.find(({ api }) => api === 'Fetch')!.version).toBe(12);
+  it('fetches by topic name if the cluster has no topic IDs', async () => {
+    fixture = new FetcherHarness();
+    fixture.harness.brokers.topics = [{ name: 't', leaders: [{ leader: 1, epoch: 1 }] }];
+    fixture.respond(1, [response([{ records: at(0, 1) }])]);
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run();
+    expect(fixture.log).toEqual(['0: 0']);
+    expect(fixture.harness.broker(1).heard.find(({ api }) => api === 'Fetch')!.version).toBe(12);
   });
 
-  it('ends its session when it is stopped, and waits for nothing', async () => {
-    reading = new Reading();
-    reading.says(1, [answer([{ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }])]);
-    reading.world.broker(1).on(ListOffsets, () => 'silence');
-    await reading.cluster.refresh(['t']);
-    reading.fetcher.add('t', 0, 5);
-    await reading.run(40);
-    reading.says(1, []);
-    reading.fetcher.stop();
-    await reading.run(40);
-    const last = reading.world
+  it('closes its session on stop without waiting for pending requests', async () => {
+    fixture = new FetcherHarness();
+    fixture.respond(1, [response([{ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }])]);
+    fixture.harness.broker(1).on(ListOffsets, () => 'silence');
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 5);
+    await fixture.run(40);
+    fixture.respond(1, []);
+    fixture.fetcher.stop();
+    await fixture.run(40);
+    const last = fixture.harness
       .broker(1)
       .heard.filter(({ api }) => api === 'Fetch')
       .at(-1)!;
     expect(last.body).toMatchObject({ sessionId: 9, sessionEpoch: -1 });
-    expect(reading.told).toEqual([]);
+    expect(fixture.log).toEqual([]);
   });
 });

@@ -2,57 +2,57 @@ import { type Timer, asError } from '@trunkline/kernel';
 import { Fetch, OffsetForLeaderEpoch } from '@trunkline/protocol';
 import type { BrokerResponse, RequestOptions, Cluster, ClusterImage } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
-import type { FetchEvent, MoveReason } from './fetch-event.js';
-import { FetchMachine } from './fetch-machine.js';
-import { SESSIONLESS_EPOCH } from './fetch-session.js';
-import { fetchTools } from './fetch-tools.js';
+import type { FetchEvent, MoveReason } from './fetch/fetch-event.js';
+import { FetchMachine } from './fetch/fetch-machine.js';
+import { SESSIONLESS_EPOCH } from './fetch/fetch-session.js';
+import { fetchDependencies } from './fetch/fetch-dependencies.js';
 import type { FetchedPartition } from './fetched-partition.js';
 import { type FetcherOptions, type FetcherSettings, fetcherSettings } from './fetcher-options.js';
-import { type LeaderFetch, fetchBody } from './leader-fetches.js';
+import { type LeaderFetch, fetchBody } from './fetch/leader-fetches.js';
 import { offsetsFor } from './offsets.js';
-import type { Look, Validation } from './position-desk.js';
-import type { Reading } from './reading.js';
+import type { BoundsLookup, Validation } from './fetch/offset-validator.js';
+import type { PartitionState } from './fetch/partition-state.js';
 
-/** Who takes what a {@link Fetcher} reads. Called in the turn of the event loop in which the bytes came; must not throw. */
+/** Receives what a {@link Fetcher} reads. It is called in the tick in which the data arrives and must not throw. */
 export interface FetchSink {
-  /** What came. Until {@link Fetcher.drained} is told so, its bytes count as waiting. */
+  /** Receives fetched batches. Their bytes count as buffered until they are passed to {@link Fetcher.drained}. */
   records(fetched: FetchedPartition): void;
-  /** The partition stands still until somebody seeks or removes it. What heals by itself is not told: see `lastErrorOf`. */
+  /** The partition is stopped until it is sought or removed. Transient errors appear only in `lastErrorOf`. */
   failed(topic: string, partition: number, error: KafkaError): void;
-  /** The reset policy moved a position that was not in the log any more. */
+  /** The reset policy moved a position that was no longer in the log. */
   moved?(topic: string, partition: number, from: number, to: number, reason: MoveReason): void;
 }
 
-/** The log of a partition as its last answer told; -1 for what is not known. */
+/** A partition's log offsets from its last fetch response; -1 where unknown. */
 export interface Watermarks {
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
 }
 
-/** The API's version that names topics by id. */
+/** The first Fetch version that uses topic IDs. */
 const BY_ID_VERSION = 13;
 
-/** So much in one answer takes its sink longer than a fetch takes to be written. */
+/** A response of this size takes the sink longer to process than the next fetch takes to write. */
 const AHEAD_BYTES = 64 * 1024;
 
-/** Numbers the fetchers of a cluster: each has lanes of its own. */
+/** Counts each cluster's fetchers, so that every fetcher gets its own connection names. */
 const counts = new WeakMap<Cluster, number>();
 
 /**
- * Reads partitions from their leaders, ahead of whoever takes the records: long-polling fetches on connections of their
- * own, within limits of bytes. It follows leaders, validates positions, and says when a position is lost.
+ * Prefetches partitions from their leaders, with long polls on dedicated connections and within byte limits. It follows
+ * leader changes, validates positions and reports lost ones.
  *
- * Promised: each partition's records come in order, none twice and none left out from the position on, unless `moved` or
- * `failed` says so. Not promised: any order among partitions; that what was under way when a partition was paused does
- * not come (what was under way when it was removed or sought does not).
+ * Each partition's records arrive in order from the position, without duplicates or gaps, unless `moved` or `failed`
+ * reports otherwise. There is no order across partitions. A fetch in flight may still be delivered after `pause`, but
+ * never after `remove` or `seek`.
  */
 export class Fetcher {
   readonly settings: FetcherSettings;
   readonly #machine: FetchMachine;
   readonly #unsubscribe: () => void;
   readonly #watches = new Map<string, { release(): void }>();
-  readonly #lane: string;
+  readonly #connectionPrefix: string;
   readonly #abort = new AbortController();
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
@@ -67,37 +67,45 @@ export class Fetcher {
     this.settings = fetcherSettings(options);
     const count = (counts.get(cluster) ?? 0) + 1;
     counts.set(cluster, count);
-    this.#lane = `fetch-${count}`;
-    this.#machine = new FetchMachine(this.#lane, this.settings, fetchTools(cluster.ports, this.settings));
+    this.#connectionPrefix = `fetch-${count}`;
+    this.#machine = new FetchMachine(
+      this.#connectionPrefix,
+      this.settings,
+      fetchDependencies(cluster.ports, this.settings),
+    );
     this.#unsubscribe = cluster.onImage((image) => this.#imageChanged(image));
   }
 
-  /** Bytes that wait for their readers. */
+  /** The bytes delivered to the sink and not yet drained. */
   get bufferedBytes(): number {
     return this.#machine.bufferedBytes;
   }
 
   /**
-   * Begins to read a partition at an offset. `leaderEpoch`: of the record before it, when it is known (a committed offset
-   * has it); the position is then validated first. Throws MISUSE when the partition is read already, CLOSED once stopped.
+   * Starts fetching a partition at an offset. If `leaderEpoch` of the preceding record is known, as it is for a
+   * committed offset, the position is validated first. Throws MISUSE if the partition was already added, and CLOSED
+   * after `stop`.
    */
   add(topic: string, partition: number, offset: number, leaderEpoch = -1): void {
     const about = `topic ${topic}/${partition}`;
     if (this.#isStopped) throw new KafkaError('CLOSED', 'the fetcher is stopped', { about });
     checkOffset(offset, about);
-    if (this.#machine.reading(topic, partition) !== undefined) {
-      throw new KafkaError('MISUSE', 'it is read already', { about, advice: 'seek, or remove it first' });
+    if (this.#machine.stateOf(topic, partition) !== undefined) {
+      throw new KafkaError('MISUSE', 'the partition is already being fetched', {
+        about,
+        advice: 'seek, or remove it first',
+      });
     }
     if (!this.#watches.has(topic)) this.#watches.set(topic, this.cluster.watch([topic]));
     this.#machine.add(topic, partition, offset, leaderEpoch, this.cluster.image);
     this.#pumpSoon();
   }
 
-  /** Reads it no more: nothing of it comes after this. */
+  /** Stops fetching a partition. None of its records are delivered after this call. */
   remove(topic: string, partition: number): void {
-    const reading = this.#machine.reading(topic, partition);
-    if (reading === undefined) return;
-    this.#machine.remove(reading);
+    const state = this.#machine.stateOf(topic, partition);
+    if (state === undefined) return;
+    this.#machine.remove(state);
     if (![...this.#machine.topics()].includes(topic)) {
       this.#watches.get(topic)?.release();
       this.#watches.delete(topic);
@@ -105,53 +113,53 @@ export class Fetcher {
     this.#pumpSoon();
   }
 
-  /** What is under way may still come. */
+  /** Pauses a partition. A fetch in flight may still be delivered. */
   pause(topic: string, partition: number): void {
-    this.#reading(topic, partition).isPaused = true;
+    this.#stateOf(topic, partition).isPaused = true;
   }
 
   resume(topic: string, partition: number): void {
-    const reading = this.#reading(topic, partition);
-    if (!reading.isPaused) return;
-    reading.isPaused = false;
+    const state = this.#stateOf(topic, partition);
+    if (!state.isPaused) return;
+    state.isPaused = false;
     this.#pumpSoon();
   }
 
-  /** Goes on at another offset; ends a `failed`. What waits of the partition counts as drained: throw it away. */
+  /** Moves to an offset and restarts a failed partition. Its buffered records count as drained, so discard them. */
   seek(topic: string, partition: number, offset: number, leaderEpoch = -1): void {
     checkOffset(offset, `topic ${topic}/${partition}`);
-    this.#machine.seek(this.#reading(topic, partition), offset, leaderEpoch);
+    this.#machine.seek(this.#stateOf(topic, partition), offset, leaderEpoch);
     this.#pumpSoon();
   }
 
-  /** Where the next fetch begins: behind what was handed out. undefined: not read. */
+  /** The next fetch offset, which follows the delivered records. Undefined if the partition was not added. */
   position(topic: string, partition: number): number | undefined {
-    return this.#machine.reading(topic, partition)?.offset;
+    return this.#machine.stateOf(topic, partition)?.offset;
   }
 
-  /** The reader is done with so many bytes of what came (`FetchedPartition.sizeBytes`, in one piece or in several). */
+  /** Releases bytes that the caller has processed. Release each `FetchedPartition.sizeBytes` at once or in parts. */
   drained(topic: string, partition: number, bytes: number): void {
-    const reading = this.#machine.reading(topic, partition);
-    if (reading !== undefined && this.#machine.drained(reading, bytes)) this.#pumpSoon();
+    const state = this.#machine.stateOf(topic, partition);
+    if (state !== undefined && this.#machine.drained(state, bytes)) this.#pumpSoon();
   }
 
-  /** Whether the partition is left out of fetches because too much of it waits. */
+  /** Whether the partition is omitted from fetches because its buffer is full. */
   isFull(topic: string, partition: number): boolean {
-    return this.#machine.reading(topic, partition)?.isFull ?? false;
+    return this.#machine.stateOf(topic, partition)?.isFull ?? false;
   }
 
   watermarks(topic: string, partition: number): Watermarks | undefined {
-    return this.#machine.reading(topic, partition);
+    return this.#machine.stateOf(topic, partition);
   }
 
-  /** Why the partition is not read now; undefined when it is. What is retriable heals by itself. */
+  /** The error that is keeping a partition from being fetched, if any. Retriable errors clear by themselves. */
   lastErrorOf(topic: string, partition: number): KafkaError | undefined {
-    return this.#machine.reading(topic, partition)?.lastError;
+    return this.#machine.stateOf(topic, partition)?.lastError;
   }
 
-  /** Why any partition is not read now; undefined when all are. */
+  /** The current error of any partition; undefined while all are healthy. */
   get lastError(): KafkaError | undefined {
-    for (const { lastError } of this.#machine.readings()) if (lastError !== undefined) return lastError;
+    for (const { lastError } of this.#machine.states()) if (lastError !== undefined) return lastError;
     return undefined;
   }
 
@@ -165,7 +173,7 @@ export class Fetcher {
     return this.lastErrorOf(topic, partition);
   }
 
-  /** Reads no more, and closes its lanes. Nothing comes after this. */
+  /** Stops fetching and closes the fetcher's connections. Nothing is delivered after this call. */
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
@@ -175,14 +183,17 @@ export class Fetcher {
     for (const watch of this.#watches.values()) watch.release();
     this.#watches.clear();
     const sessions = this.#machine.removeAll();
-    for (const lane of this.#machine.work(0).cuts) this.cluster.closeLane(lane);
+    for (const connection of this.#machine.work(0).closes) this.cluster.closeLane(connection);
     for (const { nodeId, sessionId } of sessions) this.#endSession(nodeId, sessionId);
   }
 
-  #reading(topic: string, partition: number): Reading {
-    const reading = this.#machine.reading(topic, partition);
-    if (reading !== undefined) return reading;
-    throw new KafkaError('MISUSE', 'it is not read', { about: `topic ${topic}/${partition}`, advice: 'add it first' });
+  #stateOf(topic: string, partition: number): PartitionState {
+    const state = this.#machine.stateOf(topic, partition);
+    if (state !== undefined) return state;
+    throw new KafkaError('MISUSE', 'the partition is not being fetched', {
+      about: `topic ${topic}/${partition}`,
+      advice: 'add it first',
+    });
   }
 
   #now(): number {
@@ -194,7 +205,7 @@ export class Fetcher {
     this.#pumpSoon();
   }
 
-  /** Once at the end of this turn: partitions that are added together are in one fetch. */
+  /** Runs once at the end of this tick, so that partitions added together share a fetch. */
   #pumpSoon(): void {
     if (this.#isPumping || this.#isStopped) return;
     this.#isPumping = true;
@@ -205,19 +216,19 @@ export class Fetcher {
   }
 
   #pump(): void {
-    this.#tell();
+    this.#dispatchEvents();
     this.#perform();
   }
 
   #perform(): void {
     if (this.#isStopped) return;
     const nowMs = this.#now();
-    const { cuts, fetches, validations, looks, leaderless, wakeAtMs } = this.#machine.work(nowMs);
-    for (const lane of cuts) this.cluster.closeLane(lane);
+    const { closes, fetches, validations, lookups, leaderless, wakeAtMs } = this.#machine.work(nowMs);
+    for (const connection of closes) this.cluster.closeLane(connection);
     for (const request of fetches) this.#send(request);
     for (const validation of validations) void this.#validate(validation);
-    for (const look of looks) void this.#look(look);
-    if (leaderless.length > 0) void this.cluster.refresh(leaderless).catch(() => {}); // Asked again when it is due.
+    for (const lookup of lookups) void this.#lookUpBounds(lookup);
+    if (leaderless.length > 0) void this.cluster.refresh(leaderless).catch(() => {}); // Retried after the backoff.
     this.#wakeAt(wakeAtMs, nowMs);
   }
 
@@ -233,54 +244,58 @@ export class Fetcher {
 
   #send(request: LeaderFetch): void {
     const options: RequestOptions = {
-      lane: request.lane,
+      lane: request.connection,
       timeoutMs: request.waitMs + this.settings.requestTimeoutMs,
       ...(!request.hasTopicIds && { versionMax: BY_ID_VERSION - 1 }),
     };
-    this.cluster.send(request.nodeId, Fetch, fetchBody(request, this.settings), options, (error, answer) => {
-      if (!this.#isStopped) this.#answered(request, error, answer);
+    this.cluster.send(request.nodeId, Fetch, fetchBody(request, this.settings), options, (error, response) => {
+      if (!this.#isStopped) this.#onResponse(request, error, response);
     });
   }
 
-  #answered(request: LeaderFetch, error: Error | undefined, answer: BrokerResponse<typeof Fetch> | undefined): void {
+  #onResponse(
+    request: LeaderFetch,
+    error: Error | undefined,
+    response: BrokerResponse<typeof Fetch> | undefined,
+  ): void {
     const nowMs = this.#now();
     const before = this.#machine.bufferedBytes;
-    if (answer !== undefined) this.#machine.answered(request, answer.version, answer.body, nowMs);
+    if (response !== undefined) this.#machine.onResponse(request, response.version, response.body, nowMs);
     else this.#machine.failed(request, KafkaError.from(error, 'DISCONNECTED', `broker ${request.nodeId}`), nowMs);
-    // The next fetch leaves first when there is much to hand out: the broker reads while the sink works.
+    // For a large response, send the next fetch first, so that the broker works while the sink does.
     if (this.#machine.bufferedBytes - before >= AHEAD_BYTES) this.#perform();
     this.#pump();
   }
 
-  /** Hands out the machine's events, and those that come meanwhile. */
-  #tell(): void {
+  /** Dispatches the machine's events, including those emitted meanwhile. */
+  #dispatchEvents(): void {
     for (let events = this.#machine.takeEvents(); events.length > 0; events = this.#machine.takeEvents()) {
-      for (const event of events) if (!this.#isStopped) this.#tellOne(event);
+      for (const event of events) if (!this.#isStopped) this.#dispatchEvent(event);
     }
   }
 
-  #tellOne(event: FetchEvent): void {
-    const { reading } = event;
-    const { topic, partition } = reading;
-    if (event.kind === 'doubt') this.cluster.doubt(topic, partition);
+  #dispatchEvent(event: FetchEvent): void {
+    const { state } = event;
+    const { topic, partition } = state;
+    if (event.kind === 'invalidateLeader') this.cluster.doubt(topic, partition);
     else if (event.kind === 'leader') this.cluster.learnLeader(topic, partition, event.leader, event.node);
     else if (this.#machine.isCurrent(event)) {
       if (event.kind === 'failed') this.sink.failed(topic, partition, event.error);
       else if (event.kind === 'moved') this.sink.moved?.(topic, partition, event.from, event.to, event.reason);
-      else this.#deliver(reading, event.fetched);
+      else this.#deliver(state, event.fetched);
     }
   }
 
-  /** A sink that throws has lost what it was given: its partition stops there, and the others go on. */
-  #deliver(reading: Reading, fetched: FetchedPartition): void {
+  /** A sink that throws has lost the records that it was given, so its partition is stopped. The others continue. */
+  #deliver(state: PartitionState, fetched: FetchedPartition): void {
     this.#observe(fetched);
     try {
       this.sink.records(fetched);
     } catch (reason) {
       const { topic, partition } = fetched;
-      const detail = `its sink threw: ${asError(reason).message}`;
+      const detail = `the fetch sink threw: ${asError(reason).message}`;
       this.#machine.stop(
-        reading,
+        state,
         new KafkaError('MISUSE', detail, { about: `topic ${topic}/${partition}`, cause: reason }),
       );
     }
@@ -295,31 +310,31 @@ export class Fetcher {
 
   async #validate({ nodeId, positions }: Validation): Promise<void> {
     const topics = new Map<string, { partition: number; currentLeaderEpoch: number; leaderEpoch: number }[]>();
-    for (const { reading, leaderEpoch } of positions) {
+    for (const { state, leaderEpoch } of positions) {
       const row = {
-        partition: reading.partition,
+        partition: state.partition,
         currentLeaderEpoch: leaderEpoch,
-        leaderEpoch: reading.offsetEpoch,
+        leaderEpoch: state.offsetEpoch,
       };
-      const rows = topics.get(reading.topic);
-      if (rows === undefined) topics.set(reading.topic, [row]);
+      const rows = topics.get(state.topic);
+      if (rows === undefined) topics.set(state.topic, [row]);
       else rows.push(row);
     }
     const body = { topics: [...topics].map(([topic, partitions]) => ({ topic, partitions })) };
     const timeoutMs = this.settings.requestTimeoutMs;
     try {
-      const answer = await this.cluster.ask({ kind: 'node', nodeId }, OffsetForLeaderEpoch, body, {
+      const response = await this.cluster.ask({ kind: 'node', nodeId }, OffsetForLeaderEpoch, body, {
         timeoutMs,
         signal: this.#abort.signal,
       });
       const ends = new Map(
-        answer.body.topics.flatMap(({ topic, partitions }) =>
+        response.body.topics.flatMap(({ topic, partitions }) =>
           partitions.map((end) => [`${topic}/${end.partition}`, end]),
         ),
       );
       for (const position of positions) {
-        const name = `${position.reading.topic}/${position.reading.partition}`;
-        const missing = new KafkaError('PROTOCOL_VIOLATION', 'the broker said nothing of it', {
+        const name = `${position.state.topic}/${position.state.partition}`;
+        const missing = new KafkaError('PROTOCOL_VIOLATION', "the broker's response does not include this partition", {
           about: `topic ${name}`,
         });
         this.#machine.validated(position, ends.get(name) ?? missing, this.#now());
@@ -331,9 +346,9 @@ export class Fetcher {
     this.#pumpSoon();
   }
 
-  async #look(look: Look): Promise<void> {
+  async #lookUpBounds(lookup: BoundsLookup): Promise<void> {
     const { isolationLevel, requestTimeoutMs: timeoutMs } = this.settings;
-    const partitions = [look.reading];
+    const partitions = [lookup.state];
     const options = { isolationLevel, timeoutMs, signal: this.#abort.signal };
     try {
       const [[start], [end]] = await Promise.all([
@@ -342,14 +357,14 @@ export class Fetcher {
       ]);
       const error = start?.error ?? end?.error;
       const bounds = { startOffset: start?.offset ?? 0, endOffset: end?.offset ?? 0 };
-      this.#machine.found(look, error ?? bounds, this.#now());
+      this.#machine.onBounds(lookup, error ?? bounds, this.#now());
     } catch (reason) {
-      this.#machine.found(look, KafkaError.from(reason, 'DISCONNECTED'), this.#now());
+      this.#machine.onBounds(lookup, KafkaError.from(reason, 'DISCONNECTED'), this.#now());
     }
     this.#pumpSoon();
   }
 
-  /** So that the broker need not keep it. Whether it hears of it does not matter. */
+  /** Lets the broker free the session. This is best effort. */
   #endSession(nodeId: number, sessionId: number): void {
     const body = { maxWaitMs: 0, minBytes: 0, sessionId, sessionEpoch: SESSIONLESS_EPOCH, topics: [] };
     void this.cluster
@@ -360,5 +375,5 @@ export class Fetcher {
 
 function checkOffset(offset: number, about: string): void {
   if (Number.isSafeInteger(offset) && offset >= 0) return;
-  throw new KafkaError('MISUSE', `${offset} is no offset`, { about, advice: 'give a whole number from 0 on' });
+  throw new KafkaError('MISUSE', `invalid offset: ${offset}`, { about, advice: 'use a non-negative integer' });
 }

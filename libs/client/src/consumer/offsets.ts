@@ -1,55 +1,57 @@
+import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { type Decoded, ListOffsets } from '@trunkline/protocol';
 import type { Cluster, PartitionImage } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { IsolationLevel } from './fetcher-options.js';
-import { pause } from './pause.js';
 
-/** Which offset: of either end, of the record with the greatest timestamp (Kafka 3.0), or of the first at a time (ms since 1970) or later. */
+/**
+ * Selects an offset: either end of the log, the record with the largest timestamp (Kafka 3.0), or the first record at
+ * or after a time in epoch milliseconds.
+ */
 export type OffsetSpec = 'earliest' | 'latest' | 'max-timestamp' | number;
 
 export interface OffsetLookup {
-  /** `read_committed`: the latest is the last stable offset. Default `read_uncommitted`. */
+  /** With `read_committed`, `latest` is the last stable offset. Default: `read_uncommitted`. */
   readonly isolationLevel?: IsolationLevel;
-  /** How long in all, milliseconds. Default 30,000. */
+  /** Time limit of the whole lookup. Default: 30,000 ms. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** What was found for one partition. */
+/** The lookup result for one partition. */
 export interface FoundOffset {
   readonly topic: string;
   readonly partition: number;
-  /** -1: no record is that late, or there is none at all; and when there is an error. */
+  /** -1 if no record matches or there is an error. */
   readonly offset: number;
-  /** Of the record; -1 for either end. */
+  /** The record's timestamp; -1 for `earliest` and `latest`. */
   readonly timestampMs: number;
-  /** Of the record at the offset, or of the log's end; -1: not known. */
+  /** The leader epoch of the record or of the log end; -1 if unknown. */
   readonly leaderEpoch: number;
   readonly error: KafkaError | undefined;
 }
 
-interface Sought {
+interface PartitionLookup {
   readonly topic: string;
   readonly partition: number;
   found: FoundOffset | undefined;
-  /** Why it is not found yet. */
+  /** The error of the last attempt. */
   lastError: KafkaError | undefined;
 }
 
 const SPECIAL = { latest: -1, earliest: -2, 'max-timestamp': -3 } as const;
-/** Timestamps of -3 and below need it (KIP-734). */
+/** The version required for special timestamps of -3 and below (KIP-734). */
 const MAX_TIMESTAMP_VERSION = 7;
 const TIMEOUT_MS = 30_000;
-const PAUSE_MS = 50;
-const PAUSE_MAX_MS = 1_000;
-/** One hung leader must not take the time in which another might answer. */
-const ASK_TIMEOUT_MS = 10_000;
+const BACKOFF = { initialMs: 50, maxMs: 1_000 };
+/** Limits each request, so that one unresponsive leader does not use up the time of the whole lookup. */
+const REQUEST_TIMEOUT_MS = 10_000;
 
 /**
- * Looks up an offset in each partition, at their leaders (ListOffsets), in the order asked for; retriable errors are tried
- * again until the time is over.
+ * Looks up an offset in each partition with ListOffsets, and returns the results in the given order. Retriable errors
+ * are retried until the timeout.
  *
- * Resolves even when some or all fail: each result has an error of its own. Rejects with MISUSE for a spec that means nothing.
+ * Resolves even if partitions fail, because each result has its own error. Rejects with MISUSE for an invalid spec.
  */
 export async function offsetsFor(
   cluster: Cluster,
@@ -59,19 +61,19 @@ export async function offsetsFor(
 ): Promise<readonly FoundOffset[]> {
   const timestamp = typeof spec === 'number' ? spec : SPECIAL[spec];
   if (!Number.isSafeInteger(timestamp) || (typeof spec === 'number' && spec < 0)) {
-    throw new KafkaError('MISUSE', `no offset is meant by ${String(spec)}`, {
-      advice: 'give earliest, latest, max-timestamp, or milliseconds since 1970',
+    throw new KafkaError('MISUSE', `invalid offset spec: ${String(spec)}`, {
+      advice: 'use earliest, latest, max-timestamp, or a time in epoch milliseconds',
     });
   }
-  const sought = new Map<string, Sought>();
+  const lookup = new Map<string, PartitionLookup>();
   for (const { topic, partition } of partitions) {
-    sought.set(`${topic}/${partition}`, { topic, partition, found: undefined, lastError: undefined });
+    lookup.set(`${topic}/${partition}`, { topic, partition, found: undefined, lastError: undefined });
   }
-  await new OffsetSearch(cluster, timestamp, options).run([...sought.values()]);
-  return partitions.map(({ topic, partition }) => sought.get(`${topic}/${partition}`)!.found!);
+  await new OffsetSearch(cluster, timestamp, options).run([...lookup.values()]);
+  return partitions.map(({ topic, partition }) => lookup.get(`${topic}/${partition}`)!.found!);
 }
 
-/** The same for one spec, over as many rounds as it takes. */
+/** Runs one lookup over as many rounds as it needs. */
 class OffsetSearch {
   readonly #deadlineMs: number;
 
@@ -83,63 +85,65 @@ class OffsetSearch {
     this.#deadlineMs = cluster.ports.clock.monotonicMs() + (options.timeoutMs ?? TIMEOUT_MS);
   }
 
-  async run(all: readonly Sought[]): Promise<void> {
+  async run(all: readonly PartitionLookup[]): Promise<void> {
     let left = all;
-    for (let pauseMs = PAUSE_MS; ; pauseMs = Math.min(pauseMs * 2, PAUSE_MAX_MS)) {
+    const backoff = new ExponentialBackoff(BACKOFF);
+    for (;;) {
       await this.#round(left);
       left = left.filter(({ found }) => found === undefined);
       if (left.length === 0) return;
       const leftMs = this.#deadlineMs - this.cluster.ports.clock.monotonicMs();
       if (leftMs <= 0 || this.#isAborted()) break;
-      await pause(this.cluster, Math.min(pauseMs, leftMs), this.options.signal);
+      await sleep(this.cluster, Math.min(backoff.next(), leftMs), this.options.signal);
       if (this.#isAborted()) break;
       await this.cluster.refresh([...new Set(left.map(({ topic }) => topic))]).catch(() => {});
     }
-    for (const one of left) this.#settle(one, one.lastError ?? new KafkaError('TIMED_OUT', 'no offset in time'));
+    for (const one of left)
+      this.#settle(one, one.lastError ?? new KafkaError('TIMED_OUT', 'the offset lookup timed out'));
   }
 
   #isAborted(): boolean {
     return this.options.signal?.aborted === true;
   }
 
-  async #round(left: readonly Sought[]): Promise<void> {
-    const byLeader = new Map<number, { readonly sought: Sought; readonly image: PartitionImage }[]>();
+  async #round(left: readonly PartitionLookup[]): Promise<void> {
+    const byLeader = new Map<number, { readonly lookup: PartitionLookup; readonly image: PartitionImage }[]>();
     await Promise.all([...new Set(left.map(({ topic }) => topic))].map((topic) => this.#known(topic)));
-    for (const sought of left) {
-      const image = this.cluster.image.topics.get(sought.topic)?.partitions[sought.partition];
+    for (const lookup of left) {
+      const image = this.cluster.image.topics.get(lookup.topic)?.partitions[lookup.partition];
       if (image === undefined || image.leader < 0) {
         const code = image === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'LEADER_NOT_AVAILABLE';
-        sought.lastError = new KafkaError(code, 'no leader is known', { about: nameOf(sought) });
+        lookup.lastError = new KafkaError(code, 'no leader is known', { about: nameOf(lookup) });
         continue;
       }
       const group = byLeader.get(image.leader);
-      if (group === undefined) byLeader.set(image.leader, [{ sought, image }]);
-      else group.push({ sought, image });
+      if (group === undefined) byLeader.set(image.leader, [{ lookup, image }]);
+      else group.push({ lookup, image });
     }
-    await Promise.all([...byLeader].map(([leader, group]) => this.#ask(leader, group)));
+    await Promise.all([...byLeader].map(([leader, group]) => this.#send(leader, group)));
   }
 
   async #known(topic: string): Promise<void> {
     await this.cluster.topic(topic).catch(() => undefined);
   }
 
-  async #ask(
+  async #send(
     leader: number,
-    group: readonly { readonly sought: Sought; readonly image: PartitionImage }[],
+    group: readonly { readonly lookup: PartitionLookup; readonly image: PartitionImage }[],
   ): Promise<void> {
     const topics = new Map<string, { partitionIndex: number; currentLeaderEpoch: number; timestamp: number }[]>();
-    for (const { sought, image } of group) {
+    for (const { lookup, image } of group) {
       const row = {
-        partitionIndex: sought.partition,
+        partitionIndex: lookup.partition,
         currentLeaderEpoch: image.leaderEpoch,
         timestamp: this.timestamp,
       };
-      const rows = topics.get(sought.topic);
-      if (rows === undefined) topics.set(sought.topic, [row]);
+      const rows = topics.get(lookup.topic);
+      if (rows === undefined) topics.set(lookup.topic, [row]);
       else rows.push(row);
     }
     const leftMs = Math.ceil(this.#deadlineMs - this.cluster.ports.clock.monotonicMs());
-    const timeoutMs = Math.max(1, Math.min(ASK_TIMEOUT_MS, leftMs));
+    const timeoutMs = Math.max(1, Math.min(REQUEST_TIMEOUT_MS, leftMs));
     const { isolationLevel, signal } = this.options;
     try {
       const { body } = await this.cluster.ask(
@@ -157,36 +161,43 @@ class OffsetSearch {
           ...(signal !== undefined && { signal }),
         },
       );
-      for (const { sought } of group) {
-        sought.lastError = new KafkaError('PROTOCOL_VIOLATION', 'the broker said nothing of it', {
-          about: nameOf(sought),
-        });
+      for (const { lookup } of group) {
+        lookup.lastError = new KafkaError(
+          'PROTOCOL_VIOLATION',
+          "the broker's response does not include this partition",
+          {
+            about: nameOf(lookup),
+          },
+        );
       }
-      this.#take(body, new Map(group.map(({ sought }) => [`${sought.topic}/${sought.partition}`, sought])));
+      this.#onResponse(body, new Map(group.map(({ lookup }) => [`${lookup.topic}/${lookup.partition}`, lookup])));
     } catch (reason) {
       const error = KafkaError.from(reason, 'DISCONNECTED');
-      for (const { sought } of group) this.#failed(sought, error);
+      for (const { lookup } of group) this.#failed(lookup, error);
     }
   }
 
-  #take(answer: Decoded<(typeof ListOffsets)['response']>, group: ReadonlyMap<string, Sought>): void {
-    for (const { name, partitions } of answer.topics) {
+  #onResponse(response: Decoded<(typeof ListOffsets)['response']>, group: ReadonlyMap<string, PartitionLookup>): void {
+    for (const { name, partitions } of response.topics) {
       for (const { partitionIndex, errorCode, offset, timestamp, leaderEpoch } of partitions) {
-        const sought = group.get(`${name}/${partitionIndex}`);
-        if (sought === undefined || sought.found !== undefined) continue;
-        const error = KafkaError.ofCode(errorCode, nameOf(sought));
+        const lookup = group.get(`${name}/${partitionIndex}`);
+        if (lookup === undefined || lookup.found !== undefined) continue;
+        const error = KafkaError.ofCode(errorCode, nameOf(lookup));
         if (error !== undefined) {
-          this.#failed(sought, error);
+          this.#failed(lookup, error);
           continue;
         }
         if (offset < -1n || offset > Number.MAX_SAFE_INTEGER) {
-          const about = nameOf(sought);
-          this.#settle(sought, new KafkaError('PROTOCOL_VIOLATION', `the broker says offset ${offset}`, { about }));
+          const about = nameOf(lookup);
+          this.#settle(
+            lookup,
+            new KafkaError('PROTOCOL_VIOLATION', `the broker returned the invalid offset ${offset}`, { about }),
+          );
           continue;
         }
-        sought.found = {
-          topic: sought.topic,
-          partition: sought.partition,
+        lookup.found = {
+          topic: lookup.topic,
+          partition: lookup.partition,
           offset: Number(offset),
           timestampMs: Number(timestamp),
           leaderEpoch,
@@ -196,20 +207,20 @@ class OffsetSearch {
     }
   }
 
-  #failed(sought: Sought, error: KafkaError): void {
-    if (!error.retriable) this.#settle(sought, error);
+  #failed(lookup: PartitionLookup, error: KafkaError): void {
+    if (!error.retriable) this.#settle(lookup, error);
     else {
-      sought.lastError = error;
-      this.cluster.doubt(sought.topic, sought.partition);
+      lookup.lastError = error;
+      this.cluster.doubt(lookup.topic, lookup.partition);
     }
   }
 
-  #settle(sought: Sought, error: KafkaError): void {
-    const { topic, partition } = sought;
-    sought.found = { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error };
+  #settle(lookup: PartitionLookup, error: KafkaError): void {
+    const { topic, partition } = lookup;
+    lookup.found = { topic, partition, offset: -1, timestampMs: -1, leaderEpoch: -1, error };
   }
 }
 
-function nameOf({ topic, partition }: Sought): string {
+function nameOf({ topic, partition }: PartitionLookup): string {
   return `topic ${topic}/${partition}`;
 }

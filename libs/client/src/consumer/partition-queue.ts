@@ -3,23 +3,23 @@ import type { FetchedPartition } from './fetched-partition.js';
 import type { FetchedRecord } from './fetched-record.js';
 
 /**
- * What was fetched of a partition and not handed out yet. A consumer's position is where it hands out next; the fetcher's
- * is ahead of it.
+ * A partition's records that were fetched but not yet returned. The consumer's position is the next record to return;
+ * the fetcher's position is ahead of it.
  */
 export class PartitionQueue {
-  /** The offset that is handed out next. */
+  /** The next offset to return. */
   position: number;
-  /** Leader epoch of the record before it; -1: not known. */
+  /** The leader epoch of the preceding record; -1 if unknown. */
   leaderEpoch: number;
-  /** Up to here everything that was handed out is done. */
-  done: number;
-  doneEpoch: number;
-  /** Up to here it is committed, as far as this consumer knows. */
+  /** Every returned record below this offset has been processed. */
+  processed: number;
+  processedEpoch: number;
+  /** The last offset that this consumer knows to be committed. */
   committed = -1;
   isPaused = false;
-  /** Its owner is not told of it yet. */
-  isHeld = false;
-  /** Stands still until somebody seeks: it could not be read. */
+  /** Records are withheld while the listener handles the partition's assignment or revocation. */
+  isWithheld = false;
+  /** A record could not be read. The partition is stopped until the next seek. */
   isFailed = false;
   readonly #fetched: FetchedPartition[] = [];
   #batches: readonly FetchedBatch[] = [];
@@ -34,14 +34,14 @@ export class PartitionQueue {
     private readonly drained: (queue: PartitionQueue, bytes: number) => void,
   ) {
     this.position = position;
-    this.done = position;
+    this.processed = position;
     this.leaderEpoch = leaderEpoch;
-    this.doneEpoch = leaderEpoch;
+    this.processedEpoch = leaderEpoch;
   }
 
-  /** Whether there may be something to hand out. */
+  /** Whether the queue may have a record to return. */
   get isReady(): boolean {
-    return this.#fetched.length > 0 && !this.isPaused && !this.isHeld && !this.isFailed;
+    return this.#fetched.length > 0 && !this.isPaused && !this.isWithheld && !this.isFailed;
   }
 
   push(fetched: FetchedPartition): void {
@@ -49,7 +49,7 @@ export class PartitionQueue {
     if (this.#fetched.length === 1) this.#open();
   }
 
-  /** The next record; undefined when there is none now. Throws FetchError for one that cannot be read. */
+  /** Returns the next record, if there is one. Throws FetchError if it cannot be read. */
   next(): FetchedRecord | undefined {
     while (this.#fetched.length > 0) {
       const batch = this.#batches[this.#next];
@@ -73,13 +73,13 @@ export class PartitionQueue {
     return undefined;
   }
 
-  /** What was handed out is done with. */
-  settle(): void {
-    this.done = this.position;
-    this.doneEpoch = this.leaderEpoch;
+  /** Marks the returned records as processed. */
+  markProcessed(): void {
+    this.processed = this.position;
+    this.processedEpoch = this.leaderEpoch;
   }
 
-  /** Throws away what waits. The fetcher knows of it: its `seek` counts all as drained. */
+  /** Discards buffered records. The fetcher's own `seek` has already counted them as drained. */
   moveTo(position: number, leaderEpoch: number): void {
     this.#fetched.length = 0;
     this.#batches = [];
@@ -88,10 +88,10 @@ export class PartitionQueue {
     this.isFailed = false;
     this.position = position;
     this.leaderEpoch = leaderEpoch;
-    this.settle();
+    this.markProcessed();
   }
 
-  /** An answer without records for us moves the position all the same: control batches have offsets. */
+  /** A response without visible records still advances the position, because control batches use offsets. */
   #open(): void {
     const [first] = this.#fetched;
     this.#batches = first?.batches ?? [];
@@ -102,7 +102,7 @@ export class PartitionQueue {
   #close(): void {
     const fetched = this.#fetched.shift();
     if (fetched !== undefined && fetched.nextOffset > this.position) {
-      if (this.done === this.position) this.done = fetched.nextOffset;
+      if (this.processed === this.position) this.processed = fetched.nextOffset;
       this.position = fetched.nextOffset;
     }
     this.#open();

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { AnyApi } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
-import { type TestClient, clusterThat, startTestClient } from '../../test/test-client.js';
+import { type TestClient, interceptRequests, startTestClient } from '../../test/test-client.js';
 import type { KafkaClient } from '../client.js';
 import type { Cluster } from '../cluster/cluster.js';
 import { GroupMember } from './group-member.js';
@@ -11,7 +11,7 @@ import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 /** OffsetCommit, OffsetFetch, JoinGroup, Heartbeat, LeaveGroup, SyncGroup. */
 const GROUP_APIS = new Set([8, 9, 11, 12, 13, 14]);
 
-describe('a member of a group on our broker', () => {
+describe('GroupMember on a Trunkline broker', () => {
   let test: TestClient;
   let client: KafkaClient;
   let groups = 0;
@@ -38,29 +38,26 @@ describe('a member of a group on our broker', () => {
     return { member, owned };
   }
 
-  it.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])(
-    'reads, commits and leaves with brokers of version %i and before',
-    async (version) => {
-      const { member, owned } = join(olderCluster(client.cluster, version));
-      await member.ready;
-      expect([...owned].toSorted()).toEqual(['mail/0', 'mail/1']);
-      await member.commit([{ topic: 'mail', partition: 1, offset: version + 1, metadata: 'm' }]);
-      const asked = [0, 1].map((partition) => ({ topic: 'mail', partition }));
-      const [none, some] = await member.committed(asked);
-      expect(none).toBeUndefined();
-      expect(some).toMatchObject({ partition: 1, offset: version + 1, metadata: 'm' });
-      await member.close();
-      expect(owned.size).toBe(0);
-    },
-  );
+  it.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])('joins, commits and leaves with API versions up to %i', async (version) => {
+    const { member, owned } = join(olderCluster(client.cluster, version));
+    await member.ready;
+    expect([...owned].toSorted()).toEqual(['mail/0', 'mail/1']);
+    await member.commit([{ topic: 'mail', partition: 1, offset: version + 1, metadata: 'm' }]);
+    const requested = [0, 1].map((partition) => ({ topic: 'mail', partition }));
+    const [none, some] = await member.committed(requested);
+    expect(none).toBeUndefined();
+    expect(some).toMatchObject({ partition: 1, offset: version + 1, metadata: 'm' });
+    await member.close();
+    expect(owned.size).toBe(0);
+  });
 
-  it('refuses to be static where brokers do not know that', async () => {
+  it('rejects static membership on brokers that do not support it', async () => {
     const { member } = join(olderCluster(client.cluster, 2), { instanceId: 'one' });
     await expect(member.ready).rejects.toMatchObject({ code: 'UNSUPPORTED_BROKER' });
     await member.close();
   });
 
-  it('shares with another, and takes over when that one leaves', async () => {
+  it('splits partitions with another member and takes over when it leaves', async () => {
     const groupId = 'two';
     const [first, second] = [join(client.cluster, { groupId }), join(client.cluster, { groupId })];
     await until('each reads one', () => first.owned.size === 1 && second.owned.size === 1);
@@ -69,12 +66,12 @@ describe('a member of a group on our broker', () => {
     await first.member.close();
   });
 
-  it('refuses a commit inside of an onRevoked that ran over its time, and says why', async () => {
+  it('rejects a commit in an onRevoked that exceeded its timeout, with the reason', async () => {
     const groupId = 'overrun';
     let goOn: () => void = () => {};
     const gone = new Promise<void>((resolve) => (goOn = resolve));
     let taken: readonly TopicPartition[] = [];
-    let refusal: unknown;
+    let rejection: unknown;
     const options = { groupId, topics: ['mail'], heartbeatMs: 50, revokeTimeoutMs: 100 };
     const member = new GroupMember(client.cluster, options, {
       onAssigned: () => {},
@@ -82,7 +79,7 @@ describe('a member of a group on our broker', () => {
         taken = partitions;
         await gone;
         const offsets = partitions.map((partition) => ({ ...partition, offset: 77 }));
-        refusal = await member.commit(offsets).then(
+        rejection = await member.commit(offsets).then(
           () => 'committed',
           (reason: unknown) => reason,
         );
@@ -91,20 +88,23 @@ describe('a member of a group on our broker', () => {
     });
     await member.ready;
     const second = join(client.cluster, { groupId });
-    await until('the other has what was taken', () => second.owned.size === 1 && member.assigned.length === 1);
+    await until(
+      'the other member has the revoked partition',
+      () => second.owned.size === 1 && member.assigned.length === 1,
+    );
     goOn();
-    await until('the late commit has ended', () => refusal !== undefined);
-    expect(refusal).toMatchObject({
+    await until('the late commit has ended', () => rejection !== undefined);
+    expect(rejection).toMatchObject({
       code: 'ILLEGAL_GENERATION',
-      message: expect.stringMatching(/mail\/\d was taken away.*is over; commit inside of onRevoked/) as unknown,
+      message: expect.stringMatching(/mail\/\d was revoked.*is over; commit inside onRevoked/) as unknown,
     });
     expect(await member.committed(taken)).toEqual([undefined]);
     await member.commit(member.assigned.map((partition) => ({ ...partition, offset: 5 })));
     await Promise.all([second.member.close(), member.close()]);
   });
 
-  it('gives a partition away while it commits for others without a pause', async () => {
-    const slow = clusterThat(client.cluster, async (api, options) => {
+  it('releases a partition while it continuously commits others', async () => {
+    const slow = interceptRequests(client.cluster, async (api, options) => {
       if (api.name === 'OffsetCommit') await new Promise((resolve) => setTimeout(resolve, 20));
       return options;
     });
@@ -126,7 +126,7 @@ describe('a member of a group on our broker', () => {
     await Promise.all([first.member.close(), second.member.close()]);
   });
 
-  it('asks once for what many want to know of committed offsets', async () => {
+  it('coalesces concurrent lookups of committed offsets', async () => {
     let fetches = 0;
     const { member } = join(watchedCluster(client.cluster, (api) => (fetches += api.name === 'OffsetFetch' ? 1 : 0)));
     await member.ready;
@@ -135,7 +135,7 @@ describe('a member of a group on our broker', () => {
     await member.close();
   });
 
-  it('merges what is committed while a commit is under way', async () => {
+  it('merges commits made while one is in flight', async () => {
     let commits = 0;
     const { member } = join(watchedCluster(client.cluster, (api) => (commits += api.name === 'OffsetCommit' ? 1 : 0)));
     await member.ready;
@@ -146,7 +146,7 @@ describe('a member of a group on our broker', () => {
     await member.close();
   });
 
-  it('rejects an offset that cannot be meant', async () => {
+  it('rejects an invalid offset', async () => {
     const { member } = join(client.cluster);
     await expect(member.commit([{ topic: 'mail', partition: 0, offset: -1 }])).rejects.toMatchObject({
       code: 'MISUSE',
@@ -154,14 +154,14 @@ describe('a member of a group on our broker', () => {
     await member.close();
   });
 
-  it('closes twice as once, and at once when it never joined', async () => {
+  it('closes idempotently, and immediately if it never joined', async () => {
     const { member } = join(client.cluster);
     await Promise.all([member.close(), member.close()]);
     await expect(member.ready).rejects.toMatchObject({ code: 'CLOSED' });
     expect(member.state).toBe('closed');
   });
 
-  it('fails with the client that it belongs to', async () => {
+  it('fails when its client is closed', async () => {
     const own = test.another();
     const { member, owned } = join(own.cluster);
     await member.ready;
@@ -172,14 +172,14 @@ describe('a member of a group on our broker', () => {
   });
 });
 
-/** The cluster as it looks to a client whose brokers know these APIs up to `version` only. */
+/** Wraps a cluster so that the group APIs are capped at `version`. */
 function olderCluster(cluster: Cluster, version: number): Cluster {
   return watchedCluster(cluster, () => {}, version);
 }
 
-function watchedCluster(cluster: Cluster, asked: (api: AnyApi) => void, version?: number): Cluster {
-  return clusterThat(cluster, (api, options) => {
-    asked(api);
+function watchedCluster(cluster: Cluster, requested: (api: AnyApi) => void, version?: number): Cluster {
+  return interceptRequests(cluster, (api, options) => {
+    requested(api);
     if (version === undefined || !GROUP_APIS.has(api.key)) return options;
     return { ...options, versionMax: Math.min(options.versionMax ?? Infinity, Math.max(version, api.versions[0])) };
   });

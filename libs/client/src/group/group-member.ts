@@ -1,63 +1,64 @@
-import { asError } from '@trunkline/kernel';
+import { asError, sleep } from '@trunkline/kernel';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
-import { Commits } from './commits.js';
-import { CommittedOffsets } from './committed-offsets.js';
+import { Commits } from './commits/commits.js';
+import { CommittedOffsets } from './commits/committed-offsets.js';
 import { type GroupOptions, type GroupSettings, groupSettings } from './group-options.js';
 import { GroupTopics } from './group-topics.js';
 import type { MemberIdentity, MemberState } from './membership.js';
-import { type Machine, type Shell, classicParts, consumerParts } from './member-parts.js';
-import type { ReleasePartitions, MembershipOwner } from './membership-shell.js';
-import type { CommitStanding, CommittedOffset, GroupOffset } from './offsets.js';
+import { type Machine, type Driver, createClassicMembership, createConsumerMembership } from './create-membership.js';
+import type { ReleasePartitions, MembershipOwner } from './membership-driver.js';
+import type { CommitMembership, CommittedOffset, GroupOffset } from './offsets.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 
-/** What a member calls when what it may read changes. Never two at once from one turn; none after `close` has resolved. */
+/** Rebalance callbacks. They are invoked one after another, and never after `close` has resolved. */
 export interface GroupListener {
-  /** Read these from now on, from where {@link GroupMember.committed} says. May be called while an earlier onRevoked runs. */
+  /** Start consuming these from {@link GroupMember.committed}. An earlier `onRevoked` may still be running. */
   onAssigned(partitions: readonly TopicPartition[]): void | Promise<void>;
   /**
-   * Finish and commit these, then resolve: only then others get them. Waited for `revokeTimeoutMs`, then taken for done.
-   * The member stays one meanwhile, and `commit` works. `letGo` gives away some that are finished and committed before the
-   * others; each call has the group share anew. With `consumer` the broker waits for all of them nevertheless.
+   * Finish and commit these partitions, then resolve; other members get them only after that, or after
+   * `revokeTimeoutMs`. The member stays in the group meanwhile, and `commit` works. Call `release` for partitions that
+   * are finished and committed early; each call triggers a rebalance. With the `consumer` protocol the broker still
+   * waits for all of them.
    */
-  onRevoked(partitions: readonly TopicPartition[], letGo: ReleasePartitions): void | Promise<void>;
-  /** These are, or soon will be, read by others: stop; no commit of them is taken any more. */
+  onRevoked(partitions: readonly TopicPartition[], release: ReleasePartitions): void | Promise<void>;
+  /** Stop consuming these partitions. Other members have them or soon will, and commits for them are rejected. */
   onLost(partitions: readonly TopicPartition[]): void;
-  /** The group has shared, and this member knows what it holds; that may be nothing new. After onAssigned was called. */
+  /** A rebalance has completed, possibly without changes. Called after `onAssigned`. */
   onRound?(): void;
-  /** It is a member no more, for good. */
+  /** The membership has failed permanently. */
   onFailed?(error: KafkaError): void;
 }
 
-/** Goes with transactional offset commits (KIP-447). */
+/** The member identity for transactional offset commits (KIP-447). */
 export interface GroupMetadata extends MemberIdentity {
   readonly groupId: string;
 }
 
-/** A round that is under way may refuse the last commits of a member that closes until that member has left. */
+/** How long a closing member waits for its last commits. A rebalance in progress may block them until it has left. */
 const LAST_COMMITS_MS = 1_000;
 
 /**
- * A member of a consumer group, of either protocol: joins at once, stays a member by itself, and tells its listener what
- * to read. It reads nothing itself.
+ * A consumer group member of either protocol. It joins immediately, maintains its membership and notifies its listener
+ * of assignments. It does not fetch records.
  *
- * Not promised: that a handler which outlives `revokeTimeoutMs` or a lost session is alone with its partition.
+ * A handler that outlives `revokeTimeoutMs` or the session may run concurrently with the partition's next owner.
  */
 export class GroupMember {
-  /** Resolves when it was given its first assignment, which may be empty. Rejects when it fails or closes before. */
+  /** Resolves with the first assignment, which may be empty. Rejects if the member fails or closes before that. */
   readonly ready: Promise<void>;
   readonly #settings: GroupSettings;
   readonly #topics: GroupTopics;
   readonly #machine: Machine;
-  readonly #shell: Shell;
+  readonly #driver: Driver;
   readonly #commits: Commits;
   readonly #committed: CommittedOffsets;
-  /** What revocations that run have not let go of yet. */
+  /** For each running revocation, the partitions not yet released. */
   readonly #leaving = new Set<Map<string, TopicPartition>>();
-  #standing: (CommitStanding & { readonly generation: number }) | undefined;
-  #isReady: () => void = () => {};
-  #isNotReady: (error: KafkaError) => void = () => {};
-  #callbackTrouble: string | undefined;
+  #membership: (CommitMembership & { readonly generation: number }) | undefined;
+  #resolveReady: () => void = () => {};
+  #rejectReady: (error: KafkaError) => void = () => {};
+  #callbackError: string | undefined;
   #isClosing = false;
   #closing: Promise<void> | undefined;
   #ended: () => void = () => {};
@@ -70,34 +71,34 @@ export class GroupMember {
   ) {
     this.#settings = groupSettings(options);
     this.ready = new Promise((resolve, reject) => {
-      this.#isReady = resolve;
-      this.#isNotReady = reject;
+      this.#resolveReady = resolve;
+      this.#rejectReady = reject;
     });
-    this.ready.catch(() => {}); // Nobody has to listen.
+    this.ready.catch(() => {}); // Awaiting `ready` is optional.
     this.#topics = new GroupTopics(cluster, this.#settings, (reason) => this.#changed(reason));
     const owner: MembershipOwner = {
-      assigned: (partitions, isRound) => this.#assigned(partitions, isRound),
-      revoke: (partitions, letGo) => this.#revoke(partitions, letGo),
+      assigned: (partitions, isRebalance) => this.#assigned(partitions, isRebalance),
+      revoke: (partitions, release) => this.#revoke(partitions, release),
       lost: (partitions) => {
         for (const left of this.#leaving) left.clear();
         this.#commits.lost(partitions);
         void this.#call('onLost', () => this.listener.onLost(partitions));
       },
-      ended: (error) => this.#over(error),
+      ended: (error) => this.#onEnded(error),
       stepped: () => this.#stepped(),
     };
-    const make = this.#settings.protocol === 'consumer' ? consumerParts : classicParts;
-    const { machine, shell } = make(cluster, this.#settings, this.#topics, owner);
+    const create = this.#settings.protocol === 'consumer' ? createConsumerMembership : createClassicMembership;
+    const { machine, driver } = create(cluster, this.#settings, this.#topics, owner);
     this.#machine = machine;
-    this.#shell = shell;
+    this.#driver = driver;
     this.#commits = new Commits(
       cluster,
       this.#settings,
-      () => this.#standingNow(),
-      (generation, error) => this.#shell.step({ kind: 'fenced', nowMs: this.#nowMs(), generation, error }),
+      () => this.#currentMembership(),
+      (generation, error) => this.#driver.step({ kind: 'fenced', nowMs: this.#nowMs(), generation, error }),
     );
-    const inWhoseName = () => (this.#settings.protocol === 'consumer' ? this.#standingNow() : undefined);
-    this.#committed = new CommittedOffsets(cluster, this.#settings, inWhoseName);
+    const fetchIdentity = () => (this.#settings.protocol === 'consumer' ? this.#currentMembership() : undefined);
+    this.#committed = new CommittedOffsets(cluster, this.#settings, fetchIdentity);
     void this.#start();
   }
 
@@ -109,7 +110,7 @@ export class GroupMember {
     return this.#machine.state;
   }
 
-  /** What it holds now, what is being let go of included. */
+  /** The owned partitions, including those being revoked. */
   get assigned(): readonly TopicPartition[] {
     return this.#machine.held;
   }
@@ -118,7 +119,7 @@ export class GroupMember {
     return { groupId: this.#settings.groupId, ...this.#machine.identity };
   }
 
-  /** Why it is not a member in good standing, in words; undefined when it is. */
+  /** A description of the member's current problem; undefined while it is healthy. */
   get lastError(): string | undefined {
     const { lastError } = this.#machine;
     if (lastError !== undefined) return lastError.message;
@@ -126,7 +127,7 @@ export class GroupMember {
     if (unstableMs > this.#settings.sessionTimeoutMs && this.#machine.held.length === 0) {
       return `group ${this.groupId} has been rebalancing for ${Math.round(unstableMs / 1_000)} s`;
     }
-    return this.#callbackTrouble;
+    return this.#callbackError;
   }
 
   /** @deprecated Use {@link lastError}. */
@@ -135,29 +136,30 @@ export class GroupMember {
   }
 
   /**
-   * Commits. Resolves when these, or later words for the same partitions, are committed. Tries again for
-   * `commitTimeoutMs`, through rebalances and moves of the coordinator; a later commit is never overtaken by an earlier one.
+   * Commits offsets, and resolves once they or later ones for the same partitions are committed. Retries for
+   * `commitTimeoutMs` across rebalances and coordinator moves. An earlier commit never overwrites a later one.
    *
-   * Rejects with ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH or FENCED_INSTANCE_ID when the partitions are
-   * others' by now, also inside of an onRevoked that has run over its time; with OFFSET_METADATA_TOO_LARGE, authorization errors, TIMED_OUT (it may have been made), MISUSE, CLOSED.
+   * Rejects with ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH or FENCED_INSTANCE_ID if the partitions now
+   * belong to others, including inside an `onRevoked` that has timed out. Other errors are OFFSET_METADATA_TOO_LARGE,
+   * authorization errors, TIMED_OUT (the commit may have succeeded), MISUSE and CLOSED.
    */
   commit(offsets: readonly GroupOffset[]): Promise<void> {
     return this.#commits.commit(offsets);
   }
 
-  /** What the group has committed, in the order asked for; undefined where nothing is. */
+  /** Returns the committed offsets in the given order, with undefined where there is none. */
   committed(partitions: readonly TopicPartition[]): Promise<(CommittedOffset | undefined)[]> {
     return this.#committed.committed(partitions);
   }
 
-  /** Asks the group to share anew. Not needed for growth of topics: that is watched. */
+  /** Triggers a rebalance. Added partitions are detected without it. */
   rejoin(reason: string): void {
     this.#changed(reason);
   }
 
   /**
-   * Lets go of everything (`onRevoked`), finishes commits, leaves the group (static members stay, until their session
-   * ends), and ends, all within `deadlineMs`. Never rejects.
+   * Revokes everything (`onRevoked`), finishes commits and leaves the group, within `deadlineMs`. A static member stays
+   * in the group until its session expires. Never rejects.
    */
   close(deadlineMs = 30_000): Promise<void> {
     this.#closing ??= this.#close(deadlineMs);
@@ -171,86 +173,86 @@ export class GroupMember {
         await this.#topics.open();
         break;
       } catch (reason) {
-        this.#callbackTrouble = asError(reason).message;
-        await new Promise<void>((resolve) => this.cluster.after(this.#settings.retryBackoffMaxMs, resolve));
+        this.#callbackError = asError(reason).message;
+        await sleep(this.cluster, this.#settings.retryBackoffMaxMs);
       }
     }
-    this.#callbackTrouble = undefined;
-    if (this.#closing === undefined) this.#shell.step({ kind: 'start', nowMs: this.#nowMs() });
+    this.#callbackError = undefined;
+    if (this.#closing === undefined) this.#driver.step({ kind: 'start', nowMs: this.#nowMs() });
   }
 
   async #close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
     const ended = new Promise<void>((resolve) => (this.#ended = resolve));
     const timer = this.cluster.after(deadlineMs, () => {
-      this.#shell.abandon();
+      this.#driver.abandon();
       this.#ended();
     });
     if (this.state === 'failed' || this.state === 'closed') this.#ended();
-    else this.#shell.step({ kind: 'close', nowMs: this.#nowMs() });
+    else this.#driver.step({ kind: 'close', nowMs: this.#nowMs() });
     await ended;
     timer.cancel();
     this.#commits.close();
     this.#committed.close();
     this.#topics.close();
-    this.#isNotReady(this.#closedError());
+    this.#rejectReady(this.#closedError());
   }
 
-  #assigned(partitions: readonly TopicPartition[], isRound: boolean): void {
+  #assigned(partitions: readonly TopicPartition[], isRebalance: boolean): void {
     if (partitions.length > 0) {
-      this.#commits.given(partitions);
+      this.#commits.assigned(partitions);
       void this.#call('onAssigned', () => this.listener.onAssigned(partitions));
     }
-    if (!isRound) return;
+    if (!isRebalance) return;
     const { memberId, generation } = this.#machine.identity;
     this.cluster.observer.rebalanced?.(this.groupId, memberId, generation, this.#machine.held.length);
-    this.#isReady();
+    this.#resolveReady();
     void this.#call('onRound', () => this.listener.onRound?.());
   }
 
-  /** What was committed inside of onRevoked, but not awaited there, goes first. */
-  async #revoke(partitions: readonly TopicPartition[], letGo: ReleasePartitions): Promise<void> {
+  /** Runs `onRevoked`, then waits for commits that it started but did not await. */
+  async #revoke(partitions: readonly TopicPartition[], release: ReleasePartitions): Promise<void> {
     const { revokeTimeoutMs, groupId } = this.#settings;
     const left = new Map(partitions.map((partition) => [nameOfPartition(partition), partition]));
     this.#leaving.add(left);
-    const some: ReleasePartitions = (all) => {
+    const releaseSome: ReleasePartitions = (all) => {
       const done = all.filter((partition) => left.delete(nameOfPartition(partition)));
       this.#commits.lost(done);
-      if (done.length > 0) letGo(done);
+      if (done.length > 0) release(done);
     };
     await new Promise<void>((resolve) => {
       const timer = this.cluster.after(revokeTimeoutMs, () => {
-        this.cluster.ports.logger.warn('partitions were not let go of in time', { group: groupId, revokeTimeoutMs });
+        this.cluster.ports.logger.warn('onRevoked did not finish in time', { group: groupId, revokeTimeoutMs });
         resolve();
       });
-      void this.#call('onRevoked', () => this.listener.onRevoked(partitions, some))
+      void this.#call('onRevoked', () => this.listener.onRevoked(partitions, releaseSome))
         .then(() => this.#commits.settled(partitions, this.#isClosing ? LAST_COMMITS_MS : revokeTimeoutMs))
         .then(() => {
           timer.cancel();
           resolve();
         });
     });
-    // Not by the handler that ends late: they may be this member's again by then.
+    // This must not wait for a late handler, because the partitions may have been reassigned here by then.
     this.#commits.lost([...left.values()]);
     left.clear();
     this.#leaving.delete(left);
   }
 
-  /** A listener that throws does not end the membership: its lastError is told. */
+  /** An exception from a listener is reported in `lastError` and does not end the membership. */
   async #call(name: string, run: () => void | Promise<void>): Promise<void> {
     try {
       await run();
     } catch (reason) {
-      this.#callbackTrouble = `${name} failed: ${asError(reason).message}`;
-      this.cluster.ports.logger.error(`a group's ${name} failed`, {
+      this.#callbackError = `${name} failed: ${asError(reason).message}`;
+      this.cluster.ports.logger.error(`the group listener's ${name} failed`, {
         group: this.groupId,
         reason: asError(reason).message,
       });
     }
   }
 
-  #over(error: KafkaError | undefined): void {
-    this.#isNotReady(error ?? this.#closedError());
+  #onEnded(error: KafkaError | undefined): void {
+    this.#rejectReady(error ?? this.#closedError());
     if (error !== undefined) {
       this.#commits.close();
       this.#topics.close();
@@ -260,7 +262,7 @@ export class GroupMember {
   }
 
   #stepped(): void {
-    this.#standing = undefined;
+    this.#membership = undefined;
     const { state } = this.#machine;
     if (state === 'stable') this.#unstableSinceMs = undefined;
     else this.#unstableSinceMs ??= this.#nowMs();
@@ -269,19 +271,19 @@ export class GroupMember {
   }
 
   #changed(reason: string): void {
-    this.#shell.step({ kind: 'changed', nowMs: this.#nowMs(), reason });
+    this.#driver.step({ kind: 'changed', nowMs: this.#nowMs(), reason });
   }
 
-  #standingNow(): CommitStanding {
-    if (this.#standing === undefined) {
+  #currentMembership(): CommitMembership {
+    if (this.#membership === undefined) {
       const held = new Set(this.#machine.held.map(nameOfPartition));
-      this.#standing = {
+      this.#membership = {
         ...this.#machine.identity,
         isStable: this.#machine.state === 'stable' || this.#isClosing,
         holds: (partition) => held.has(nameOfPartition(partition)),
       };
     }
-    return this.#standing;
+    return this.#membership;
   }
 
   #closedError(): KafkaError {

@@ -1,52 +1,62 @@
 import { KafkaError } from '../error.js';
-import type { Assignor } from './assignor.js';
-import { cooperativeStickyAssignor } from './sticky-assignor.js';
+import type { Assignor } from './assignors/assignor.js';
+import { cooperativeStickyAssignor } from './assignors/sticky-assignor.js';
 
-/** How a member of a group behaves. Kafka's names in brackets. */
+/** Options of a group member. Kafka's names are in brackets. */
 export interface GroupOptions {
-  /** [group.id] The group; 1 to 32,767 bytes of text. */
+  /** [group.id] A string of 1 to 32,767 bytes. */
   readonly groupId: string;
-  /** What it reads, by name. Either this or `pattern`. */
+  /** The topics to subscribe to. Set either this or `pattern`. */
   readonly topics?: readonly string[];
   /**
-   * What it reads, by regular expression over whole names; internal topics never. With `consumer` the broker matches, and
-   * the syntax is RE2's; with `classic` each member matches, and the syntax is JavaScript's.
+   * Subscribes to topics whose full name matches; internal topics never do. With the `consumer` protocol the broker
+   * matches, using RE2 syntax. With `classic` each member matches, using JavaScript syntax.
    */
   readonly pattern?: string | RegExp;
-  /** [group.protocol] `classic` (every broker) or `consumer` (KIP-848, Kafka 4.0 and later). Default `classic`. */
+  /** [group.protocol] `classic` (every broker) or `consumer` (KIP-848, Kafka 4.0 and later). Default: `classic`. */
   readonly protocol?: 'classic' | 'consumer';
-  /** [group.instance.id] Makes it a static member (KIP-345): it may restart within its session and keeps its partitions. Default none. */
+  /**
+   * [group.instance.id] Makes the member static (KIP-345): it keeps its partitions if it restarts within its session.
+   * Default: none.
+   */
   readonly instanceId?: string | undefined;
-  /** [client.rack] Default none. */
+  /** [client.rack] Default: none. */
   readonly rack?: string | undefined;
-  /** [session.timeout.ms] Without a word for so long the group goes on without it, and it takes itself for lost. Default 45,000. */
+  /**
+   * [session.timeout.ms] After this long without contact, the group removes the member and the member treats its
+   * partitions as lost. Default: 45,000 ms.
+   */
   readonly sessionTimeoutMs?: number;
-  /** [max.poll.interval.ms] How long it may take to let go of partitions in a rebalance. Default 300,000. */
+  /** [max.poll.interval.ms] How long the member may take to revoke partitions in a rebalance. Default: 300,000 ms. */
   readonly rebalanceTimeoutMs?: number;
-  /** [heartbeat.interval.ms] Classic only; with `consumer` the broker says. Default 3,000, or a third of the session. */
+  /** [heartbeat.interval.ms] Classic protocol only. Default: 3,000 ms or a third of the session, whichever is less. */
   readonly heartbeatMs?: number;
   /**
-   * How long `onRevoked` is waited for, ms. Default 60,000. At most `rebalanceTimeoutMs`, but for classic members whose
-   * assignors are all cooperative: they take part in further rebalances while they let go, and nobody waits for them.
+   * How long to wait for `onRevoked`. Default: 60,000 ms. It is capped at `rebalanceTimeoutMs`, except for classic
+   * members whose assignors are all cooperative: they keep joining rebalances while revoking, so no other member waits
+   * for them.
    */
   readonly revokeTimeoutMs?: number;
-  /** [partition.assignment.strategy] Classic only, the preferred first. Default `cooperative-sticky`. */
+  /** [partition.assignment.strategy] Classic protocol only, in order of preference. Default: `cooperative-sticky`. */
   readonly assignors?: readonly Assignor[];
-  /** [group.remote.assignor] `consumer` only: `uniform` or `range`. Default: the broker chooses. */
+  /** [group.remote.assignor] `consumer` protocol only: `uniform` or `range`. Default: the broker's choice. */
   readonly serverAssignor?: string | undefined;
-  /** [isolation.level] `read_committed` waits for open transactions when it reads committed offsets (KIP-447). Default `read_uncommitted`. */
+  /**
+   * [isolation.level] With `read_committed`, reading committed offsets waits for open transactions (KIP-447). Default:
+   * `read_uncommitted`.
+   */
   readonly isolationLevel?: 'read_uncommitted' | 'read_committed';
-  /** [default.api.timeout.ms] How long a commit or a look at commits is tried. Default 60,000. */
+  /** [default.api.timeout.ms] How long commits and committed-offset lookups are retried. Default: 60,000 ms. */
   readonly commitTimeoutMs?: number;
-  /** [metadata.max.age.ms] How often a pattern is matched against the topics that exist. Default 300,000. */
+  /** [metadata.max.age.ms] How often `pattern` is matched against the existing topics. Default: 300,000 ms. */
   readonly patternRefreshMs?: number;
-  /** [retry.backoff.ms] The first pause after a failure. Default 100. */
+  /** [retry.backoff.ms] Delay after a failure; doubles with each further failure. Default: 100 ms. */
   readonly retryBackoffMs?: number;
-  /** [retry.backoff.max.ms] Pauses double up to this. Default 1,000. */
+  /** [retry.backoff.max.ms] Upper bound of the backoff. Default: 1,000 ms. */
   readonly retryBackoffMaxMs?: number;
 }
 
-/** All of them, checked. */
+/** The validated options with defaults applied. */
 export interface GroupSettings {
   readonly groupId: string;
   readonly topics: readonly string[];
@@ -95,7 +105,7 @@ const TIMES = [
 /** The largest delay that fits the wire's int32. */
 const TIME_MAX_MS = 2_147_483_647;
 
-/** Merges with the defaults, checks, freezes. Throws MISUSE with the option, its value and what is allowed. */
+/** Applies the defaults and freezes the result. Throws MISUSE with the option, its value and the allowed values. */
 export function groupSettings(options: GroupOptions): GroupSettings {
   const { topics = [], pattern, instanceId, rack, serverAssignor, ...others } = options;
   const { revokeTimeoutMs, rebalanceTimeoutMs, protocol, assignors } = { ...GROUP_DEFAULTS, ...options };
@@ -122,21 +132,21 @@ function defaultHeartbeatMs(sessionTimeoutMs: number = GROUP_DEFAULTS.sessionTim
 }
 
 function checkNames({ groupId, topics, pattern, protocol, instanceId }: GroupSettings): void {
-  if (typeof groupId !== 'string' || groupId === '') throw misuse('groupId', groupId, 'a text that is not empty');
+  if (typeof groupId !== 'string' || groupId === '') throw misuse('groupId', groupId, 'a non-empty string');
   if (topics.length > 0 === (pattern !== undefined)) {
-    throw misuse('topics', topics.join(', '), 'at least one topic, or else a pattern; not both');
+    throw misuse('topics', topics.join(', '), 'at least one topic or a pattern, but not both');
   }
-  if (topics.some((topic) => topic === '')) throw misuse('topics', topics.join(', '), 'names that are not empty');
-  if (instanceId === '') throw misuse('instanceId', instanceId, 'a text that is not empty');
+  if (topics.some((topic) => topic === '')) throw misuse('topics', topics.join(', '), 'non-empty names');
+  if (instanceId === '') throw misuse('instanceId', instanceId, 'a non-empty string');
   if (protocol !== 'classic' && protocol !== 'consumer') throw misuse('protocol', protocol, 'classic or consumer');
   if (pattern instanceof RegExp && /[^u]/.test(pattern.flags)) {
-    throw misuse('pattern', String(pattern), 'a regular expression without flags (or u)');
+    throw misuse('pattern', String(pattern), 'a regular expression without flags other than u');
   }
   if (typeof pattern === 'string' && protocol === 'classic') {
     try {
       RegExp(pattern, 'u');
     } catch {
-      throw misuse('pattern', pattern, 'a regular expression of JavaScript');
+      throw misuse('pattern', pattern, 'a valid JavaScript regular expression');
     }
   }
 }
@@ -144,7 +154,7 @@ function checkNames({ groupId, topics, pattern, protocol, instanceId }: GroupSet
 function checkClassic({ assignors, heartbeatMs, sessionTimeoutMs }: GroupSettings): void {
   if (assignors.length === 0) throw misuse('assignors', '', 'at least one');
   if (new Set(assignors.map(({ name }) => name)).size < assignors.length) {
-    throw misuse('assignors', assignors.map(({ name }) => name).join(', '), 'each name once');
+    throw misuse('assignors', assignors.map(({ name }) => name).join(', '), 'unique names');
   }
   if (heartbeatMs * 3 > sessionTimeoutMs) {
     throw misuse('heartbeatMs', heartbeatMs, `at most a third of sessionTimeoutMs (${sessionTimeoutMs})`);
@@ -153,13 +163,13 @@ function checkClassic({ assignors, heartbeatMs, sessionTimeoutMs }: GroupSetting
 
 function checkTime(option: string, value: number): void {
   if (!Number.isInteger(value) || value < 1 || value > TIME_MAX_MS) {
-    throw misuse(option, value, `a whole number of milliseconds from 1 to ${TIME_MAX_MS}`);
+    throw misuse(option, value, `an integer number of milliseconds from 1 to ${TIME_MAX_MS}`);
   }
 }
 
 function misuse(option: string, value: unknown, allowed: string): KafkaError {
-  return new KafkaError('MISUSE', `${option} is ${JSON.stringify(value)}`, {
+  return new KafkaError('MISUSE', `invalid ${option}: ${JSON.stringify(value)}`, {
     about: 'group options',
-    advice: `give ${allowed}`,
+    advice: `use ${allowed}`,
   });
 }

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Metadata } from '@trunkline/protocol';
-import { ScriptedWorld, turns } from '../../test/scripted-world.js';
+import { ScriptedHarness, turns } from '../../test/scripted-harness.js';
 import type { KafkaCluster } from '../cluster/kafka-cluster.js';
 import { GroupTopics } from './group-topics.js';
 import { groupSettings } from './group-options.js';
 
-let world: ScriptedWorld;
+let harness: ScriptedHarness;
 let cluster: KafkaCluster;
 let racks: (string | null)[];
 let changes: string[];
@@ -20,14 +20,14 @@ async function open(rack?: string): Promise<GroupTopics> {
 }
 
 async function refresh(): Promise<void> {
-  await world.within(2_000, cluster.refresh(['a']));
+  await harness.within(2_000, cluster.refresh(['a']));
   await turns();
 }
 
 beforeEach(() => {
-  world = new ScriptedWorld();
-  cluster = world.start(2);
-  world.brokers.topics = [
+  harness = new ScriptedHarness();
+  cluster = harness.start(2);
+  harness.brokers.topics = [
     {
       name: 'a',
       leaders: [
@@ -38,28 +38,28 @@ beforeEach(() => {
   ];
   racks = ['east', 'west'];
   changes = [];
-  for (const broker of world.brokers.brokers) {
+  for (const broker of harness.brokers.brokers) {
     broker.on(Metadata, (request) => {
-      const answer = world.brokers.metadata(request);
-      const brokers = (answer.brokers ?? []).map((one) => ({ ...one, rack: racks[one.nodeId - 1] ?? null }));
-      return { ...answer, brokers };
+      const response = harness.brokers.metadata(request);
+      const brokers = (response.brokers ?? []).map((one) => ({ ...one, rack: racks[one.nodeId - 1] ?? null }));
+      return { ...response, brokers };
     });
   }
 });
 
 afterEach(async () => {
   topics.close();
-  await world.end();
+  await harness.end();
 });
 
-describe('the topics of a group that is led', () => {
-  it('have the racks in which their replicas are', async () => {
+describe("the group leader's topics", () => {
+  it('report the racks of their replicas', async () => {
     const led = await (await open('east')).lead(['a', 'missing']);
     expect([led.partitionsOf('a'), led.partitionsOf('missing')]).toEqual([2, 0]);
     expect([0, 1, 2].map((partition) => [...led.racksOf('a', partition)])).toEqual([['east'], ['west'], []]);
   });
 
-  it('are shared anew when replicas are in other racks', async () => {
+  it('trigger a rebalance when replicas move to other racks', async () => {
     await (await open('east')).lead(['a']);
     racks = ['east', 'north'];
     await refresh();
@@ -68,23 +68,23 @@ describe('the topics of a group that is led', () => {
     expect(changes).toHaveLength(1);
   });
 
-  it('are not shared anew because of racks by a leader that is in none', async () => {
+  it('ignore rack changes if the leader has no rack', async () => {
     await (await open()).lead(['a']);
     racks = ['north', 'north'];
     await refresh();
     expect(changes).toEqual([]);
   });
 
-  it('are not shared anew because a broker is down', async () => {
+  it('do not trigger a rebalance when a broker is down', async () => {
     await (await open('east')).lead(['a']);
-    world.brokers.named = [1];
+    harness.brokers.named = [1];
     await refresh();
     expect(changes).toEqual([]);
   });
 
-  it('are shared anew when they grow', async () => {
+  it('trigger a rebalance when partitions are added', async () => {
     await (await open()).lead(['a']);
-    world.brokers.topics = [{ name: 'a', leaders: [1, 2, 1].map((leader) => ({ leader, epoch: 1 })) }];
+    harness.brokers.topics = [{ name: 'a', leaders: [1, 2, 1].map((leader) => ({ leader, epoch: 1 })) }];
     await refresh();
     expect(changes).toEqual(['topic a has 3 partitions, not 2']);
   });

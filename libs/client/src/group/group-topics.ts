@@ -3,29 +3,29 @@ import { Metadata } from '@trunkline/protocol';
 import type { Cluster, ClusterImage, TopicImage } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { GroupSettings } from './group-options.js';
-import type { TopicsToShare } from './subscription.js';
+import type { TopicsToAssign } from './classic/subscription.js';
 
 const NO_RACKS: ReadonlySet<string> = new Set();
 
-/** A topic as the leader of a group shared it: from which image, and the racks of each partition's replicas. */
+/** A topic at the time of the leader's assignment: its metadata and the racks of each partition's replicas. */
 interface LedTopic {
   readonly topic: TopicImage | undefined;
   readonly brokers: ClusterImage['brokers'];
   readonly racks: readonly ReadonlySet<string>[];
 }
 
-/** How long a look at all topics may take, ms. */
+/** The timeout for listing all topics. */
 const LIST_TIMEOUT_MS = 30_000;
 
 /**
- * The topics of a member: those it subscribes to, and, while it leads, those of the whole group. Says when a round is
- * needed: topics that match a pattern come and go, and topics grow.
+ * Watches the topics that a member subscribes to and, while it is the leader, those of the whole group. It requests a
+ * rebalance when the topics matching a pattern change or when partitions are added.
  */
 export class GroupTopics {
   #subscribed: readonly string[];
-  /** While it leads: what each topic of the group was when it shared them. */
+  /** While the member is the leader: each of the group's topics as of the last assignment. */
   #led: ReadonlyMap<string, LedTopic> = new Map();
-  /** By broker, what was told last: one that is down for a while has not moved. */
+  /** The last known rack of each broker, so that a broker that is temporarily down does not count as moved. */
   readonly #racks = new Map<number, string>();
   #watched: { release(): void } | undefined;
   #stopImage: (() => void) | undefined;
@@ -40,27 +40,27 @@ export class GroupTopics {
     this.#subscribed = settings.topics;
   }
 
-  /** By name, sorted. With a pattern: those that matched when it was looked at last. */
+  /** The sorted topic names. With a pattern, these are the topics that matched at the last check. */
   get subscribed(): readonly string[] {
     return this.#subscribed;
   }
 
-  /** Before the first join. Throws when the topics for a pattern cannot be listed. */
+  /** Call before the first join. Throws if the topics for a pattern cannot be listed. */
   async open(): Promise<void> {
-    this.#stopImage ??= this.cluster.onImage(() => this.#look());
+    this.#stopImage ??= this.cluster.onImage(() => this.#checkForChanges());
     if (this.settings.pattern === undefined || this.settings.protocol === 'consumer') return;
-    this.#subscribed = await this.#matching(wholeName(this.settings.pattern));
-    this.#again();
+    this.#subscribed = await this.#matching(anchored(this.settings.pattern));
+    this.#scheduleMatch();
   }
 
-  /** It leads a round: learns how many partitions the topics have, and where, and watches them from now on. */
-  async lead(topics: readonly string[]): Promise<TopicsToShare> {
+  /** Loads partition counts and racks for an assignment, and watches these topics from now on. */
+  async lead(topics: readonly string[]): Promise<TopicsToAssign> {
     const wanted = [...new Set(topics)];
-    this.#led = new Map(); // What changes until the partitions are shared is part of this round.
+    this.#led = new Map(); // Changes before the assignment is computed belong to this rebalance.
     const watched = this.cluster.watch(wanted);
     this.#watched?.release();
     this.#watched = watched;
-    // What is known is good enough, as in Java: nobody waits for it, and growth is noticed afterwards.
+    // Cached metadata is good enough, as in Java. The rebalance does not wait, and added partitions are detected later.
     const missing = wanted.filter((topic) => !this.cluster.image.topics.has(topic));
     if (missing.length > 0) await this.cluster.refresh(missing);
     const led = new Map(wanted.map((topic) => [topic, this.#ledOf(topic)]));
@@ -71,7 +71,7 @@ export class GroupTopics {
     };
   }
 
-  /** Another leads. */
+  /** Stops watching, because another member is the leader. */
   follow(): void {
     this.#led = new Map();
     this.#watched?.release();
@@ -85,7 +85,7 @@ export class GroupTopics {
     this.follow();
   }
 
-  #look(): void {
+  #checkForChanges(): void {
     for (const [topic, was] of this.#led) {
       const { image } = this.cluster;
       if (was.topic === image.topics.get(topic) && was.brokers === image.brokers) continue;
@@ -98,7 +98,7 @@ export class GroupTopics {
     }
   }
 
-  /** Where replicas are matters to a leader that is in a rack itself, as in Java. */
+  /** As in Java, replica racks matter only if the leader has a rack itself. */
   #changeOf(was: LedTopic, now: LedTopic): string | undefined {
     const [before, count] = [was.racks.length, now.racks.length];
     if (before !== count) return `${count} partitions, not ${before}`;
@@ -118,7 +118,7 @@ export class GroupTopics {
     return { topic, brokers, racks };
   }
 
-  #again(): void {
+  #scheduleMatch(): void {
     if (this.#isClosed) return;
     this.#timer = this.cluster.after(this.settings.patternRefreshMs, () => void this.#match());
   }
@@ -127,14 +127,16 @@ export class GroupTopics {
     const { pattern } = this.settings;
     if (pattern === undefined) return;
     try {
-      const matching = await this.#matching(wholeName(pattern));
+      const matching = await this.#matching(anchored(pattern));
       const isSame = matching.join() === this.#subscribed.join();
       this.#subscribed = matching;
       if (!isSame && !this.#isClosed) this.changed(`${matching.length} topics match ${String(pattern)}`);
     } catch (reason) {
-      this.cluster.ports.logger.warn('topics could not be listed for a pattern', { reason: asError(reason).message });
+      this.cluster.ports.logger.warn('failed to list topics for a pattern subscription', {
+        reason: asError(reason).message,
+      });
     }
-    this.#again();
+    this.#scheduleMatch();
   }
 
   async #matching(pattern: RegExp): Promise<string[]> {
@@ -158,7 +160,7 @@ function areSame(some: ReadonlySet<string>, others: ReadonlySet<string>): boolea
   return true;
 }
 
-/** As Java: a pattern matches whole names. */
-export function wholeName(pattern: string | RegExp): RegExp {
+/** Anchors a pattern, so that it matches full topic names as in Java. */
+export function anchored(pattern: string | RegExp): RegExp {
   return new RegExp(`^(?:${typeof pattern === 'string' ? pattern : pattern.source})$`, 'u');
 }

@@ -1,10 +1,11 @@
-import { Backoff } from '../backoff.js';
+import { ExponentialBackoff } from '@trunkline/kernel';
+import { retryPolicy } from '../backoff.js';
 import { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
 import type { MemberIdentity, MemberState, Membership, MembershipEffect, MembershipInput } from './membership.js';
 import { Ownership } from './ownership.js';
 
-/** What every membership must know of the settings. */
+/** The settings that both protocols need. */
 export interface MembershipOptions {
   readonly groupId: string;
   readonly instanceId: string | undefined;
@@ -13,19 +14,19 @@ export interface MembershipOptions {
   readonly retryBackoffMaxMs: number;
 }
 
-/** What both protocols' members have in common: what they hold, one ask at a time, and the end of a session. Pure. */
-export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, Reply> {
+/** The pure base of both protocols' state machines: ownership, one request at a time, and session expiry. */
+export abstract class MembershipMachine<Request, Response> implements Membership<Request, Response> {
   protected readonly ownership = new Ownership();
-  protected readonly backoff: Backoff;
-  protected effects: MembershipEffect<Ask>[] = [];
+  protected readonly backoff: ExponentialBackoff;
+  protected effects: MembershipEffect<Request>[] = [];
   protected currentError: KafkaError | undefined;
-  protected isAsking = false;
+  protected hasRequestInFlight = false;
   protected lastContactMs = 0;
-  protected beatAtMs = Infinity;
-  #asks = 0;
+  protected heartbeatAtMs = Infinity;
+  #requestId = 0;
 
   constructor(private readonly membershipOptions: MembershipOptions) {
-    this.backoff = new Backoff(membershipOptions.retryBackoffMs, membershipOptions.retryBackoffMaxMs);
+    this.backoff = new ExponentialBackoff(retryPolicy(membershipOptions));
   }
 
   abstract get state(): MemberState;
@@ -40,26 +41,26 @@ export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, R
     return this.currentError;
   }
 
-  step(input: MembershipInput<Reply>): readonly MembershipEffect<Ask>[] {
+  step(input: MembershipInput<Response>): readonly MembershipEffect<Request>[] {
     this.effects = [];
-    if (this.state !== 'closed' && this.state !== 'failed') this.take(input);
+    if (this.state !== 'closed' && this.state !== 'failed') this.handle(input);
     return this.effects;
   }
 
-  protected abstract take(input: MembershipInput<Reply>): void;
+  protected abstract handle(input: MembershipInput<Response>): void;
   protected abstract lose(): void;
 
-  /** Whether this ends the ask that is under way; then none is. */
+  /** Returns whether this ID is the request in flight, and if so marks that request as finished. */
   protected isCurrent(id: number): boolean {
-    if (!this.isAsking || id !== this.#asks) return false;
-    this.isAsking = false;
+    if (!this.hasRequestInFlight || id !== this.#requestId) return false;
+    this.hasRequestInFlight = false;
     return true;
   }
 
-  protected ask(ask: Ask): void {
-    this.#asks += 1;
-    this.isAsking = true;
-    this.effects.push({ kind: 'ask', id: this.#asks, ask });
+  protected request(request: Request): void {
+    this.#requestId += 1;
+    this.hasRequestInFlight = true;
+    this.effects.push({ kind: 'request', id: this.#requestId, request });
   }
 
   protected revoke(partitions: readonly TopicPartition[]): void {
@@ -67,16 +68,16 @@ export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, R
     this.effects.push({ kind: 'revoke', revocation: this.ownership.revocation, partitions });
   }
 
-  /** Nothing is held any more, and its owner hears of it. */
+  /** Drops all partitions and notifies the owner. */
   protected loseHeld(): void {
     const lost = this.ownership.lose();
     if (lost.length > 0) this.effects.push({ kind: 'lost', partitions: lost });
   }
 
-  /** The session is over, for want of a word from the coordinator; another is looked for. */
-  protected loseForSilence(nowMs: number): void {
+  /** Handles a session that expired without a response from the coordinator, which is then looked up again. */
+  protected expireSession(nowMs: number): void {
     const silentMs = nowMs - this.lastContactMs;
-    this.currentError = new KafkaError('TIMED_OUT', `no word from the coordinator for ${silentMs} ms`, {
+    this.currentError = new KafkaError('TIMED_OUT', `no response from the coordinator for ${silentMs} ms`, {
       about: `group ${this.membershipOptions.groupId}`,
       ...(this.currentError !== undefined && { cause: this.currentError }),
     });
@@ -84,8 +85,8 @@ export abstract class MembershipMachine<Ask, Reply> implements Membership<Ask, R
     this.effects.push({ kind: 'forgetCoordinator' });
   }
 
-  /** Only a member can lapse: what it holds may be given to others when its session has ended there. */
-  protected get lapsesAtMs(): number {
+  /** When the session expires and the partitions may be reassigned. Infinity if the member owns none. */
+  protected get sessionExpiresAtMs(): number {
     return this.ownership.isEmpty ? Infinity : this.lastContactMs + this.membershipOptions.sessionTimeoutMs;
   }
 }

@@ -2,48 +2,49 @@ import type { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
 
 /**
- * - `joining`: not yet given anything in this life of the member.
- * - `stable`: a member in good standing.
- * - `rebalancing`: was given something, and the group shares anew, or it looks for its coordinator.
- * - `failed`: ended by an error that does not pass. - `closed`: has left.
+ * - `joining`: has not received an assignment yet.
+ * - `stable`: is a healthy member.
+ * - `rebalancing`: has had an assignment, and the group is rebalancing or the coordinator is being looked up.
+ * - `failed`: has stopped after a permanent error.
+ * - `closed`: has left the group.
  */
 export type MemberState = 'joining' | 'stable' | 'rebalancing' | 'failed' | 'closed';
 
-/** Who a member is to its coordinator: goes with commits, also those inside of transactions (KIP-447). */
+/** The identity that a member sends with commits, including transactional ones (KIP-447). */
 export interface MemberIdentity {
   readonly memberId: string;
-  /** The generation (classic) or the member's epoch (KIP-848); -1 while it has none. */
+  /** The generation (classic) or member epoch (KIP-848); -1 while it has none. */
   readonly generation: number;
   readonly instanceId: string | null;
 }
 
-/** What a machine wants done, in this order. `Ask` is what its protocol asks a broker. */
-export type MembershipEffect<Ask> =
-  /** Ask, and come back with `answered` or `failed` and this id. A later ask makes an earlier one's end worth nothing. */
-  | { readonly kind: 'ask'; readonly id: number; readonly ask: Ask }
-  /** Whoever is thought to be the coordinator is not, or does not answer. */
+/** The work that a state machine requests, in order. `Request` is its protocol's request type. */
+export type MembershipEffect<Request> =
+  /** Send this and report `response` or `failed` with this ID. A later request supersedes an earlier one. */
+  | { readonly kind: 'request'; readonly id: number; readonly request: Request }
+  /** The cached coordinator is wrong or does not respond. */
   | { readonly kind: 'forgetCoordinator' }
-  /** Break off what is asked: the end is near. */
-  | { readonly kind: 'breakOff' }
-  /** Read these from now on. `isRound`: a whole assignment was taken in, though nothing may be new. */
-  | { readonly kind: 'assigned'; readonly partitions: readonly TopicPartition[]; readonly isRound: boolean }
-  /** Let go of these, and come back with `released` and this number. */
+  /** Abort the request in flight, because the member is closing. */
+  | { readonly kind: 'abortRequest' }
+  /** Start consuming these. `isRebalance` marks a complete assignment, even if it adds nothing. */
+  | { readonly kind: 'assigned'; readonly partitions: readonly TopicPartition[]; readonly isRebalance: boolean }
+  /** Revoke these and report `released` with this revocation number. */
   | { readonly kind: 'revoke'; readonly revocation: number; readonly partitions: readonly TopicPartition[] }
-  /** These are somebody else's by now: no commit of them will be taken. */
+  /** These belong to other members now, and commits for them will be rejected. */
   | { readonly kind: 'lost'; readonly partitions: readonly TopicPartition[] }
-  /** The end, by an error that does not pass. */
+  /** The membership has ended with a permanent error. */
   | { readonly kind: 'failed'; readonly error: KafkaError }
-  /** The end, as it was asked for. */
+  /** The membership has ended as requested. */
   | { readonly kind: 'left' };
 
-/** What comes to a machine. Times are milliseconds of one monotonic clock. */
-export type MembershipInput<Reply> =
+/** The inputs of a state machine. Times are milliseconds on one monotonic clock. */
+export type MembershipInput<Response> =
   | { readonly kind: 'start'; readonly nowMs: number }
-  /** `wakeAtMs` has come. */
+  /** `wakeAtMs` has been reached. */
   | { readonly kind: 'wake'; readonly nowMs: number }
-  | { readonly kind: 'answered'; readonly nowMs: number; readonly id: number; readonly reply: Reply }
+  | { readonly kind: 'response'; readonly nowMs: number; readonly id: number; readonly response: Response }
   | { readonly kind: 'failed'; readonly nowMs: number; readonly id: number; readonly error: KafkaError }
-  /** `partitions`: those of the revocation that are done before the others. Missing: all of it is. */
+  /** `partitions` lists partitions that were released early. Without it, the whole revocation is finished. */
   | {
       readonly kind: 'released';
       readonly nowMs: number;
@@ -52,39 +53,39 @@ export type MembershipInput<Reply> =
     }
   /** Subscription or partition counts have changed. */
   | { readonly kind: 'changed'; readonly nowMs: number; readonly reason: string }
-  /** A commit was refused: it is no member as of `generation`. */
+  /** A commit showed that the member was fenced in `generation`. */
   | { readonly kind: 'fenced'; readonly nowMs: number; readonly generation: number; readonly error: KafkaError }
   | { readonly kind: 'close'; readonly nowMs: number };
 
-/** What both protocols' machines are to the shell that performs them. */
-export interface Membership<Ask, Reply> {
+/** The interface between either protocol's state machine and its driver. */
+export interface Membership<Request, Response> {
   readonly state: MemberState;
   readonly identity: MemberIdentity;
   readonly held: readonly TopicPartition[];
-  /** When it wants a `wake`; Infinity: only by other inputs. */
+  /** When it needs a `wake` input; Infinity if it waits only for other inputs. */
   readonly wakeAtMs: number;
-  /** Why it is not in good standing, as the last error told it. */
+  /** The error that currently affects the membership, if any. */
   readonly lastError: KafkaError | undefined;
-  step(input: MembershipInput<Reply>): readonly MembershipEffect<Ask>[];
+  step(input: MembershipInput<Response>): readonly MembershipEffect<Request>[];
 }
 
-/** How a membership takes an error. */
-export type Verdict =
-  /** It passes: try again after a pause. */
-  | 'again'
-  /** It passes when another coordinator is found. */
-  | 'elsewhere'
-  /** The group goes on without this member as it was. */
+/** How a membership handles an error. */
+export type ErrorAction =
+  /** Transient: retry after a backoff. */
+  | 'retry'
+  /** Retry after looking up the coordinator again. */
+  | 'findCoordinator'
+  /** The group has moved on without this member. */
   | 'fenced'
-  /** The group shares anew. */
+  /** The group is rebalancing. */
   | 'rebalance'
-  /** Passes only when somebody changes something (rights, sizes): lastError, tried again slowly. */
-  | 'refused'
-  /** Never passes. */
-  | 'final';
+  /** Clears only when an operator changes permissions or limits: report it and retry slowly. */
+  | 'retrySlowly'
+  /** Permanent. */
+  | 'fatal';
 
-/** What each error means to a member of either protocol. */
-export function verdictOf(error: KafkaError): Verdict {
+/** Classifies an error for a member of either protocol. */
+export function actionFor(error: KafkaError): ErrorAction {
   switch (error.code) {
     case 'REBALANCE_IN_PROGRESS':
       return 'rebalance';
@@ -99,7 +100,7 @@ export function verdictOf(error: KafkaError): Verdict {
     case 'DISCONNECTED':
     case 'TIMED_OUT':
     case 'PROTOCOL_VIOLATION':
-      return 'elsewhere';
+      return 'findCoordinator';
     case 'FENCED_INSTANCE_ID':
     case 'INVALID_GROUP_ID':
     case 'INVALID_SESSION_TIMEOUT':
@@ -110,7 +111,7 @@ export function verdictOf(error: KafkaError): Verdict {
     case 'UNSUPPORTED_BROKER':
     case 'MISUSE':
     case 'CLOSED':
-      return 'final';
+      return 'fatal';
     case 'GROUP_AUTHORIZATION_FAILED':
     case 'TOPIC_AUTHORIZATION_FAILED':
     case 'CLUSTER_AUTHORIZATION_FAILED':
@@ -118,8 +119,8 @@ export function verdictOf(error: KafkaError): Verdict {
     case 'GROUP_MAX_SIZE_REACHED':
     case 'INCONSISTENT_GROUP_PROTOCOL':
     case 'UNRELEASED_INSTANCE_ID':
-      return 'refused';
+      return 'retrySlowly';
     default:
-      return 'again';
+      return 'retry';
   }
 }

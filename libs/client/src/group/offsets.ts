@@ -1,13 +1,13 @@
 import type { Uuid } from '@trunkline/kernel';
 import type { TopicPartition } from '../topic-partition.js';
 
-/** What a group has done with a partition up to now. */
+/** A group's progress in a partition. */
 export interface GroupOffset extends TopicPartition {
-  /** The offset of the next record to be read: one more than the last that is done. */
+  /** The next offset to read: one more than the last processed record. */
   readonly offset: number;
-  /** The leader epoch of the last record that is done, for finding truncations (KIP-320); left out or -1: not known. */
+  /** The leader epoch of the last processed record, for truncation detection (KIP-320). Omitted or -1 if unknown. */
   readonly leaderEpoch?: number | undefined;
-  /** Anything, up to the broker's `offset.metadata.max.bytes` (4,096). */
+  /** An arbitrary string, up to the broker's `offset.metadata.max.bytes` (4,096). */
   readonly metadata?: string | undefined;
   /**
    * The topic that the offset was read from. If the name belongs to another topic by the time the commit is sent, the commit
@@ -16,20 +16,20 @@ export interface GroupOffset extends TopicPartition {
   readonly topicId?: Uuid | undefined;
 }
 
-/** A committed offset as the coordinator told it. */
+/** A committed offset as reported by the coordinator. */
 export interface CommittedOffset extends TopicPartition {
   readonly offset: number;
   readonly leaderEpoch: number;
   readonly metadata: string;
 }
 
-/** What commits must know of the membership in whose name they are made. */
-export interface CommitStanding {
+/** The membership state that commits depend on. */
+export interface CommitMembership {
   readonly memberId: string;
-  /** Generation or member epoch; -1: no member now. */
+  /** The generation or member epoch; -1 if not currently a member. */
   readonly generation: number;
   readonly instanceId: string | null;
-  /** Whether no other generation is to be waited for: it is in none that is being made, or wants to be in none. */
+  /** True if there is no new generation to wait for: the member is not rebalancing, or it is closing. */
   readonly isStable: boolean;
   holds(partition: TopicPartition): boolean;
 }

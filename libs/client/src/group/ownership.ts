@@ -1,27 +1,27 @@
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 
-/** What changes for who reads. */
+/** The difference that a new assignment makes. */
 export interface OwnershipChange {
-  /** To be read from now on. */
+  /** Partitions to start consuming. */
   readonly added: readonly TopicPartition[];
-  /** To be let go of; still held until {@link Ownership.released} says that it is done. */
+  /** Partitions to revoke. They stay owned until {@link Ownership.released} is called. */
   readonly revoked: readonly TopicPartition[];
 }
 
 /**
- * What a member reads, what it is letting go of, and what it was given last. Pure.
+ * Tracks the partitions that a member owns, those that it is revoking, and its target assignment. It is pure.
  *
- * A partition that is being let go of is held until it is released: nobody else may get it before. One that is given
- * again meanwhile is added anew once it is released.
+ * A partition that is being revoked stays owned until it is released, so no other member can get it earlier. If it is
+ * reassigned to this member meanwhile, it is added again after its release.
  */
 export class Ownership {
   #target = new Map<string, TopicPartition>();
   readonly #held = new Map<string, TopicPartition>();
-  /** By name, the number of the revocation that it belongs to: a late release of an earlier one says nothing. */
+  /** Each revoked partition's revocation number, so that a late release of an earlier revocation is ignored. */
   readonly #releasing = new Map<string, number>();
   #revocations = 0;
 
-  /** Everything that is held, what is being let go of included. */
+  /** The owned partitions, including those being revoked. */
   get held(): readonly TopicPartition[] {
     return [...this.#held.values()];
   }
@@ -34,7 +34,7 @@ export class Ownership {
     return this.#releasing.size > 0;
   }
 
-  /** The number of the last revocation, to be given back with {@link released}. */
+  /** The number of the last revocation, to pass to {@link released}. */
   get revocation(): number {
     return this.#revocations;
   }
@@ -43,7 +43,7 @@ export class Ownership {
     return this.#held.has(nameOfPartition(partition));
   }
 
-  /** Whether exactly what was given is held, and nothing is being let go of. */
+  /** Whether exactly the target assignment is owned and nothing is being revoked. */
   get isSettled(): boolean {
     if (this.isReleasing || this.#held.size !== this.#target.size) return false;
     for (const name of this.#target.keys()) if (!this.#held.has(name)) return false;
@@ -61,13 +61,13 @@ export class Ownership {
     return { added, revoked: this.#revoke((name) => !this.#target.has(name)) };
   }
 
-  /** Lets go of everything; nothing is given any more. */
+  /** Clears the target assignment and revokes everything. */
   revokeAll(): readonly TopicPartition[] {
     this.#target.clear();
     return this.#revoke(() => true);
   }
 
-  /** Somebody is done with what `revocation` took away, or with these of it. Returns what has been given again meanwhile. */
+  /** Completes a revocation, or only the given partitions of it. Returns those that were reassigned meanwhile. */
   released(revocation: number, partitions?: readonly TopicPartition[]): readonly TopicPartition[] {
     const names = partitions && new Set(partitions.map(nameOfPartition));
     const returned: TopicPartition[] = [];
@@ -81,7 +81,7 @@ export class Ownership {
     return returned;
   }
 
-  /** It is no member any more: nothing is held. Returns what was, what was being let go of included. */
+  /** Drops all partitions when the membership is lost, and returns them, including those being revoked. */
   lose(): readonly TopicPartition[] {
     const lost = this.held;
     this.#held.clear();

@@ -24,14 +24,14 @@ import {
 } from '@trunkline/protocol';
 import { buildBatch } from '@trunkline/records';
 import fc from 'fast-check';
-import { HostileWorld, NOTHING_LEFT, TOPIC_ID } from '../../test/hostile-world.js';
+import { HostileHarness, NO_LEAKS, TOPIC_ID } from '../../test/hostile-harness.js';
 import { Consumer } from '../consumer/consumer.js';
 import { GroupMember } from '../group/group-member.js';
 import { Producer } from '../producer/producer.js';
 import { ShareConsumer } from '../share/share-consumer.js';
 
 const OK = { throttleTimeMs: 0, errorCode: 0, errorMessage: null };
-/** Requests that five seconds of all parts together may cost, whatever comes back. */
+/** The most requests that all components together may send in five seconds, whatever the responses are. */
 const REQUESTS_MAX = 3_000;
 const FIVE_SECONDS = 5_000;
 const RUNS = 40;
@@ -40,19 +40,21 @@ const BATCH = buildBatch(
   { crc32c, compression: 'gzip', codecs: compression },
 );
 
-/** What is done to an answer: bytes are changed, left out, put in, cut off. Places are parts of its length. */
+/**
+ * A mutation of a response: bytes are changed, dropped, inserted or cut off. `position` is a fraction of its length.
+ */
 interface Mutation {
   readonly kind: 'set' | 'flip' | 'drop' | 'insert' | 'cut' | 'huge';
-  readonly place: number;
+  readonly position: number;
   readonly value: number;
-  /** Whether the size in front is made to fit again, so that what is inside is read. */
+  /** Whether the size prefix is corrected afterwards, so that the body gets decoded. */
   readonly fits: boolean;
 }
 
 const mutations = fc.array(
   fc.record({
     kind: fc.constantFrom('set', 'flip', 'drop', 'insert', 'cut', 'huge'),
-    place: fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }),
+    position: fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }),
     value: fc.integer({ min: 0, max: 255 }),
     fits: fc.boolean(),
   }) satisfies fc.Arbitrary<Mutation>,
@@ -61,9 +63,9 @@ const mutations = fc.array(
 
 const HEADER_BYTES = 8;
 
-function mutated(frame: Uint8Array, { kind, place, value, fits }: Mutation): Uint8Array {
-  // The size and the correlation id stay: what they do when they lie has specs of its own.
-  const at = HEADER_BYTES + Math.floor(place * Math.max(0, frame.length - HEADER_BYTES));
+function mutated(frame: Uint8Array, { kind, position, value, fits }: Mutation): Uint8Array {
+  // The size and correlation ID are left intact, because separate specs cover them.
+  const at = HEADER_BYTES + Math.floor(position * Math.max(0, frame.length - HEADER_BYTES));
   const [head, tail] = [frame.slice(0, at), frame.slice(at)];
   let bytes = frame.slice();
   if (kind === 'set') bytes[at] = value;
@@ -76,20 +78,20 @@ function mutated(frame: Uint8Array, { kind, place, value, fits }: Mutation): Uin
   return bytes;
 }
 
-function answers(world: HostileWorld): [AnyApi, (body: never, version: number) => ResponseOf<AnyApi>][] {
+function responses(harness: HostileHarness): [AnyApi, (body: never, version: number) => ResponseOf<AnyApi>][] {
   const partition = { partitionIndex: 0, errorCode: 0 };
   const acquired = [{ firstOffset: 0n, lastOffset: 2n, deliveryCount: 1 }];
   const assigned = { topicPartitions: [{ topicId: TOPIC_ID, partitions: [0] }] };
   const noLeader = { leaderId: -1, leaderEpoch: -1 };
   const lock = { acquisitionLockTimeoutMs: 30_000, nodeEndpoints: [] };
   const marks = { highWatermark: 9n, lastStableOffset: 9n, logStartOffset: 0n, abortedTransactions: null };
-  const said = <A extends AnyApi>(api: A, body: (request: never, version: number) => ResponseOf<A>) =>
+  const log = <A extends AnyApi>(api: A, body: (request: never, version: number) => ResponseOf<A>) =>
     [api, body] as unknown as [AnyApi, (body: never, version: number) => ResponseOf<AnyApi>];
   return [
-    said(Metadata, (request) => world.brokers.metadata(request)),
-    said(FindCoordinator, (request) => world.coordinator(request)),
-    said(InitProducerId, () => ({ ...OK, producerId: 4n, producerEpoch: 0 })),
-    said(Produce, () => ({
+    log(Metadata, (request) => harness.brokers.metadata(request)),
+    log(FindCoordinator, (request) => harness.coordinator(request)),
+    log(InitProducerId, () => ({ ...OK, producerId: 4n, producerEpoch: 0 })),
+    log(Produce, () => ({
       throttleTimeMs: 0,
       responses: [
         {
@@ -99,16 +101,16 @@ function answers(world: HostileWorld): [AnyApi, (body: never, version: number) =
         },
       ],
     })),
-    said(ListOffsets, () => ({
+    log(ListOffsets, () => ({
       throttleTimeMs: 0,
       topics: [{ name: 't', partitions: [{ ...partition, timestamp: 1n, offset: 0n, leaderEpoch: 1 }] }],
     })),
-    said(Fetch, () => ({
+    log(Fetch, () => ({
       ...OK,
       sessionId: 0,
       responses: [{ topicId: TOPIC_ID, topic: 't', partitions: [{ ...partition, ...marks, records: BATCH }] }],
     })),
-    said(JoinGroup, () => ({
+    log(JoinGroup, () => ({
       ...OK,
       generationId: 1,
       protocolType: 'consumer',
@@ -117,30 +119,30 @@ function answers(world: HostileWorld): [AnyApi, (body: never, version: number) =
       memberId: 'm',
       members: [],
     })),
-    said(SyncGroup, () => ({
+    log(SyncGroup, () => ({
       ...OK,
       protocolType: 'consumer',
       protocolName: 'cooperative-sticky',
       assignment: encodeAssignment(0, { assignedPartitions: [{ topic: 't', partitions: [0] }] }),
     })),
-    said(Heartbeat, () => OK),
-    said(LeaveGroup, () => ({ ...OK, members: [] })),
-    said(OffsetFetch, () => ({ ...OK, groups: [{ groupId: 'g', errorCode: 0, topics: [] }] })),
-    said(ConsumerGroupHeartbeat, () => ({
+    log(Heartbeat, () => OK),
+    log(LeaveGroup, () => ({ ...OK, members: [] })),
+    log(OffsetFetch, () => ({ ...OK, groups: [{ groupId: 'g', errorCode: 0, topics: [] }] })),
+    log(ConsumerGroupHeartbeat, () => ({
       ...OK,
       memberId: 'm',
       memberEpoch: 1,
       heartbeatIntervalMs: 3_000,
       assignment: assigned,
     })),
-    said(ShareGroupHeartbeat, () => ({
+    log(ShareGroupHeartbeat, () => ({
       ...OK,
       memberId: 'm',
       memberEpoch: 1,
       heartbeatIntervalMs: 3_000,
       assignment: assigned,
     })),
-    said(ShareFetch, () => ({
+    log(ShareFetch, () => ({
       ...OK,
       ...lock,
       responses: [
@@ -158,7 +160,7 @@ function answers(world: HostileWorld): [AnyApi, (body: never, version: number) =
         },
       ],
     })),
-    said(ShareAcknowledge, () => ({
+    log(ShareAcknowledge, () => ({
       ...OK,
       ...lock,
       responses: [{ topicId: TOPIC_ID, partitions: [{ ...partition, currentLeader: noLeader }] }],
@@ -166,35 +168,35 @@ function answers(world: HostileWorld): [AnyApi, (body: never, version: number) =
   ];
 }
 
-/** A broker that answers well, but that one in `every` answers is changed. */
-function hostile(list: readonly Mutation[], every: number): HostileWorld {
-  const world = new HostileWorld(1, { requestTimeoutMs: 1_000 });
+/** A well-behaved broker, except that one in `every` responses is mutated. */
+function hostile(list: readonly Mutation[], every: number): HostileHarness {
+  const harness = new HostileHarness(1, { requestTimeoutMs: 1_000 });
   let count = 0;
-  for (const [api, body] of answers(world)) {
-    world.broker().on(api, (request, version, correlationId) => {
+  for (const [api, body] of responses(harness)) {
+    harness.broker().on(api, (request, version, correlationId) => {
       if (count > REQUESTS_MAX) return 'silence';
       const frame = concatBytes(encodeResponse(api, version, correlationId, body(request as never, version)));
       count += 1;
       return count % every === 0 ? mutated(frame, list[count % list.length]!) : frame;
     });
   }
-  return world;
+  return harness;
 }
 
-/** Reads for five seconds, whatever comes. */
-async function reading(world: HostileWorld, poll: (waitMs: number) => Promise<unknown>): Promise<unknown> {
-  const untilMs = world.clock.monotonicMs() + FIVE_SECONDS;
-  for (let polls = 0; polls < 30 && world.clock.monotonicMs() < untilMs; polls++) {
+/** Polls for five seconds, whatever happens. */
+async function reading(harness: HostileHarness, poll: (waitMs: number) => Promise<unknown>): Promise<unknown> {
+  const untilMs = harness.clock.monotonicMs() + FIVE_SECONDS;
+  for (let polls = 0; polls < 30 && harness.clock.monotonicMs() < untilMs; polls++) {
     const outcome = await poll(500).catch((reason: unknown) => reason);
     if (outcome instanceof Error && !('code' in outcome)) throw outcome;
-    await new Promise<void>((resolve) => void world.clock.after(100, resolve));
+    await new Promise<void>((resolve) => void harness.clock.after(100, resolve));
   }
   return 'done';
 }
 
 async function survives(list: readonly Mutation[], every: number, checkCrcs: boolean): Promise<void> {
-  const world = hostile(list, every);
-  const { cluster } = world.client;
+  const harness = hostile(list, every);
+  const { cluster } = harness.client;
   const producer = new Producer(cluster, { deliveryTimeoutMs: 4_000, requestTimeoutMs: 1_000 });
   const consumer = new Consumer(cluster, { requestTimeoutMs: 1_000, checkCrcs, reset: 'earliest' });
   const members = (['classic', 'consumer'] as const).map(
@@ -208,31 +210,33 @@ async function survives(list: readonly Mutation[], every: number, checkCrcs: boo
   const share = new ShareConsumer(cluster, { groupId: 's', requestTimeoutMs: 1_000, checkCrcs, closeTimeoutMs: 2_000 });
   share.subscribe(['t']);
   const outcomes = await Promise.all([
-    world.outcome(producer.send({ topic: 't', value: new Uint8Array(3) }), 30_000),
-    world.outcome(
-      consumer.assign([{ topic: 't', partition: 0, offset: 0 }]).then(() => reading(world, (ms) => consumer.poll(ms))),
+    harness.outcome(producer.send({ topic: 't', value: new Uint8Array(3) }), 30_000),
+    harness.outcome(
+      consumer
+        .assign([{ topic: 't', partition: 0, offset: 0 }])
+        .then(() => reading(harness, (ms) => consumer.poll(ms))),
       90_000,
     ),
-    world.outcome(
-      reading(world, (ms) => share.poll(ms)),
+    harness.outcome(
+      reading(harness, (ms) => share.poll(ms)),
       30_000,
     ),
-    world.run(FIVE_SECONDS),
+    harness.run(FIVE_SECONDS),
   ]);
-  const closing = [producer, consumer, share, ...members].map((part) => world.outcome(part.close(), 60_000));
+  const closing = [producer, consumer, share, ...members].map((part) => harness.outcome(part.close(), 60_000));
   outcomes.push(...(await Promise.all(closing)));
   expect(outcomes.filter((outcome) => outcome === 'hangs' || String(outcome).startsWith('not a KafkaError'))).toEqual(
     [],
   );
-  expect(world.heard.length).toBeLessThan(REQUESTS_MAX);
-  expect(await world.leftovers()).toEqual(NOTHING_LEFT);
+  expect(harness.heard.length).toBeLessThan(REQUESTS_MAX);
+  expect(await harness.leaks()).toEqual(NO_LEAKS);
 }
 
-describe('every part of the client', () => {
-  it('survives a broker that answers as it should', () =>
-    survives([{ kind: 'set', place: 0, value: 0, fits: true }], Infinity, true));
+describe('every component of the client', () => {
+  it('survives a well-behaved broker', () =>
+    survives([{ kind: 'set', position: 0, value: 0, fits: true }], Infinity, true));
 
-  it('survives answers that are changed at random, in time and without a hot loop', async () => {
+  it('survives randomly mutated responses, in time and without a busy loop', async () => {
     const seed = Number(process.env['SEED'] ?? Date.now() % 2 ** 31);
     const property = fc.asyncProperty(mutations, fc.integer({ min: 1, max: 6 }), fc.boolean(), survives);
     await fc.assert(property, { seed, numRuns: Number(process.env['RUNS'] ?? RUNS), endOnFailure: true });

@@ -7,70 +7,69 @@ import {
   restamped,
 } from '@trunkline/records';
 import type { KafkaError } from '../error.js';
-import type { PendingBatch } from './pending.js';
 import type { ProducerHeader, SendCallback } from './producer-record.js';
 
 export const NO_STAMP: ProducerStamp = { producerId: -1n, producerEpoch: -1, baseSequence: -1 };
 
-/** Of a batch without records; never pushed to. */
-const NOBODY: SendCallback[] = [];
-const NEVER: number[] = [];
+/** Shared by all empty batches and never pushed to. */
+const NO_CALLBACKS: SendCallback[] = [];
+const NO_TIMESTAMPS: number[] = [];
 
-/** What a flush waits for: counts down as batches end. */
-export interface Holder {
-  left: number;
+/** Counts down as batches complete; a flush waits on one. */
+export interface Latch {
+  remaining: number;
   ended(): void;
 }
 
 /**
- * Records of one partition on their way together, and who waits for each.
+ * Records of one partition that are sent together, and their callbacks.
  *
- * Encoded record by record as they come, finished when it leaves, and sent again as the same bytes; a new stamp costs a
- * copy and a checksum. No record is encoded twice, but when a batch is taken apart.
+ * Records are encoded as they are added. The batch is built on its first send, and retries reuse the same bytes; a new
+ * producer ID, epoch or sequence costs one copy and one checksum. A record is encoded again only if its batch is split.
  */
 export class ProducerBatch {
   #builder: BatchBuilder | undefined;
   #bytes: Uint8Array | undefined;
   #stamp: ProducerStamp = NO_STAMP;
-  #settles = NOBODY;
-  #timestamps = NEVER;
+  #callbacks = NO_CALLBACKS;
+  #timestamps = NO_TIMESTAMPS;
   recordCount = 0;
-  /** Bytes that count against the buffer: what its records were estimated at. */
+  /** The estimated size of its records, which counts against the buffer limit. */
   bufferBytes = 0;
-  /** Its first record's place among those of the partition, modulo 2^31; -1 before it left for the first time. */
+  /** The sequence number of its first record, modulo 2^31; -1 before the first send. */
   baseSequence = -1;
-  /** Times that it left. */
+  /** How often it has been sent. */
   attempts = 0;
-  /** Its place among those that left its partition's writer, from 1. */
-  departure = 0;
-  /** Under way, and not answered. */
+  /** Its position, from 1, among the batches that its partition has sent. */
+  sendOrder = 0;
+  /** Whether it is awaiting a response. */
   isInFlight = false;
-  /** An attempt ended without an answer, or with one that leaves open whether it was written. */
+  /** Whether an attempt got no response, or a response after which the batch may still have been written. */
   isUncertain = false;
-  /** SendCallback already, though it is still under way: its time was over. */
+  /** Whether its callbacks have already been failed, although it may still be in flight. */
   isAbandoned = false;
-  /** It does not linger. */
+  /** Whether it skips `lingerMs`. */
   isUrgent = false;
-  /** Its sequence changed after it left. */
+  /** Whether its sequence changed after it was sent. */
   wasRenumbered = false;
-  /** The last failure, for the text of a timeout. */
+  /** The last failure, which a timeout error includes. */
   lastError: KafkaError | undefined;
-  /** Among those that are not settled; undefined: it is. */
-  place: PendingBatch | undefined;
-  /** It was taken apart into these. */
+  /** Its node in the list of incomplete batches; undefined once it is complete. */
+  node: object | undefined;
+  /** The batches that it was split into. */
   parts: readonly ProducerBatch[] | undefined;
-  /** What waits for its end: a flush, a batch that was taken apart. */
-  holders: Holder[] | undefined;
+  /** The latches that wait for it: those of flushes and of the batch that it was split from. */
+  latches: Latch[] | undefined;
 
   constructor(
-    private readonly making: BatchOptions,
+    private readonly batchOptions: BatchOptions,
     readonly createdMs: number,
     readonly deadlineMs: number,
   ) {
-    this.#builder = new BatchBuilder(making);
+    this.#builder = new BatchBuilder(batchOptions);
   }
 
-  /** Before compression while it is open; as it leaves afterwards. */
+  /** The uncompressed size while the batch is open, and the size on the wire afterwards. */
   get sizeBytes(): number {
     return this.#bytes?.byteLength ?? this.#builder?.sizeBytes ?? 0;
   }
@@ -88,17 +87,17 @@ export class ProducerBatch {
   ): void {
     this.#builder!.append(key, value, headers, timestampMs);
     this.recordCount += 1;
-    // A list that is made with its first element has room for one; one that is pushed to, for seventeen.
+    // An array literal allocates one slot, while the first push onto an empty array allocates seventeen.
     if (this.recordCount === 1) {
-      this.#settles = [settled];
+      this.#callbacks = [settled];
       this.#timestamps = [timestampMs];
       return;
     }
-    this.#settles.push(settled);
+    this.#callbacks.push(settled);
     this.#timestamps.push(timestampMs);
   }
 
-  /** The bytes under this stamp. No record can be added any more. */
+  /** Returns the encoded batch with this producer ID, epoch and sequence. No record can be added afterwards. */
   bytes(producerId: bigint, producerEpoch: number, baseSequence: number): Uint8Array {
     const last = this.#stamp;
     if (this.#bytes === undefined) {
@@ -111,50 +110,50 @@ export class ProducerBatch {
       last.producerId !== producerId
     ) {
       this.#stamp = { producerId, producerEpoch, baseSequence };
-      this.#bytes = restamped(this.#bytes, this.#stamp, this.making.crc32c);
+      this.#bytes = restamped(this.#bytes, this.#stamp, this.batchOptions.crc32c);
     }
     return this.#bytes;
   }
 
-  /** Tells everybody who waits. `appendTimeMs` is -1 when the records' own timestamps stand. */
+  /** Invokes every record's callback. `appendTimeMs` is -1 if the records keep their own timestamps. */
   settle(error: KafkaError | undefined, partition: number, baseOffset: number, appendTimeMs: number): void {
-    const settles = this.#settles;
+    const callbacks = this.#callbacks;
     const timestamps = this.#timestamps;
-    this.#settles = NOBODY;
-    this.#timestamps = NEVER;
-    for (let index = 0; index < settles.length; index++) {
+    this.#callbacks = NO_CALLBACKS;
+    this.#timestamps = NO_TIMESTAMPS;
+    for (let index = 0; index < callbacks.length; index++) {
       const timestampMs = appendTimeMs < 0 ? timestamps[index]! : appendTimeMs;
-      settles[index]!(error, partition, baseOffset < 0 ? -1 : baseOffset + index, timestampMs);
+      callbacks[index]!(error, partition, baseOffset < 0 ? -1 : baseOffset + index, timestampMs);
     }
   }
 
-  /** Tells each its own error. */
+  /** Fails each record with its own error. */
   settleEach(errorOf: (index: number) => KafkaError, partition: number): void {
-    const settles = this.#settles;
+    const callbacks = this.#callbacks;
     const timestamps = this.#timestamps;
-    this.#settles = NOBODY;
-    this.#timestamps = NEVER;
-    for (let index = 0; index < settles.length; index++) {
-      settles[index]!(errorOf(index), partition, -1, timestamps[index]!);
+    this.#callbacks = NO_CALLBACKS;
+    this.#timestamps = NO_TIMESTAMPS;
+    for (let index = 0; index < callbacks.length; index++) {
+      callbacks[index]!(errorOf(index), partition, -1, timestamps[index]!);
     }
   }
 
-  /** Its records in two batches of about as many bytes, in order. It must hold at least two and have left once. */
+  /** Splits the batch into two of similar size, in order. It must have two or more records and have been sent. */
   split(): readonly [ProducerBatch, ProducerBatch] {
-    const { making, createdMs, deadlineMs } = this;
+    const { batchOptions, createdMs, deadlineMs } = this;
     const halves = [
-      new ProducerBatch(making, createdMs, deadlineMs),
-      new ProducerBatch(making, createdMs, deadlineMs),
+      new ProducerBatch(batchOptions, createdMs, deadlineMs),
+      new ProducerBatch(batchOptions, createdMs, deadlineMs),
     ] as const;
     const batch = RecordBatch.parse(this.#bytes!);
-    const half = batch.recordBytes(making.codecs, DECOMPRESSED_BYTES_MAX).byteLength / 2;
+    const half = batch.recordBytes(batchOptions.codecs, DECOMPRESSED_BYTES_MAX).byteLength / 2;
     const count = this.recordCount;
     let index = 0;
-    for (const { key, value, headers } of batch.records(making.codecs, DECOMPRESSED_BYTES_MAX)) {
+    for (const { key, value, headers } of batch.records(batchOptions.codecs, DECOMPRESSED_BYTES_MAX)) {
       const [first, second] = halves;
       const isFirst =
         index === 0 || (index < count - 1 && second.recordCount === 0 && first.sizeBytes - BATCH_HEADER_BYTES < half);
-      (isFirst ? first : second).add(key, value, headers, this.#timestamps[index]!, this.#settles[index]!);
+      (isFirst ? first : second).add(key, value, headers, this.#timestamps[index]!, this.#callbacks[index]!);
       index += 1;
     }
     const [first, second] = halves;
@@ -164,17 +163,17 @@ export class ProducerBatch {
       first.baseSequence = this.baseSequence;
       second.baseSequence = sequenceAfter(this.baseSequence, first.recordCount);
     }
-    this.#settles = NOBODY;
-    this.#timestamps = NEVER;
+    this.#callbacks = NO_CALLBACKS;
+    this.#timestamps = NO_TIMESTAMPS;
     return halves;
   }
 }
 
-/** A batch of our own, so no bomb; the largest that options allow, and room. */
+/** The batch is our own and trusted, so this only needs to exceed the largest size that the options allow. */
 const DECOMPRESSED_BYTES_MAX = 2 ** 29;
 const SEQUENCES = 2 ** 31;
 
-/** The sequence `count` records further on: it runs over from 2147483647 to 0. */
+/** Returns the sequence number `count` records later, wrapping from 2147483647 to 0. */
 export function sequenceAfter(sequence: number, count: number): number {
   return (sequence + count) % SEQUENCES;
 }

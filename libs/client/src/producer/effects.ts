@@ -5,20 +5,20 @@ import type { PartitionWriter } from './partition-writer.js';
 import type { EncodedRecord } from './topic-writers.js';
 
 /** A batch in a request. */
-export interface Shipped {
+export interface RequestBatch {
   readonly writer: PartitionWriter;
   readonly batch: ProducerBatch;
   readonly bytes: Uint8Array;
 }
 
-/** One Produce request: at most one batch a partition. */
-export interface Shipment {
+/** One Produce request, with at most one batch per partition. */
+export interface ProduceRequest {
   readonly nodeId: number;
-  readonly batches: Shipped[];
+  readonly batches: RequestBatch[];
   bytes: number;
 }
 
-/** Tells everybody who waits for the batch. Numbers are -1 where they are not known. */
+/** Invokes the callbacks of a batch's records. Numbers are -1 where unknown. */
 export interface SettleEffect {
   readonly kind: 'settle';
   readonly batch: ProducerBatch;
@@ -26,27 +26,27 @@ export interface SettleEffect {
   readonly error: KafkaError | undefined;
   readonly baseOffset: number;
   readonly appendTimeMs: number;
-  /** Of single records, by their place in the batch. */
+  /** Errors of individual records, by index in the batch. */
   readonly recordErrors?: ReadonlyMap<number, string>;
 }
 
-/** What a producer's machine wants done, in this order. */
+/** The work that the producer's state machine requests, in order. */
 export type ProducerEffect =
-  | { readonly kind: 'send'; readonly shipment: Shipment }
+  | { readonly kind: 'send'; readonly request: ProduceRequest }
   | SettleEffect
-  /** Tells one who waits for a record that is in no batch yet. */
-  | { readonly kind: 'refuse'; readonly record: EncodedRecord; readonly error: KafkaError }
-  | { readonly kind: 'doubt'; readonly topic: string; readonly partition: number }
+  /** Fails a record that is not in a batch yet. */
+  | { readonly kind: 'fail'; readonly record: EncodedRecord; readonly error: KafkaError }
+  | { readonly kind: 'invalidateLeader'; readonly topic: string; readonly partition: number }
   | {
-      readonly kind: 'learn';
+      readonly kind: 'leaderHint';
       readonly topic: string;
       readonly partition: number;
       readonly leader: { readonly nodeId: number; readonly epoch: number };
       readonly node: BrokerNode | undefined;
     }
-  /** Looks the topic up, now. */
+  /** Looks up the topic's metadata. */
   | { readonly kind: 'lookUp'; readonly topic: string }
-  /** Asks for a producer id. */
-  | { readonly kind: 'identify' }
+  /** Requests a producer ID. */
+  | { readonly kind: 'initProducerId' }
   /** Adds the partition to the open transaction. */
-  | { readonly kind: 'admit'; readonly topic: string; readonly partition: number };
+  | { readonly kind: 'addPartition'; readonly topic: string; readonly partition: number };

@@ -8,7 +8,7 @@ import type { EncodedRecord } from './topic-writers.js';
 const NO_HEADERS: readonly ProducerHeader[] = [];
 const PARTITION_MAX = 2 ** 31 - 1;
 
-/** A record with its text as bytes. Throws KafkaError MISUSE, or MESSAGE_TOO_LARGE naming size and limit. */
+/** Validates a record and encodes its strings. Throws MISUSE, or MESSAGE_TOO_LARGE with the size and the limit. */
 export function encodeRecord(
   record: ProducerRecord,
   nowMs: number,
@@ -16,11 +16,12 @@ export function encodeRecord(
   settled: SendCallback,
 ): EncodedRecord {
   const { topic, partition, timestampMs = nowMs, headers = NO_HEADERS } = record;
-  if (typeof topic !== 'string' || topic === '') throw misuse('a record needs the name of its topic', String(topic));
+  if (typeof topic !== 'string' || topic === '') throw misuse('the topic must be a non-empty string', String(topic));
   if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0 && partition <= PARTITION_MAX)) {
-    throw misuse(`${String(partition)} is no partition`, topic);
+    throw misuse(`the partition must be a non-negative 32-bit integer, got ${String(partition)}`, topic);
   }
-  if (!Number.isSafeInteger(timestampMs)) throw misuse(`${String(timestampMs)} is no timestamp in milliseconds`, topic);
+  if (!Number.isSafeInteger(timestampMs))
+    throw misuse(`timestampMs must be an integer, got ${String(timestampMs)}`, topic);
   const key = bytesOf(record.key, topic);
   const value = bytesOf(record.value, topic);
   const bytesMax = recordBytesMax(key, value, headers);
@@ -28,10 +29,10 @@ export function encodeRecord(
   const limitBytes = Math.min(settings.maxRequestBytes, settings.maxBufferBytes);
   if (sizeBytes > limitBytes) {
     const name = limitBytes === settings.maxRequestBytes ? 'maxRequestBytes' : 'maxBufferBytes';
-    const detail = `a record of ${sizeBytes} bytes with what it needs around it; ${name} is ${limitBytes}`;
+    const detail = `the record needs ${sizeBytes} bytes including overhead, but ${name} is ${limitBytes}`;
     throw new KafkaError('MESSAGE_TOO_LARGE', detail, {
       about: `topic ${topic}`,
-      advice: `raise ${name}, or send less`,
+      advice: `raise ${name}, or send smaller records`,
     });
   }
   return { topic, partition, key, value, headers, timestampMs, bytesMax, settled };
@@ -41,7 +42,7 @@ function bytesOf(field: Uint8Array | string | null | undefined, topic: string): 
   if (field === null || field === undefined) return null;
   if (typeof field === 'string') return field === '' ? EMPTY_BYTES : utf8(field);
   if (field instanceof Uint8Array) return field;
-  throw misuse('key and value are bytes, text or null', topic);
+  throw misuse('key and value must be a Uint8Array, a string or null', topic);
 }
 
 function misuse(detail: string, topic: string): KafkaError {

@@ -2,7 +2,7 @@ import { EndTxn } from '@trunkline/protocol';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 
-/** Whether the brokers know transactions at all. Rejects as `versionOf` when none can be asked. */
+/** Whether the brokers support transactions. Rejects like `versionOf` if no broker is reachable. */
 export async function hasTransactions(cluster: Cluster): Promise<boolean> {
   try {
     await cluster.versionOf(undefined, EndTxn);

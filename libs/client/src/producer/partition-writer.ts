@@ -1,64 +1,63 @@
 import { invariant } from '@trunkline/kernel';
 import { type ProducerBatch, sequenceAfter } from './batch.js';
-import type { Shipment } from './effects.js';
 import { IDEMPOTENT_IN_FLIGHT_MAX } from './producer-options.js';
 
-/** The identity under which a producer writes (KIP-98). */
+/** A producer's ID and epoch (KIP-98). */
 export interface ProducerIdentity {
   readonly producerId: bigint;
   readonly producerEpoch: number;
 }
 
-/** No identity: what is sent twice is written twice. */
+/** The identity of a non-idempotent producer, whose retries can write duplicates. */
 export const NO_IDENTITY: ProducerIdentity = { producerId: -1n, producerEpoch: -1 };
 
-/** The last epoch that an id can have (KIP-360). */
+/** The highest epoch of a producer ID (KIP-360). */
 export const EPOCH_MAX = 32_766;
 
 /**
- * What waits for one partition, and what is under way to it, in order.
+ * The queued and in-flight batches of one partition, in order.
  *
- * `sent` holds the batches that left at least once and are not settled, by sequence; `waiting` those that never left. Only
- * the last of `waiting` takes records. The rules that keep the order of an idempotent producer:
- * a new batch leaves only while none that left before waits to be repeated, at most 5 have left since the oldest that is
- * under way, and the first batch under an identity is under way alone (a broker that knows nothing of a producer takes any
- * first sequence, so a second batch could be written where the first was lost). Of those to be repeated only the first may
- * leave.
+ * `sent` holds the incomplete batches that were sent at least once, by sequence. `waiting` holds those never sent, and
+ * only its last batch accepts records. These rules preserve the order of an idempotent producer:
  *
- * Those answered meanwhile count among the 5: brokers remember the last 5, and would not know an older one that is sent
- * again. Its answer may be missing while others come, when a silent leader had passed it on to the one that leads now.
+ * - A new batch is sent only while no earlier batch awaits a retry, and only the first such batch is retried.
+ * - The first batch under an identity is sent alone. A broker without state for a producer accepts any first sequence,
+ *    so a second batch could be written although the first was lost.
+ * - At most 5 batches are sent from the oldest incomplete one on, counting those acknowledged meanwhile. Brokers
+ *    remember only the last 5 and would not recognize the retry of an older one. Its response can be missing while
+ *    later ones arrive, if an unresponsive leader had replicated it to the current leader.
  */
 export class PartitionWriter {
   readonly sent: ProducerBatch[] = [];
   readonly waiting: ProducerBatch[] = [];
   identity: ProducerIdentity = NO_IDENTITY;
   nextSequence = 0;
-  /** A batch was acknowledged under this identity. */
+  /** Whether a batch has been acknowledged under this identity. */
   isKnown = false;
-  /** When what is under way is answered, the sequences begin anew under a raised epoch. */
+  /** Once nothing is in flight, sequences must restart under a bumped epoch. */
   needsNewEpoch = false;
-  /** They may begin anew under the same epoch: the log has forgotten the producer. */
+  /** Sequences may restart under the same epoch, because the log has lost the producer's state. */
   mayRestart = false;
-  /** Nothing leaves before, but to a leader of a later epoch than that which failed. */
+  /** Nothing is sent before this time, except to a leader with a later epoch than the one that failed. */
   notBeforeMs = 0;
   failedEpoch = -1;
-  /** Failures in a row. */
+  /** Consecutive failures. */
   failures = 0;
   inFlight = 0;
-  /** The offset behind the last that was acknowledged, to tell a log that lost its head (UNKNOWN_PRODUCER_ID). */
+  /** The offset after the last acknowledged record; shows whether deletion explains UNKNOWN_PRODUCER_ID. */
   lastAckedOffset = -1;
-  /** Brokers refused a larger batch. */
+  /** Lowered when a broker rejects a batch as too large. */
   maxBatchBytes = Infinity;
-  /** The request that its last batch left with: a request holds one batch of a partition. */
-  aboard: Shipment | undefined;
-  /** Its gaps end with the transaction. */
+  /** The request that carries its latest batch. A request holds only one batch per partition. */
+  lastRequest: object | undefined;
+  /** A transactional partition's sequence gaps are resolved by ending the transaction. */
   isTransactional = false;
-  /** Whether the open transaction holds this partition. Always true outside of transactions. */
-  isAdmitted = true;
-  /** It is among those that may have something to send. */
+  /** Whether the partition has been added to the open transaction. Always true without transactions. */
+  isInTransaction = true;
+  /** Whether it is in the list of partitions that may have something to send. */
   isReady = false;
-  /** Batches that left for the first time under this identity. */
-  #departures = 0;
+  /** The number of distinct batches sent under this identity. */
+  #sendCount = 0;
 
   constructor(
     readonly topic: string,
@@ -75,21 +74,22 @@ export class PartitionWriter {
   }
 
   /**
-   * A batch that may be written is behind a gap. Under a new epoch it could be written again, so it is repeated under its
-   * own sequence first: the broker has it, takes it, or says that the gap is one, and then nothing behind it is written.
+   * Whether a batch that may have been written follows a sequence gap. Under a new epoch it could be written twice, so
+   * it is first retried with its own sequence. The broker then has it, accepts it, or confirms the gap, in which case
+   * nothing after the gap was written.
    */
   get isUnresolved(): boolean {
     return this.needsNewEpoch && !this.isTransactional && this.sent.some(({ isUncertain }) => isUncertain);
   }
 
-  /** Nothing of what is to be repeated is written. */
+  /** Records that none of the batches awaiting a retry was written. */
   resolve(): void {
     for (const batch of this.sent) batch.isUncertain = false;
   }
 
-  /** The batch that may leave now, if time, leader and in-flight limits allow; undefined: none. */
+  /** Returns the batch to send next, if any. The caller still checks backoff, leader and in-flight limits. */
   next(): ProducerBatch | undefined {
-    if (!this.isAdmitted) return undefined;
+    if (!this.isInTransaction) return undefined;
     if (this.needsNewEpoch) return this.inFlight === 0 && this.isUnresolved ? this.sent[0] : undefined;
     if (!this.isIdempotent) return this.sent.find((batch) => !batch.isInFlight) ?? this.waiting[0];
     const [first] = this.sent;
@@ -99,18 +99,18 @@ export class PartitionWriter {
     return this.#sinceOldest < most ? this.waiting[0] : undefined;
   }
 
-  /** Batches that left since the oldest that is not settled, with it. */
+  /** The number of batches sent from the oldest incomplete one on, including it. */
   get #sinceOldest(): number {
     const [oldest] = this.sent;
-    return oldest === undefined ? 0 : this.#departures - oldest.departure + 1;
+    return oldest === undefined ? 0 : this.#sendCount - oldest.sendOrder + 1;
   }
 
-  /** The batch that `next` named leaves. */
-  leaves(batch: ProducerBatch): void {
+  /** Records that the batch returned by `next` is being sent. */
+  markSent(batch: ProducerBatch): void {
     if (batch.attempts === 0 && this.waiting[0] === batch) {
       takeFirst(this.waiting);
       this.sent.push(batch);
-      batch.departure = ++this.#departures;
+      batch.sendOrder = ++this.#sendCount;
     }
     if (this.isIdempotent && batch.baseSequence < 0) {
       batch.baseSequence = this.nextSequence;
@@ -122,14 +122,14 @@ export class PartitionWriter {
     this.inFlight += 1;
   }
 
-  /** The answer, or the end of the connection, came. */
-  returns(batch: ProducerBatch): void {
-    invariant(batch.isInFlight, 'a batch returns once for each time that it left');
+  /** Records that an attempt has ended, with a response or a disconnect. */
+  markAttemptEnded(batch: ProducerBatch): void {
+    invariant(batch.isInFlight, 'each attempt of a batch ends exactly once');
     batch.isInFlight = false;
     this.inFlight -= 1;
   }
 
-  /** The batch is written. */
+  /** Records that the batch was written. */
   written(batch: ProducerBatch, nextOffset: number): void {
     this.#remove(batch);
     this.failures = 0;
@@ -139,8 +139,8 @@ export class PartitionWriter {
   }
 
   /**
-   * The batch will not be written, or it is not known whether it was. Its sequence numbers are given back when nobody saw
-   * them; else a gap is left, and the sequences must begin anew.
+   * Removes a batch that failed or whose outcome is unknown. Its sequence numbers are reused if no log can have seen
+   * them. Otherwise they leave a gap, and sequences must restart under a new epoch.
    */
   dropped(batch: ProducerBatch): void {
     const isLast = this.sent.at(-1) === batch;
@@ -150,33 +150,36 @@ export class PartitionWriter {
     }
   }
 
-  /** Whether a sequence that the broker did not expect is explained by a batch before it that has not arrived. */
+  /** Whether a sequence error is explained by an earlier batch that has not arrived, or by renumbering. */
   isExplained(batch: ProducerBatch): boolean {
     return batch.wasRenumbered || this.needsNewEpoch || this.sent[0] !== batch;
   }
 
-  /** Puts parts in the place of a batch that left. The sequences behind it stay as they are. */
+  /** Replaces a sent batch with its parts. Later sequences are unchanged. */
   replace(batch: ProducerBatch, parts: readonly ProducerBatch[]): void {
     const at = this.sent.indexOf(batch);
-    invariant(at >= 0, 'a batch that is taken apart has left');
+    invariant(at >= 0, 'only a sent batch is split');
     for (const part of parts) {
       part.attempts = batch.attempts;
-      part.departure = batch.departure;
+      part.sendOrder = batch.sendOrder;
     }
     this.sent.splice(at, 1, ...parts);
   }
 
-  /** Begins anew at sequence 0. Nothing may be under way. `isKnown`: brokers hold this identity to its first sequence. */
+  /**
+   * Restarts at sequence 0. Nothing may be in flight. `isKnown` says that brokers enforce this identity's first
+   * sequence.
+   */
   begin(identity: ProducerIdentity, isKnown = false): void {
-    invariant(this.inFlight === 0, 'sequences begin anew when nothing is under way');
+    invariant(this.inFlight === 0, 'sequences restart only while nothing is in flight');
     this.identity = identity;
     this.nextSequence = 0;
     this.isKnown = isKnown;
     this.needsNewEpoch = false;
     this.mayRestart = false;
-    this.#departures = 0;
+    this.#sendCount = 0;
     for (const batch of this.sent) {
-      batch.departure = ++this.#departures;
+      batch.sendOrder = ++this.#sendCount;
       batch.baseSequence = this.nextSequence;
       batch.wasRenumbered = true;
       this.nextSequence = sequenceAfter(this.nextSequence, batch.recordCount);
@@ -193,7 +196,7 @@ export class PartitionWriter {
   }
 }
 
-/** `shift` of a list with one element, as these are when records are sent one by one, costs ten times as much as `pop`. */
+/** With one element, as when records are sent one at a time, `shift` costs ten times as much as `pop`. */
 function takeFirst<T>(list: T[]): T | undefined {
   return list.length === 1 ? list.pop() : list.shift();
 }

@@ -2,25 +2,25 @@ import { describe, expect, it } from '@jest/globals';
 import type { ErrorName } from '@trunkline/protocol';
 import { ProducerScript } from '../../test/producer-script.js';
 
-/** A producer whose partition has an acknowledged batch; of two more the first was given up, and both may be written. */
+/** A partition with one acknowledged batch and two more that may have been written, the first of which timed out. */
 function withGap(): ProducerScript {
   return ProducerScript.warm({ deliveryTimeoutMs: 1_000 }).send('a').wait(500).send('b').fail(2).fail(3).wait(500);
 }
 
-describe('behind a gap', () => {
-  it('finds out about what may be written behind a gap before it begins anew', () => {
-    const script = withGap().send('c').answer(4);
+describe('after a sequence gap', () => {
+  it('resolves a batch that may have been written before bumping the epoch', () => {
+    const script = withGap().send('c').respond(4);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a] e0 s1
      wait 500
      3> n1 t/0[b] e0 s2
      2< DISCONNECTED
-     doubts t/0
+     invalidates t/0
      3< DISCONNECTED
-     doubts t/0
+     invalidates t/0
      wait 500
-       a failed: [TIMED_OUT] topic t/0: not known to be written within 1000 ms; the last failure: [DISCONNECTED] it ended; raise deliveryTimeoutMs, or look at the brokers
+       a failed: [TIMED_OUT] topic t/0: the record was not acknowledged within 1000 ms and may or may not have been written; last error: [DISCONNECTED] connection closed; raise deliveryTimeoutMs, or check the brokers
      4> n1 t/0[b] e0 s2
      4< NONE
        b is 0@1
@@ -29,19 +29,19 @@ describe('behind a gap', () => {
     `);
   });
 
-  it('writes under a new epoch what the broker refuses for the gap before it', () => {
-    const script = withGap().send('c').answer(4, 'OUT_OF_ORDER_SEQUENCE_NUMBER').wait(450).answer(5);
+  it('resends under a new epoch what the broker rejects because of the gap', () => {
+    const script = withGap().send('c').respond(4, 'OUT_OF_ORDER_SEQUENCE_NUMBER').wait(450).respond(5);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a] e0 s1
      wait 500
      3> n1 t/0[b] e0 s2
      2< DISCONNECTED
-     doubts t/0
+     invalidates t/0
      3< DISCONNECTED
-     doubts t/0
+     invalidates t/0
      wait 500
-       a failed: [TIMED_OUT] topic t/0: not known to be written within 1000 ms; the last failure: [DISCONNECTED] it ended; raise deliveryTimeoutMs, or look at the brokers
+       a failed: [TIMED_OUT] topic t/0: the record was not acknowledged within 1000 ms and may or may not have been written; last error: [DISCONNECTED] connection closed; raise deliveryTimeoutMs, or check the brokers
      4> n1 t/0[b] e0 s2
      4< OUT_OF_ORDER_SEQUENCE_NUMBER
      wait 450
@@ -54,9 +54,9 @@ describe('behind a gap', () => {
   });
 });
 
-describe('the sequence of a batch that was given up', () => {
+describe('the sequence of a timed-out batch', () => {
   const nextAfter = (code: ErrorName): string | undefined => {
-    const script = ProducerScript.warm({ deliveryTimeoutMs: 1_000 }).send('a').answer(2, code).wait(1_000).send('b');
+    const script = ProducerScript.warm({ deliveryTimeoutMs: 1_000 }).send('a').respond(2, code).wait(1_000).send('b');
     return script.transcript.findLast((line) => line.includes('[b]'));
   };
 
@@ -67,11 +67,14 @@ describe('the sequence of a batch that was given up', () => {
     'UNKNOWN_SERVER_ERROR',
     'REQUEST_TIMED_OUT',
     'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
-  ] as const)('is nobody else’s after %s: the log may hold it, and would take the next for the same', (code) => {
-    expect(nextAfter(code)).toBe('3> n1 t/0[b] e1 s0');
-  });
+  ] as const)(
+    'is not reused after %s, since the log may hold it and would treat the next batch as a duplicate',
+    (code) => {
+      expect(nextAfter(code)).toBe('3> n1 t/0[b] e1 s0');
+    },
+  );
 
-  it('is the next one’s when no log can hold it', () => {
+  it('is reused if no log can hold it', () => {
     expect(nextAfter('NOT_ENOUGH_REPLICAS')).toBe('3> n1 t/0[b] e0 s1');
   });
 });

@@ -5,7 +5,7 @@ const known = ProducerScript.known.bind(ProducerScript);
 const warm = ProducerScript.warm.bind(ProducerScript);
 
 describe('batches', () => {
-  it('sends the records of one turn as one batch a partition and one request a broker', () => {
+  it('sends the records of one tick as one batch per partition and one request per broker', () => {
     const script = known({}, 2).add('a b', { partition: 0 }).add('c d', { partition: 1 }).pump();
     expect(script.text).toMatchInlineSnapshot(`
      "
@@ -14,7 +14,7 @@ describe('batches', () => {
     `);
   });
 
-  it('sends to each broker what it leads', () => {
+  it('sends each batch to its leader', () => {
     const script = known({}, 2);
     script.leads('t', 1, 2, 1);
     script.add('a', { partition: 0 }).add('b', { partition: 1 }).pump();
@@ -26,10 +26,10 @@ describe('batches', () => {
     `);
   });
 
-  it('holds the first batch under an identity alone, and then five', () => {
+  it('sends the first batch of an identity alone, and then up to five', () => {
     const script = known();
     for (const value of ['a', 'b', 'c']) script.send(value);
-    script.answer(1);
+    script.respond(1);
     for (const value of ['d', 'e', 'f', 'g', 'h', 'i']) script.send(value);
     expect(script.text).toMatchInlineSnapshot(`
      "
@@ -45,10 +45,10 @@ describe('batches', () => {
     `);
   });
 
-  it('gathers while five are under way, and sends that as one', () => {
+  it('accumulates records while five batches are in flight and sends them as one', () => {
     const script = warm();
     for (const value of ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']) script.send(value);
-    script.answer(2);
+    script.respond(2);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a] e0 s1
@@ -63,15 +63,15 @@ describe('batches', () => {
     `);
   });
 
-  it('does not outrun what brokers remember while the answer of an older one is missing', () => {
+  it("stays within the broker's five-batch window while an older response is missing", () => {
     const script = warm();
     for (const value of ['a', 'b', 'c', 'd', 'e', 'f']) script.send(value);
-    for (const request of [3, 4, 5, 6]) script.answer(request);
+    for (const request of [3, 4, 5, 6]) script.respond(request);
     expect(script.text).not.toContain('[f]');
-    script.fail(2).wait(100).answer(7);
+    script.fail(2).wait(100).respond(7);
     expect(script.text.slice(script.text.indexOf('2<'))).toMatchInlineSnapshot(`
      "2< DISCONNECTED
-     doubts t/0
+     invalidates t/0
      wait 100
      7> n1 t/0[a] e0 s1
      7< NONE
@@ -93,7 +93,7 @@ describe('batches', () => {
     `);
   });
 
-  it('sends a record over maxBatchBytes alone', () => {
+  it('sends a record larger than maxBatchBytes in its own batch', () => {
     const script = warm({ maxBatchBytes: 0 }).send('a b');
     expect(script.text).toMatchInlineSnapshot(`
      "
@@ -103,7 +103,7 @@ describe('batches', () => {
     `);
   });
 
-  it('begins another request at maxRequestBytes', () => {
+  it('starts another request at maxRequestBytes', () => {
     const script = known({ maxRequestBytes: 1_000 }, 2);
     script.add('x'.repeat(600), { partition: 0 }).add('y'.repeat(600), { partition: 1 }).pump();
     expect(script.text).toMatchInlineSnapshot(`
@@ -114,7 +114,7 @@ describe('batches', () => {
     `);
   });
 
-  it('lingers, but not longer than a full batch takes', () => {
+  it('lingers only until a batch is full', () => {
     const script = warm({ lingerMs: 50, maxBatchBytes: 300 }).send('a');
     script.wait(49).send('b').wait(1);
     script.send(['x', 'y', 'z'].map((letter) => letter.repeat(100)).join(' '));
@@ -132,7 +132,7 @@ describe('batches', () => {
   it('does not linger when it is flushed', () => {
     const script = warm({ lingerMs: 50 }).send('a');
     script.do((machine) => machine.flush(() => script.transcript.push('flushed')));
-    script.answer(2);
+    script.respond(2);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a] e0 s1
@@ -145,12 +145,12 @@ describe('batches', () => {
 });
 
 describe('partitions', () => {
-  it('puts equal keys into one partition, the one that Java chooses', () => {
+  it('maps equal keys to the partition that Java chooses', () => {
     const script = known({}, 50).send('x y', { key: 'a' });
     expect(script.text).toContain('t/24[x y]');
   });
 
-  it('keeps records without a key together for a turn, and goes on to the next partition', () => {
+  it('keeps keyless records of one tick together and then moves to the next partition', () => {
     const script = known({}, 3).send('a b').send('c d').send('e f').send('g h');
     expect(script.text).toMatchInlineSnapshot(`
      "
@@ -161,7 +161,7 @@ describe('partitions', () => {
     `);
   });
 
-  it('leaves out partitions without a leader for records without a key', () => {
+  it('skips leaderless partitions for keyless records', () => {
     const script = known({}, 3);
     script.leads('t', 1, -1, 1);
     script.leads('t', 2, -1, 1);
@@ -173,7 +173,7 @@ describe('partitions', () => {
     `);
   });
 
-  it('waits for a partition that is named and not there yet', () => {
+  it('waits for an explicit partition that does not exist yet', () => {
     const script = known({}, 1).send('a', { partition: 2 });
     script.topic('t', 3);
     script.pump();
@@ -192,7 +192,7 @@ describe('partitions', () => {
     expect(script.text).toContain('t/24[y]');
   });
 
-  it('waits for a topic that is not known, in order', () => {
+  it('waits for an unknown topic and preserves order', () => {
     const script = ProducerScript.known({}, 0).send('a').send('b');
     script.do((machine) => machine.lookedUp(script.nowMs, 't')).wait(500);
     script.topic('t', 1);
@@ -207,35 +207,35 @@ describe('partitions', () => {
     `);
   });
 
-  it('gives up a topic that never comes', () => {
+  it('fails records for a topic that never appears', () => {
     const script = ProducerScript.known({ unknownTopicTimeoutMs: 500 }, 0).send('a');
     script.do((machine) => machine.lookedUp(script.nowMs, 't')).wait(500);
     expect(script.text).toMatchInlineSnapshot(`
      "
      looks up t
      wait 500
-       a failed: [UNKNOWN_TOPIC_OR_PARTITION] topic t: no broker knows it; create it before
+       a failed: [UNKNOWN_TOPIC_OR_PARTITION] topic t: the topic does not exist; create it first
      "
     `);
     expect(script.machine.isEmpty).toBe(true);
   });
 
-  it('does not say that a topic is missing when no broker has answered', () => {
+  it('does not report a topic as missing if no broker has responded', () => {
     const script = ProducerScript.known({ deliveryTimeoutMs: 500 }, 0).send('a').wait(500);
     expect(script.text).toMatchInlineSnapshot(`
      "
      looks up t
      wait 500
-       a failed: [TIMED_OUT] topic t: its partitions could not be found out: no broker has answered
+       a failed: [TIMED_OUT] topic t: the topic's metadata could not be fetched: no broker has responded
      "
     `);
   });
 });
 
-describe('batches that are too large', () => {
-  it('takes a batch apart, keeps sequences and order, and makes smaller ones from then on', () => {
-    const script = warm().send('a b c d').send('e').answer(2, 'MESSAGE_TOO_LARGE');
-    script.answer(3, 'OUT_OF_ORDER_SEQUENCE_NUMBER').wait(500).answer(4).answer(5).wait(500).answer(6);
+describe('oversized batches', () => {
+  it('splits a batch, preserves sequences and order, and builds smaller batches afterwards', () => {
+    const script = warm().send('a b c d').send('e').respond(2, 'MESSAGE_TOO_LARGE');
+    script.respond(3, 'OUT_OF_ORDER_SEQUENCE_NUMBER').wait(500).respond(4).respond(5).wait(500).respond(6);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a b c d] e0 s1
@@ -259,9 +259,9 @@ describe('batches that are too large', () => {
     `);
   });
 
-  it('takes compressed batches apart too', () => {
-    const script = warm({ compression: 'zstd' }).send('a b c').answer(2, 'RECORD_LIST_TOO_LARGE');
-    script.answer(3, 'MESSAGE_TOO_LARGE').answer(4).answer(5);
+  it('splits compressed batches too', () => {
+    const script = warm({ compression: 'zstd' }).send('a b c').respond(2, 'RECORD_LIST_TOO_LARGE');
+    script.respond(3, 'MESSAGE_TOO_LARGE').respond(4).respond(5);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a b c] e0 s1
@@ -279,21 +279,21 @@ describe('batches that are too large', () => {
     `);
   });
 
-  it('refuses a record that is too large alone, and names its size', () => {
-    const script = warm().send('a').answer(2, 'MESSAGE_TOO_LARGE');
+  it('fails a single oversized record with its size', () => {
+    const script = warm().send('a').respond(2, 'MESSAGE_TOO_LARGE');
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a] e0 s1
      2< MESSAGE_TOO_LARGE
-       a failed: [MESSAGE_TOO_LARGE] topic t/0: one record in a batch of 69 bytes, which is over the max.message.bytes of the topic; raise max.message.bytes of the topic, compress, or send less
+       a failed: [MESSAGE_TOO_LARGE] topic t/0: a single record needs a batch of 69 bytes, which exceeds the topic's max.message.bytes; raise the topic's max.message.bytes, enable compression, or send smaller records
      "
     `);
   });
 
-  it('ends a flush when all parts are settled', () => {
+  it('completes a flush when all parts are complete', () => {
     const script = warm().send('a b');
     script.do((machine) => machine.flush(() => script.transcript.push('flushed')));
-    script.answer(2, 'MESSAGE_TOO_LARGE').answer(3).answer(4);
+    script.respond(2, 'MESSAGE_TOO_LARGE').respond(3).respond(4);
     expect(script.text).toMatchInlineSnapshot(`
      "
      2> n1 t/0[a b] e0 s1

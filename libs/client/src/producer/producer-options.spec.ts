@@ -2,32 +2,32 @@ import { describe, expect, it } from '@jest/globals';
 import { producerSettings } from './producer-options.js';
 
 describe('producer options', () => {
-  it('are idempotent, with acks of all, when nothing is said', () => {
+  it('default to idempotence with acks from all replicas', () => {
     expect(producerSettings()).toMatchObject({ acks: -1, idempotent: true, maxInFlightRequests: 5, lingerMs: 0 });
   });
 
-  it('are not idempotent with fewer acks, when nothing is said of it', () => {
+  it('default to no idempotence with fewer acks', () => {
     expect(producerSettings({ acks: 1 }).idempotent).toBe(false);
   });
 
-  it('keep their defaults where undefined is given', () => {
+  it('treat undefined as the default', () => {
     expect(producerSettings({ lingerMs: undefined } as never).lingerMs).toBe(0);
   });
 
-  it('cannot be changed', () => {
+  it('are frozen', () => {
     expect(Object.isFrozen(producerSettings())).toBe(true);
   });
 
   it.each([
-    [{ lingerMs: -1 }, 'lingerMs is -1; allowed is a whole number from 0 to 60000'],
-    [{ maxBatchBytes: 1.5 }, 'maxBatchBytes is 1.5'],
-    [{ acks: 2 as never }, 'acks is 2; allowed is -1, 0 or 1'],
-    [{ compression: 'rar' as never }, 'compression is rar; allowed is none, gzip, snappy, lz4, zstd'],
-    [{ acks: 1 as const, idempotent: true }, 'acks is 1; allowed is -1 when idempotent is true'],
-    [{ maxInFlightRequests: 6 }, 'maxInFlightRequests is 6; allowed is at most 5 when idempotent is true'],
-    [{ transactionalId: '' }, 'allowed is a text that is not empty'],
+    [{ lingerMs: -1 }, 'invalid lingerMs: -1; use an integer from 0 to 60000'],
+    [{ maxBatchBytes: 1.5 }, 'invalid maxBatchBytes: 1.5'],
+    [{ acks: 2 as never }, 'invalid acks: 2; use -1, 0 or 1'],
+    [{ compression: 'rar' as never }, 'invalid compression: rar; use none, gzip, snappy, lz4, zstd'],
+    [{ acks: 1 as const, idempotent: true }, 'invalid acks: 1; use -1 when idempotent is true'],
+    [{ maxInFlightRequests: 6 }, 'invalid maxInFlightRequests: 6; use at most 5 when idempotent is true'],
+    [{ transactionalId: '' }, 'use a non-empty string'],
     [{ transactionalId: 'x', idempotent: false }, 'true for a producer with a transactionalId'],
-  ])('say what is wrong with %j', (options, text) => {
+  ])('reject %j with the reason', (options, text) => {
     expect(() => producerSettings(options)).toThrow(text);
     expect(() => producerSettings(options)).toThrow('[MISUSE] producer options');
   });

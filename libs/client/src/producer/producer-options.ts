@@ -7,45 +7,56 @@ import {
 } from '../deprecated-options.js';
 import { KafkaError } from '../error.js';
 
-/** How a producer sends. Kafka's names in brackets. */
+/** Options of a producer. Kafka's names are in brackets. */
 export interface ProducerOptions extends DeprecatedProducerOptions {
-  /** -1 (all in-sync replicas), 1 (the leader) or 0 (nobody answers; nothing is known of the end) [acks] Default -1. */
+  /** [acks] -1 (all in-sync replicas), 1 (the leader) or 0 (no response, so the outcome is unknown). Default: -1. */
   readonly acks?: -1 | 0 | 1;
-  /** Each record once and in order, whatever is repeated; needs acks -1 [enable.idempotence] Default: true with acks -1. */
+  /**
+   * [enable.idempotence] Writes each record once and in order despite retries. Default: true if `acks` is -1, which it
+   * requires.
+   */
   readonly idempotent?: boolean;
-  /** Given: the producer can do transactions under this name; the name fences an older producer [transactional.id] */
+  /** [transactional.id] Enables transactions. A newer producer with the same ID fences an older one. */
   readonly transactionalId?: string;
-  /** How long a transaction may stay open before the broker aborts it [transaction.timeout.ms] Default 60,000. */
+  /** [transaction.timeout.ms] How long a transaction may stay open before the broker aborts it. Default: 60,000 ms. */
   readonly transactionTimeoutMs?: number;
-  /** [compression.type] Default none. */
+  /** [compression.type] Default: none. */
   readonly compression?: CompressionType;
-  /** Waits this long for a batch to fill, beyond the turn of the event loop [linger.ms] Default 0. */
+  /** [linger.ms] How long to wait for a batch to fill, beyond the current event-loop tick. Default: 0. */
   readonly lingerMs?: number;
-  /** A batch of several records, before compression [batch.size] Default 900,000: below a broker's max.message.bytes. */
+  /**
+   * [batch.size] The uncompressed size limit of a multi-record batch. Default: 900,000, below the brokers'
+   * `max.message.bytes`.
+   */
   readonly maxBatchBytes?: number;
-  /** All batches of a request, and so the largest record [max.request.size] Default 8 MiB. */
+  /** [max.request.size] The size limit of a request's batches, and therefore of a record. Default: 8 MiB. */
   readonly maxRequestBytes?: number;
-  /** Requests without an answer, a broker; at most 5 when idempotent [max.in.flight.requests.per.connection] Default 5. */
+  /**
+   * [max.in.flight.requests.per.connection] Unacknowledged requests per broker; at most 5 if idempotent. Default: 5.
+   */
   readonly maxInFlightRequests?: number;
-  /** From the call to its end, whatever is tried meanwhile [delivery.timeout.ms] Default 120,000. */
+  /** [delivery.timeout.ms] Time limit of a send, including retries. Default: 120,000 ms. */
   readonly deliveryTimeoutMs?: number;
-  /** For one answer [request.timeout.ms] Default 30,000. */
+  /** [request.timeout.ms] Time limit of one request. Default: 30,000 ms. */
   readonly requestTimeoutMs?: number;
-  /** The first pause before a repetition; it doubles [retry.backoff.ms] Default 20. */
+  /** [retry.backoff.ms] Delay before the first retry; doubles with each attempt. Default: 20 ms. */
   readonly retryBackoffMs?: number;
-  /** The longest pause before a repetition [retry.backoff.max.ms] Default 1,000. */
+  /** [retry.backoff.max.ms] Upper bound of the backoff. Default: 1,000 ms. */
   readonly retryBackoffMaxMs?: number;
-  /** Records that are not settled [buffer.memory] Default 32 MiB. */
+  /** [buffer.memory] The total size of records that are queued or in flight. Default: 32 MiB. */
   readonly maxBufferBytes?: number;
-  /** How long a record may wait for room in the buffer; 0: it is refused at once, OVERLOADED [max.block.ms] Default 60,000. */
+  /** [max.block.ms] How long a record may wait for buffer space before it fails with OVERLOADED. Default: 60,000 ms. */
   readonly maxBlockMs?: number;
-  /** How many records may wait for room in the buffer; more are refused at once [none] Default 10,000. */
+  /** How many records may wait for buffer space. Further records fail immediately. Default: 10,000. */
   readonly maxBlockedRecords?: number;
-  /** How long a topic that no broker knows may still appear [part of max.block.ms] Default 60,000. */
+  /** [part of max.block.ms] How long to wait for an unknown topic to appear. Default: 60,000 ms. */
   readonly unknownTopicTimeoutMs?: number;
-  /** Whether a topic that no broker knows is asked for so that brokers may create it [allow.auto.create.topics] Default false. */
+  /** [allow.auto.create.topics] Whether brokers may create an unknown topic on demand. Default: false. */
   readonly allowAutoCreation?: boolean;
-  /** Producers of one lane share a connection a broker, on which an answer waits for those before it. Default: produce. */
+  /**
+   * Producers with the same connection name share one connection per broker, on which responses arrive in order.
+   * Default: `produce`.
+   */
   readonly connectionName?: string;
 }
 
@@ -78,7 +89,7 @@ export const PRODUCER_DEFAULTS = withFormerNames(
   PRODUCER_ALIASES,
 );
 
-/** The broker remembers this many batches of a partition and tells their repetition (KIP-98). */
+/** Brokers remember this many batches per producer and partition to detect duplicates (KIP-98). */
 export const IDEMPOTENT_IN_FLIGHT_MAX = 5;
 
 const RANGES: readonly (readonly [name: keyof ProducerOptions, least: number, most: number])[] = [
@@ -97,7 +108,7 @@ const RANGES: readonly (readonly [name: keyof ProducerOptions, least: number, mo
   ['unknownTopicTimeoutMs', 0, 2 ** 31 - 1],
 ];
 
-/** Options over defaults, checked. Throws KafkaError MISUSE that names the option, its value, and what is allowed. */
+/** Applies the defaults and validates. Throws MISUSE with the option, its value and the allowed values. */
 export function producerSettings(options: ProducerOptions = {}): ProducerSettings {
   const given = Object.fromEntries(
     Object.entries(withCurrentNames(options, PRODUCER_ALIASES)).filter(([, value]) => value !== undefined),
@@ -105,14 +116,14 @@ export function producerSettings(options: ProducerOptions = {}): ProducerSetting
   const acks = options.acks ?? PRODUCER_DEFAULTS.acks;
   const idempotent = options.idempotent ?? acks === -1;
   const merged = { ...PRODUCER_DEFAULTS, transactionalId: undefined, idempotent, ...given } as ProducerSettings;
-  for (const [name, least, most] of RANGES) {
+  for (const [name, min, max] of RANGES) {
     const value = merged[name];
-    const fits = typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most;
-    if (!fits) refuse(name, value, `a whole number from ${least} to ${most}`);
+    const fits = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max;
+    if (!fits) throwInvalid(name, value, `an integer from ${min} to ${max}`);
   }
-  if (acks !== -1 && acks !== 0 && acks !== 1) refuse('acks', acks, '-1, 0 or 1');
+  if (acks !== -1 && acks !== 0 && acks !== 1) throwInvalid('acks', acks, '-1, 0 or 1');
   if (!Object.hasOwn(COMPRESSION_TYPES, merged.compression)) {
-    refuse('compression', merged.compression, Object.keys(COMPRESSION_TYPES).join(', '));
+    throwInvalid('compression', merged.compression, Object.keys(COMPRESSION_TYPES).join(', '));
   }
   checkIdempotence(merged);
   return withFormerNames(merged, PRODUCER_ALIASES);
@@ -120,19 +131,22 @@ export function producerSettings(options: ProducerOptions = {}): ProducerSetting
 
 function checkIdempotence(settings: ProducerSettings): void {
   const { acks, idempotent, maxInFlightRequests, transactionalId } = settings;
-  if (idempotent && acks !== -1)
-    refuse('acks', acks, '-1 when idempotent is true; set idempotent to false, or acks to -1');
+  if (idempotent && acks !== -1) throwInvalid('acks', acks, '-1 when idempotent is true, or set idempotent to false');
   if (idempotent && maxInFlightRequests > IDEMPOTENT_IN_FLIGHT_MAX) {
-    refuse('maxInFlightRequests', maxInFlightRequests, `at most ${IDEMPOTENT_IN_FLIGHT_MAX} when idempotent is true`);
+    throwInvalid(
+      'maxInFlightRequests',
+      maxInFlightRequests,
+      `at most ${IDEMPOTENT_IN_FLIGHT_MAX} when idempotent is true`,
+    );
   }
   if (transactionalId === undefined) return;
-  if (transactionalId === '') refuse('transactionalId', "''", 'a text that is not empty');
-  if (!idempotent) refuse('idempotent', false, 'true for a producer with a transactionalId');
+  if (transactionalId === '') throwInvalid('transactionalId', "''", 'a non-empty string');
+  if (!idempotent) throwInvalid('idempotent', false, 'true for a producer with a transactionalId');
 }
 
-function refuse(name: string, value: unknown, allowed: string): never {
-  throw new KafkaError('MISUSE', `${name} is ${String(value)}`, {
+function throwInvalid(name: string, value: unknown, allowed: string): never {
+  throw new KafkaError('MISUSE', `invalid ${name}: ${String(value)}`, {
     about: 'producer options',
-    advice: `allowed is ${allowed}`,
+    advice: `use ${allowed}`,
   });
 }

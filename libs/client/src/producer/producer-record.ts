@@ -1,40 +1,40 @@
 import type { KafkaError } from '../error.js';
 
-/** A record's header: a name that need not be unique, and bytes or null. */
+/** A record header. Keys need not be unique. */
 export interface ProducerHeader {
   readonly key: string;
   readonly value: Uint8Array | null;
 }
 
-/** A record to be sent. Bytes are read before `send` returns; the caller may change them after it. */
+/** A record to send. Its bytes are copied before `send` returns, so the caller may reuse them. */
 export interface ProducerRecord {
   readonly topic: string;
-  /** Left out: chosen by the key, or, without a key, so that records that leave together go to one partition. */
+  /** Default: chosen by the key's hash. Keyless records that are sent together go to the same partition. */
   readonly partition?: number;
-  /** Text is sent as UTF-8. */
+  /** A string is sent as UTF-8. */
   readonly key?: Uint8Array | string | null;
-  /** null, or left out: a tombstone. Text is sent as UTF-8. */
+  /** A string is sent as UTF-8. null or undefined is a tombstone. */
   readonly value?: Uint8Array | string | null;
   readonly headers?: readonly ProducerHeader[];
-  /** Milliseconds since 1970; left out: now. */
+  /** Epoch milliseconds. Default: now. */
   readonly timestampMs?: number;
 }
 
-/** Where a record is. */
+/** Where a record was written. */
 export interface RecordMetadata {
   readonly topic: string;
   readonly partition: number;
-  /** -1 when the broker does not tell: with `acks` 0, and for a repetition that it knew but no longer remembers. */
+  /** -1 if not reported: with `acks` 0, and for a duplicate whose offset the broker no longer remembers. */
   readonly offset: number;
-  /** The record's own, or the broker's where the topic is of LogAppendTime. */
+  /** The record's own timestamp, or the broker's if the topic uses LogAppendTime. */
   readonly timestampMs: number;
 }
 
 /**
- * How a record ends: exactly one call. With an error the numbers are those that are known, or -1.
+ * Reports a record's outcome, exactly once. With an error, unknown numbers are -1.
  *
- * It is called in the turn in which the answer came, or inside of `enqueue` when the record is refused at once; it must
- * not throw.
+ * It is called in the tick in which the response arrives, or synchronously inside `enqueue` if the record is rejected
+ * immediately. It must not throw.
  */
 export type SendCallback = (
   error: KafkaError | undefined,

@@ -5,34 +5,37 @@ import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { requireCodec } from './require-codec.js';
 import type { ClientObserver } from '../observer.js';
-import { answersOf } from './answers.js';
-import type { ProducerEffect, SettleEffect, Shipment } from './effects.js';
+import { batchResponsesOf } from './produce-response.js';
+import type { ProducerBatch } from './batch.js';
+import type { ProducerEffect, SettleEffect, ProduceRequest } from './effects.js';
 import { encodeRecord } from './encode.js';
 import { type IdOf, idIn, idsOf, produceBody, versionMaxOf } from './produce-request.js';
-import { closedError, recordError } from './producer-errors.js';
 import { ProducerMachine } from './producer-machine.js';
 import { type ProducerOptions, type ProducerSettings, producerSettings } from './producer-options.js';
 import type { ProducerRecord, RecordMetadata, SendCallback } from './producer-record.js';
-import { Room } from './room.js';
-import { tellAnswered, tellSent } from './shipment-observer.js';
+import { BufferQuota } from './buffer-quota.js';
+import { notifyCompleted, notifySent } from './batch-observer.js';
 import type { EncodedRecord } from './topic-writers.js';
 import type { TransactionGroup, OffsetToCommit } from './transaction-offsets.js';
-import { type TransactionHost, Transactions } from './transactions.js';
-import { Turn } from './turn.js';
+import { type TransactionHost, TransactionManager } from './transaction-manager.js';
+import { BatchingWindow } from './batching-window.js';
 
 /**
- * Writes records to the cluster: in order, once, and in batches as large as the moment gives.
+ * Writes records in batches. By default each record is written once, and in order within its partition.
  *
- * What is sent in one turn of the event loop leaves together, one batch a partition and one request a broker. Order holds
- * within a partition. A record that failed may be written all the same when its error is TIMED_OUT, DISCONNECTED or
- * CLOSED. Belongs to its maker, who closes it.
+ * Records sent in one event-loop tick go out together, as one batch per partition and one request per broker. A record
+ * that fails with TIMED_OUT, DISCONNECTED or CLOSED may still have been written. Its creator must close the producer.
+ *
+ * @example
+ * const producer = client.producer({ compression: 'gzip' });
+ * const { partition, offset } = await producer.send({ topic: 'orders', key: 'a', value: 'hello' });
  */
 export class Producer {
   readonly settings: ProducerSettings;
   readonly #machine: ProducerMachine;
-  readonly #room: Room;
-  readonly #turn: Turn;
-  readonly #transactions: Transactions | undefined;
+  readonly #quota: BufferQuota;
+  readonly #window: BatchingWindow;
+  readonly #transactions: TransactionManager | undefined;
   readonly #watched = new Map<string, { release(): void }>();
   readonly #stopImage: () => void;
   readonly #idOf: IdOf = (topic) => idIn(this.#machine.imageOf(topic));
@@ -41,7 +44,7 @@ export class Producer {
   #isPerforming = false;
   #idleWaiters: (() => void)[] = [];
   #closed: Promise<void> | undefined;
-  readonly #life = new AbortController();
+  readonly #closing = new AbortController();
 
   /** Throws KafkaError MISUSE for invalid options, and UNSUPPORTED_COMPRESSION_TYPE for a codec that the runtime lacks. */
   constructor(
@@ -53,35 +56,36 @@ export class Producer {
     const { ports } = cluster;
     requireCodec(settings.compression, ports.compression);
     this.settings = settings;
-    this.#turn = new Turn(ports.clock, () => {
-      this.#machine.pump(this.#turn.nowMs);
+    this.#window = new BatchingWindow(ports.clock, () => {
+      this.#machine.pump(this.#window.nowMs);
       this.#perform();
     });
     const { compression, transactionalId } = settings;
-    const making = {
+    const batchOptions = {
       crc32c: ports.crc32c,
       compression,
       isTransactional: transactionalId !== undefined,
       slab: new BatchSlab(),
       ...(ports.compression !== undefined && { codecs: ports.compression }),
     };
-    this.#machine = new ProducerMachine(settings, making, ports.random);
-    this.#machine.learn(0, cluster.image);
-    this.#room = new Room(
+    this.#machine = new ProducerMachine(settings, batchOptions, ports.random);
+    this.#machine.applyMetadata(0, cluster.image);
+    this.#quota = new BufferQuota(
       settings,
       () => this.#machine.bufferedBytes,
       (record) => this.#add(record),
     );
-    if (transactionalId !== undefined) this.#transactions = new Transactions(this.#host(), transactionalId);
+    if (transactionalId !== undefined) this.#transactions = new TransactionManager(this.#host(), transactionalId);
     this.#stopImage = cluster.onImage((image) => {
-      this.#machine.learn(this.#nowMs(), image);
-      this.#turn.open();
+      this.#machine.applyMetadata(this.#nowMs(), image);
+      this.#window.open();
     });
   }
 
   /**
-   * Sends a record; resolves when the brokers have it as `acks` says. Rejects with KafkaError: what a broker refused,
-   * TIMED_OUT after `deliveryTimeoutMs`, OVERLOADED, MESSAGE_TOO_LARGE, UNKNOWN_TOPIC_OR_PARTITION, CLOSED, MISUSE.
+   * Sends a record and resolves once it is acknowledged according to `acks`. Rejects with a KafkaError: a broker's
+   * error, TIMED_OUT after `deliveryTimeoutMs`, OVERLOADED, MESSAGE_TOO_LARGE, UNKNOWN_TOPIC_OR_PARTITION, CLOSED or
+   * MISUSE.
    */
   send(record: ProducerRecord): Promise<RecordMetadata> {
     const { topic } = record;
@@ -93,7 +97,9 @@ export class Producer {
     });
   }
 
-  /** Sends records; resolves in their order when all are settled. Rejects, then too, with the first error. */
+  /**
+   * Sends records and waits for all of them. Resolves with their metadata in order, or rejects with the first error.
+   */
   sendAll(records: readonly ProducerRecord[]): Promise<RecordMetadata[]> {
     return new Promise((resolve, reject) => {
       const results = Array.from<RecordMetadata>({ length: records.length });
@@ -114,52 +120,59 @@ export class Producer {
     });
   }
 
-  /** `send` without a promise: `settled` is called exactly once, inside of this call when the record is refused at once. */
+  /**
+   * Like `send`, with a callback. It is called exactly once, and synchronously if the record is rejected immediately.
+   */
   enqueue(record: ProducerRecord, settled: SendCallback): void {
     let encoded: EncodedRecord;
-    this.#turn.open();
+    this.#window.open();
     try {
       if (this.#closed !== undefined) throw closedError();
       this.#transactions?.state.check('send');
-      encoded = encodeRecord(record, this.#turn.wallMs, this.settings, settled);
+      encoded = encodeRecord(record, this.#window.wallMs, this.settings, settled);
     } catch (reason) {
       return settled(KafkaError.from(reason, 'MISUSE'), record.partition ?? -1, -1, -1);
     }
-    this.#room.take(this.#turn.nowMs, encoded);
+    this.#quota.take(this.#window.nowMs, encoded);
   }
 
   /**
-   * Takes over the transactional id: an older producer of this id is fenced, its open transaction is aborted. Once, before
-   * the first transaction. Rejects with KafkaError; may be called again when the error is retriable.
+   * Takes over the transactional ID, which fences an older producer and aborts its open transaction. Call it once
+   * before the first transaction. Rejects with a KafkaError, and can be called again if that is retriable.
    */
   async initTransactions(): Promise<void> {
     await this.#transactional().init();
   }
 
-  /** What is sent from now on, until commit or abort, is visible to `read_committed` readers together or never. */
+  /** Starts a transaction. `read_committed` consumers see all of its records or none. */
   beginTransaction(): void {
     this.#transactional().begin();
   }
 
-  /** Adds a group's offsets to the open transaction (KIP-447). Those of the group's member are fenced with it. */
+  /**
+   * Adds a group's offsets to the open transaction (KIP-447). If a member is given, the broker rejects a fenced one.
+   */
   async sendOffsetsToTransaction(offsets: readonly OffsetToCommit[], group: TransactionGroup): Promise<void> {
     await this.#transactional().sendOffsets(offsets, group);
   }
 
   /**
-   * Sends what waits, and makes the transaction visible. Rejects when anything of it failed: then abort. After a retriable
-   * error of the commit itself the end is not known: call it again.
+   * Flushes and commits the transaction. If any part of it failed, this rejects and you must abort. After a retriable
+   * error of the commit itself the outcome is unknown: call it again.
    */
   async commitTransaction(): Promise<void> {
     await this.#transactional().commit();
   }
 
-  /** Takes the transaction back. What is not settled rejects with ABORTED. */
+  /** Aborts the transaction. Incomplete sends reject with ABORTED. */
   async abortTransaction(): Promise<void> {
     await this.#transactional().abort();
   }
 
-  /** Begins, runs, commits; aborts when `run` rejects, or anything of the transaction failed, and rejects with that. */
+  /**
+   * Runs a function in a transaction and commits. If `run` or the transaction fails, aborts and rejects with that
+   * error.
+   */
   async transaction<T>(run: (producer: this) => Promise<T>): Promise<T> {
     this.beginTransaction();
     try {
@@ -167,26 +180,26 @@ export class Producer {
       await this.commitTransaction();
       return result;
     } catch (reason) {
-      // An end that is not known, or a producer that is of no use, cannot be aborted: the reason tells.
-      if (this.#transactional().state.refusal('abortTransaction') === undefined) await this.abortTransaction();
+      // Aborting is impossible after a commit with an unknown outcome or a fatal error. The rethrown error says which.
+      if (this.#transactional().state.errorFor('abortTransaction') === undefined) await this.abortTransaction();
       throw reason;
     }
   }
 
-  /** Resolves when everything that was sent before is settled, whatever became of it. What lingers leaves at once. */
+  /** Sends lingering batches, and resolves once every earlier record has succeeded or failed. */
   flush(): Promise<void> {
     return new Promise((resolve) => {
-      this.#room.whenPassed(() => {
+      this.#quota.whenAdmitted(() => {
         this.#machine.flush(resolve);
         this.#perform();
-        this.#turn.open();
+        this.#window.open();
       });
     });
   }
 
   /**
-   * Takes no more records, waits until what was sent is settled, at most `timeoutMs`, and rejects the rest with CLOSED:
-   * what was under way then may be written all the same. Never rejects.
+   * Stops accepting records and waits up to `timeoutMs` for pending ones. The rest fail with CLOSED, although those in
+   * flight may still be written. Never rejects.
    */
   close({ timeoutMs = this.settings.deliveryTimeoutMs }: { readonly timeoutMs?: number } = {}): Promise<void> {
     this.#closed ??= this.#close(timeoutMs);
@@ -194,7 +207,7 @@ export class Producer {
   }
 
   async #close(timeoutMs: number): Promise<void> {
-    this.#machine.hurry();
+    this.#machine.skipLinger();
     const sent = this.flush().then(() => this.#transactions?.leave());
     await new Promise<void>((resolve) => {
       const timer = this.cluster.after(timeoutMs, resolve);
@@ -203,23 +216,23 @@ export class Producer {
         resolve();
       });
     });
-    this.#room.refuseAll(closedError());
-    this.#machine.refuseAll((batch) => closedError(batch));
+    this.#quota.failAll(closedError());
+    this.#machine.failAll((batch) => closedError(batch));
     this.#perform();
-    this.#life.abort();
+    this.#closing.abort();
     this.#stopImage();
     this.#timer?.cancel();
     for (const watch of this.#watched.values()) watch.release();
   }
 
-  #transactional(): Transactions {
+  #transactional(): TransactionManager {
     if (this.#closed !== undefined) throw closedError();
     if (this.#transactions !== undefined) return this.#transactions;
-    const advice = 'give the producer a transactionalId';
-    throw new KafkaError('MISUSE', 'transactions need a transactional id', { about: 'producer', advice });
+    const advice = 'set the producer option transactionalId';
+    throw new KafkaError('MISUSE', 'transactions require a transactional id', { about: 'producer', advice });
   }
 
-  /** Resolves when no request is under way. */
+  /** Resolves once no request is in flight. */
   #idle(): Promise<void> {
     if (this.#machine.requestCount === 0) return Promise.resolve();
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
@@ -234,64 +247,64 @@ export class Producer {
       cluster: this.cluster,
       settings: this.settings,
       machine: this.#machine,
-      signal: this.#life.signal,
+      signal: this.#closing.signal,
       idle: () => this.#idle(),
       flush: () => this.flush(),
-      refuse: (errorOf) => {
-        this.#room.refuseAll(errorOf());
-        this.#machine.refuseAll(errorOf);
+      failPending: (errorOf) => {
+        this.#quota.failAll(errorOf());
+        this.#machine.failAll(errorOf);
       },
       act: () => {
-        this.#turn.open();
+        this.#window.open();
         this.#perform();
       },
     };
   }
 
   #add(record: EncodedRecord): void {
-    this.#turn.grow();
-    this.#machine.add(this.#turn.nowMs, record);
+    this.#window.grow();
+    this.#machine.add(this.#window.nowMs, record);
     if (!this.#watched.has(record.topic)) this.#watched.set(record.topic, this.cluster.watch([record.topic]));
   }
 
-  /** Does what the machine wants, also what it comes to want meanwhile: those who are told of an end may send again. */
+  /** Performs the machine's effects, including those added meanwhile by callbacks that send more records. */
   #perform(): void {
     if (this.#isPerforming) return;
     this.#isPerforming = true;
     const { effects } = this.#machine;
     const hadAny = effects.length > 0;
     for (let at = 0; at < effects.length; at++) this.#do(effects[at]!);
-    while (effects.length > 0) effects.pop(); // A length of 0 that is set costs as much as fifty of these.
+    while (effects.length > 0) effects.pop(); // Assigning a length of 0 costs as much as fifty pops.
     this.#isPerforming = false;
-    if (hadAny && this.#room.isAwaited) this.#room.admit(this.#nowMs());
+    if (hadAny && this.#quota.hasWaiters) this.#quota.admit(this.#nowMs());
     this.#wake();
   }
 
   #do(effect: ProducerEffect): void {
     switch (effect.kind) {
       case 'send':
-        return this.#send(effect.shipment);
+        return this.#send(effect.request);
       case 'settle':
         return this.#settle(effect);
-      case 'refuse':
+      case 'fail':
         return effect.record.settled(effect.error, effect.record.partition ?? -1, -1, effect.record.timestampMs);
-      case 'doubt':
+      case 'invalidateLeader':
         return this.cluster.doubt(effect.topic, effect.partition);
-      case 'learn':
+      case 'leaderHint':
         return this.cluster.learnLeader(effect.topic, effect.partition, effect.leader, effect.node);
       case 'lookUp':
         return void this.#lookUp(effect.topic);
-      case 'identify':
-        return void this.#identify();
-      case 'admit':
-        return this.#transactions?.admit(effect.topic, effect.partition);
+      case 'initProducerId':
+        return void this.#initProducerId();
+      case 'addPartition':
+        return this.#transactions?.addPartition(effect.topic, effect.partition);
     }
   }
 
-  #send(shipment: Shipment): void {
+  #send(request: ProduceRequest): void {
     const { cluster, settings, observer } = this;
-    this.#transactions?.left();
-    const ids = idsOf(shipment, this.#idOf);
+    this.#transactions?.onBatchSent();
+    const ids = idsOf(request, this.#idOf);
     const versionMax = Math.min(versionMaxOf(ids), this.#transactions?.produceVersionMax ?? Infinity);
     const options = {
       timeoutMs: settings.requestTimeoutMs,
@@ -299,18 +312,19 @@ export class Producer {
       versionMax,
       noAnswer: settings.acks === 0,
     };
-    const body = produceBody(shipment, settings, ids);
+    const body = produceBody(request, settings, ids);
     const sentMs = (observer.batchCompleted ?? observer.batchAnswered) === undefined ? 0 : this.#nowMs();
-    tellSent(observer, shipment);
-    cluster.send(shipment.nodeId, Produce, body, options, (error, answer) => {
-      this.#turn.open();
-      const now = this.#turn.nowMs;
+    notifySent(observer, request);
+    cluster.send(request.nodeId, Produce, body, options, (error, response) => {
+      this.#window.open();
+      const now = this.#window.nowMs;
       const failure = error === undefined ? undefined : KafkaError.from(error, 'DISCONNECTED');
-      const answers = answer === undefined ? undefined : answersOf(shipment, answer.body, answer.version, ids);
-      tellAnswered(observer, shipment, now - sentMs, failure, answers);
-      if (failure !== undefined) this.#machine.failed(now, shipment, failure);
-      else if (answers === undefined) this.#machine.unanswered(shipment);
-      else this.#machine.answered(now, shipment, answers);
+      const responses =
+        response === undefined ? undefined : batchResponsesOf(request, response.body, response.version, ids);
+      notifyCompleted(observer, request, now - sentMs, failure, responses);
+      if (failure !== undefined) this.#machine.failed(now, request, failure);
+      else if (responses === undefined) this.#machine.onWritten(request);
+      else this.#machine.onResponse(now, request, responses);
       this.#perform();
       if (this.#idleWaiters.length > 0 && this.#machine.requestCount === 0) {
         for (const resolve of this.#idleWaiters.splice(0)) resolve();
@@ -329,17 +343,17 @@ export class Producer {
     let failure: KafkaError | undefined;
     try {
       const found = await this.cluster.topic(topic, { allowAutoCreation });
-      // Known, but not with the partition that somebody waits for.
+      // The topic is known, but perhaps without the partition that a record is waiting for.
       if (found !== undefined) await this.cluster.refresh([topic]);
     } catch (reason) {
       failure = KafkaError.from(reason, 'UNREACHABLE');
     }
-    this.#turn.open();
-    this.#machine.learn(this.#turn.nowMs, this.cluster.image);
-    this.#machine.lookedUp(this.#turn.nowMs, topic, failure);
+    this.#window.open();
+    this.#machine.applyMetadata(this.#window.nowMs, this.cluster.image);
+    this.#machine.lookedUp(this.#window.nowMs, topic, failure);
   }
 
-  async #identify(): Promise<void> {
+  async #initProducerId(): Promise<void> {
     const { deliveryTimeoutMs, transactionTimeoutMs } = this.settings;
     const request = { transactionalId: null, transactionTimeoutMs };
     try {
@@ -347,28 +361,46 @@ export class Producer {
         timeoutMs: deliveryTimeoutMs,
         versionMax: 5,
         codeOf: ({ errorCode }) => errorCode,
-        signal: this.#life.signal,
+        signal: this.#closing.signal,
       });
       const advice = 'grant IDEMPOTENT_WRITE on the cluster, or WRITE on a topic, or set idempotent to false';
       KafkaError.check(body.errorCode, 'a producer id', undefined, advice);
-      this.#turn.open();
-      this.#machine.identified({ producerId: body.producerId, producerEpoch: body.producerEpoch });
+      this.#window.open();
+      this.#machine.setProducerId({ producerId: body.producerId, producerEpoch: body.producerEpoch });
     } catch (reason) {
-      this.#turn.open();
-      this.#machine.notIdentified(this.#turn.nowMs, KafkaError.from(reason, 'UNREACHABLE', 'a producer id'));
+      this.#window.open();
+      this.#machine.producerIdFailed(this.#window.nowMs, KafkaError.from(reason, 'UNREACHABLE', 'a producer id'));
     }
     this.#perform();
   }
 
   #wake(): void {
-    const atMs = Math.min(this.#machine.wakeAtMs, this.#room.wakeAtMs);
-    if (atMs >= this.#timerAtMs || this.#life.signal.aborted) return;
+    const atMs = Math.min(this.#machine.wakeAtMs, this.#quota.wakeAtMs);
+    if (atMs >= this.#timerAtMs || this.#closing.signal.aborted) return;
     this.#timer?.cancel();
     this.#timerAtMs = atMs;
     this.#timer = this.cluster.after(Math.max(1, Math.ceil(atMs - this.#nowMs())), () => {
       this.#timerAtMs = Infinity;
-      this.#room.admit(this.#nowMs());
-      this.#turn.open();
+      this.#quota.admit(this.#nowMs());
+      this.#window.open();
     });
   }
+}
+
+/** The error for records that are pending or sent when the producer is closed. */
+function closedError(batch?: ProducerBatch): KafkaError {
+  const detail =
+    batch !== undefined && batch.attempts > 0
+      ? 'the producer was closed before the broker acknowledged the record, which may have been written'
+      : 'the producer is closed';
+  return new KafkaError('CLOSED', detail, batch?.lastError === undefined ? {} : { cause: batch.lastError });
+}
+
+/** The error of a record that was rejected itself, or because of another record in its batch. */
+function recordError(error: KafkaError, own: string | undefined): KafkaError {
+  const detail = own ?? `another record in the same batch was rejected: ${error.detail}`;
+  return new KafkaError(error.code, detail, {
+    ...(error.about !== undefined && { about: error.about }),
+    ...(error.advice !== undefined && { advice: error.advice }),
+  });
 }

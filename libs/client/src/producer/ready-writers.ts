@@ -1,8 +1,8 @@
 import type { PartitionWriter } from './partition-writer.js';
 
 /**
- * Partitions that may have something to send, in the order in which they got it. A list with a mark at each partition: a
- * Set that goes from empty to one and back with every record is made anew each time.
+ * Partitions that may have something to send, in the order in which they became ready. It is an array plus a flag per
+ * partition, because a Set would be reallocated each time it went from empty to one entry and back.
  */
 export class ReadyWriters {
   readonly #writers: PartitionWriter[] = [];
@@ -17,7 +17,7 @@ export class ReadyWriters {
     this.#writers.push(writer);
   }
 
-  /** Lets go of those whose mark is gone. */
+  /** Removes the partitions whose flag has been cleared. */
   sweep(): void {
     const writers = this.#writers;
     let kept = 0;

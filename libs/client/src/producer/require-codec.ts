@@ -10,7 +10,7 @@ export function requireCodec(type: CompressionType, codecs: Compression | undefi
     codecs.compress(type, Uint8Array.of(0));
   } catch (cause) {
     if (systemCode(cause) !== 'CODEC_MISSING') throw cause;
-    const advice = 'upgrade, or choose another compression';
+    const advice = 'upgrade, or choose another compression type';
     throw new KafkaError('UNSUPPORTED_COMPRESSION_TYPE', asError(cause).message, { about, advice, cause });
   }
 }

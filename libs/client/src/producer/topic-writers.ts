@@ -1,11 +1,11 @@
 import { partitionOfKey } from '@trunkline/protocol';
 import type { TopicImage } from '../cluster/cluster.js';
 import type { KafkaError } from '../error.js';
-import type { Holder } from './batch.js';
+import type { Latch } from './batch.js';
 import { PartitionWriter } from './partition-writer.js';
 import type { ProducerHeader, SendCallback } from './producer-record.js';
 
-/** A record with its text as bytes. */
+/** A record whose strings have been encoded. */
 export interface EncodedRecord {
   readonly topic: string;
   readonly partition: number | undefined;
@@ -13,13 +13,13 @@ export interface EncodedRecord {
   readonly value: Uint8Array | null;
   readonly headers: readonly ProducerHeader[];
   readonly timestampMs: number;
-  /** The most that it takes in a batch. */
+  /** An upper bound of its size in a batch. */
   readonly bytesMax: number;
   readonly settled: SendCallback;
 }
 
-/** The record with bytes of its own: it outlives the call that brought it. */
-export function owned(record: EncodedRecord): EncodedRecord {
+/** Copies a record's bytes, so that it can outlive the `send` call. */
+export function copyRecord(record: EncodedRecord): EncodedRecord {
   const { key, value, headers } = record;
   return {
     ...record,
@@ -29,21 +29,21 @@ export function owned(record: EncodedRecord): EncodedRecord {
   };
 }
 
-/** Not `slice`, which gives a view where the bytes are a Buffer. */
+/** Avoids `slice`, which returns a view if the bytes are a Buffer. */
 function copied(bytes: Uint8Array | null): Uint8Array | null {
   return bytes === null ? null : new Uint8Array(bytes);
 }
 
-/** A record whose topic, or partition, is not known yet. */
+/** A record whose topic or partition is not known yet. */
 export interface ParkedRecord {
   readonly record: EncodedRecord;
-  /** When it is given up while its topic is not known. */
+  /** When the record fails if its topic is still unknown. */
   readonly deadlineMs: number;
   readonly deliverByMs: number;
-  holders: Holder[] | undefined;
+  latches: Latch[] | undefined;
 }
 
-/** A topic as its producer sees it: its partitions' writers, and what waits until it is known. */
+/** The producer's state for one topic: its partition writers and its parked records. */
 export class TopicWriters {
   image: TopicImage | undefined;
   readonly writers: PartitionWriter[] = [];
@@ -51,7 +51,7 @@ export class TopicWriters {
   isLookedUp = false;
   lookUpAtMs = 0;
   lookUps = 0;
-  /** Of the last look-up. */
+  /** The error of the last lookup. */
   lastError: KafkaError | undefined;
   #sticky = -1;
   #stickyCount = 0;
@@ -62,7 +62,7 @@ export class TopicWriters {
     private readonly startAt: number,
   ) {}
 
-  /** The partition's number: named, by its key, or the sticky one; -1: the topic has no such partition. */
+  /** Chooses the explicit partition, the key's partition or the sticky one. Returns -1 if it does not exist. */
   choose(partition: number | undefined, key: Uint8Array | null): number {
     const count = this.image!.partitions.length;
     if (partition !== undefined) return partition < count ? partition : -1;
@@ -76,8 +76,8 @@ export class TopicWriters {
   }
 
   /**
-   * A batch left: records without a key go to the next partition that has a leader (KIP-480: batches grow, and all
-   * partitions get their share).
+   * After a batch is sent, moves keyless records on to the next partition with a leader. This keeps batches large and
+   * spreads records over all partitions (KIP-480).
    */
   unstick(partition: number): void {
     if (this.#sticky !== partition || this.image === undefined) return;

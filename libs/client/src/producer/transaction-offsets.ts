@@ -1,6 +1,6 @@
 import type { Decoded, Encodable, TxnOffsetCommit } from '@trunkline/protocol';
 
-/** A group's offset, to be committed with a transaction: that of the next record to be read. */
+/** An offset to commit with a transaction: the next offset that the group should read. */
 export interface OffsetToCommit {
   readonly topic: string;
   readonly partition: number;
@@ -9,13 +9,13 @@ export interface OffsetToCommit {
   readonly metadata?: string | null;
 }
 
-/** A group by its id, or with its member, so that one who is no member any more is fenced (KIP-447). */
+/** A group ID, or a group with its member, which lets the broker reject a fenced member (KIP-447). */
 export type TransactionGroup =
   | string
   | {
       readonly groupId: string;
       readonly memberId?: string;
-      /** The generation, or with KIP-848 the member's epoch. */
+      /** The generation, or the member epoch with KIP-848. */
       readonly generationId?: number;
       readonly groupInstanceId?: string | null;
     };
@@ -23,7 +23,7 @@ export type TransactionGroup =
 type Topics = Encodable<(typeof TxnOffsetCommit)['request']>['topics'];
 type Partitions = Topics[number]['partitions'][number][];
 
-/** Offsets as a request carries them: by topic. */
+/** Groups offsets by topic for a TxnOffsetCommit request. */
 export function offsetTopics(offsets: readonly OffsetToCommit[]): Topics {
   const topics = new Map<string, Partitions>();
   for (const { topic, partition, offset, leaderEpoch = -1, metadata = null } of offsets) {
@@ -39,7 +39,7 @@ export function offsetTopics(offsets: readonly OffsetToCommit[]): Topics {
   return [...topics].map(([name, partitions]) => ({ name, partitions }));
 }
 
-/** The codes of an answer, one a partition. */
+/** Returns the error code of each partition in a response. */
 export function offsetCodes({ topics }: Decoded<(typeof TxnOffsetCommit)['response']>): number[] {
   return topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode));
 }

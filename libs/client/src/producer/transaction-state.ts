@@ -1,15 +1,17 @@
 import { KafkaError, type KafkaErrorName } from '../error.js';
 
 /**
- * Where a transactional producer stands:
- * `new` → initTransactions → `ready` → begin → `open` → commit or abort → `ready`. `abortable`: something of the transaction
- * failed, it can only be aborted. `unsettled`: a commit or abort was not answered, the same must be asked again. `fatal`: the
- * producer is of no use any more.
+ * The phases of a transactional producer: `new` → initTransactions → `ready` → begin → `open` → commit or abort →
+ * `ready`.
+ *
+ * - `abortable`: part of the transaction failed, so it can only be aborted.
+ * - `unsettled`: a commit or abort has an unknown outcome and must be repeated.
+ * - `fatal`: the producer is unusable.
  */
 export type TransactionPhase =
   'new' | 'initializing' | 'ready' | 'open' | 'committing' | 'aborting' | 'abortable' | 'unsettled' | 'fatal';
 
-/** What a caller may ask for. */
+/** The calls whose validity depends on the phase. */
 export type TransactionCall =
   | 'initTransactions'
   | 'beginTransaction'
@@ -27,19 +29,19 @@ const ALLOWED: Readonly<Record<TransactionCall, readonly TransactionPhase[]>> = 
   abortTransaction: ['open', 'abortable', 'unsettled'],
 };
 
-const WHY: Readonly<Record<TransactionPhase, readonly [why: string, advice: string]>> = {
-  new: ['the producer has no identity yet', 'await initTransactions() first'],
-  initializing: ['initTransactions is under way', 'await it first'],
+const REASONS: Readonly<Record<TransactionPhase, readonly [why: string, advice: string]>> = {
+  new: ['the producer has no producer id yet', 'await initTransactions() first'],
+  initializing: ['initTransactions is in progress', 'await it first'],
   ready: ['no transaction is open', 'call beginTransaction() first'],
   open: ['a transaction is open', 'commit or abort it first'],
   committing: ['the transaction is being committed', 'await commitTransaction() first'],
   aborting: ['the transaction is being aborted', 'await abortTransaction() first'],
   abortable: ['the transaction has failed', 'call abortTransaction()'],
-  unsettled: ['the end of the transaction is not known', 'ask for the same end again'],
-  fatal: ['the producer is of no use any more', 'close it, and make a new one'],
+  unsettled: ['the outcome of the transaction is unknown', 'repeat the same commit or abort'],
+  fatal: ['the producer has failed permanently', 'close it and create a new one'],
 };
 
-/** These end a transactional producer wherever they come from. */
+/** These errors are fatal for a transactional producer, whichever request returns them. */
 const FATAL = new Set<KafkaErrorName>([
   'PRODUCER_FENCED',
   'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
@@ -52,14 +54,14 @@ const FATAL = new Set<KafkaErrorName>([
   'CLOSED',
 ]);
 
-/** The rules of a transactional producer's calls, without anything that it does. */
+/** Tracks which calls a transactional producer allows. It performs no I/O. */
 export class TransactionState {
   phase: TransactionPhase = 'new';
-  /** Why it is `abortable`, `unsettled` or `fatal`. */
+  /** The cause of the `abortable`, `unsettled` or `fatal` phase. */
   cause: KafkaError | undefined;
-  /** The end that is asked for. */
+  /** Whether the transaction is ending with a commit rather than an abort. */
   commits = false;
-  /** The coordinator knows of the transaction, so that it must be told of the end. */
+  /** Whether the coordinator knows of the transaction, so that ending it requires EndTxn. */
   isStarted = false;
 
   constructor(readonly transactionalId: string) {}
@@ -68,23 +70,23 @@ export class TransactionState {
     return `transactional id ${this.transactionalId}`;
   }
 
-  /** Why a call is not possible now; undefined: it is. */
-  refusal(call: TransactionCall): KafkaError | undefined {
+  /** Returns the error for a call that is not allowed now, or undefined if it is allowed. */
+  errorFor(call: TransactionCall): KafkaError | undefined {
     const { phase, cause, about } = this;
     const otherEnd = phase === 'unsettled' && this.commits !== (call === 'commitTransaction');
     if (ALLOWED[call].includes(phase) && !otherEnd) return undefined;
-    const [why, advice] = WHY[phase];
+    const [why, advice] = REASONS[phase];
     if (cause === undefined) return new KafkaError('MISUSE', `${call}: ${why}`, { about, advice });
     const code = phase === 'abortable' && cause.retriable ? 'TRANSACTION_ABORTABLE' : cause.code;
     return new KafkaError(code, `${call}: ${why}: ${cause.detail}`, { about, advice, cause });
   }
 
   check(call: TransactionCall): void {
-    const refusal = this.refusal(call);
-    if (refusal !== undefined) throw refusal;
+    const errorFor = this.errorFor(call);
+    if (errorFor !== undefined) throw errorFor;
   }
 
-  /** Something of the transaction failed. Returns whether the producer is of no use any more. */
+  /** Records a failure in the transaction. Returns whether it is fatal for the producer. */
   failed(error: KafkaError): boolean {
     if (this.phase === 'fatal') return true;
     if (FATAL.has(error.code)) {
@@ -99,7 +101,7 @@ export class TransactionState {
     return false;
   }
 
-  /** The transaction ended as asked for. */
+  /** Records that the transaction ended as requested. */
   ended(): void {
     this.phase = 'ready';
     this.cause = undefined;
@@ -107,12 +109,12 @@ export class TransactionState {
   }
 }
 
-/** What a coordinator's refusal means: an epoch that is too old is another producer's doing, whatever it is called. */
+/** Converts a coordinator's error code. A stale epoch means that the producer is fenced, whichever code reports it. */
 export function coordinatorError(code: number, about: string): KafkaError | undefined {
   const error = KafkaError.ofCode(code, about);
   if (error === undefined) return undefined;
   if (error.is('INVALID_PRODUCER_EPOCH', 'PRODUCER_FENCED')) {
-    const detail = 'a newer producer with this transactional id is there, or the transaction took too long';
+    const detail = 'a newer producer has this transactional id, or the transaction timed out';
     return new KafkaError('PRODUCER_FENCED', detail, { about, advice: 'close this producer' });
   }
   return error;

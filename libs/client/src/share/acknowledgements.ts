@@ -1,6 +1,6 @@
 import { ACKNOWLEDGE, ACKNOWLEDGE_NAMES, type AcknowledgedRange } from './share-record.js';
 
-/** Offsets in a row with one type, as ShareFetch and ShareAcknowledge carry them. */
+/** Consecutive offsets with one acknowledgement type, as sent in ShareFetch and ShareAcknowledge. */
 export interface AcknowledgementBatch {
   readonly firstOffset: number;
   readonly lastOffset: number;
@@ -14,9 +14,9 @@ interface Run {
 }
 
 /**
- * What is to be told of one partition's records. The last word on an offset counts.
+ * The unsent acknowledgements of one partition. The latest acknowledgement of an offset wins.
  *
- * Ranges stay ranges and are never walked one by one: an answer of a few bytes can name 2^53 offsets.
+ * Ranges are never expanded into single offsets, because a response of a few bytes can name 2^53 of them.
  */
 export class Acknowledgements {
   readonly #types = new Map<number, number>();
@@ -26,17 +26,17 @@ export class Acknowledgements {
     return this.#types.size === 0 && this.#ranges.length === 0;
   }
 
-  /** One record. */
+  /** Acknowledges one record. */
   set(offset: number, type: number): void {
     this.#types.set(offset, type);
   }
 
-  /** Offsets that nobody was given: gaps, and what is handed back unseen. */
+  /** Acknowledges offsets that were not delivered: gaps, and records that are released unseen. */
   addRange(firstOffset: number, lastOffset: number, type: number): void {
     if (firstOffset <= lastOffset) this.#ranges.push({ firstOffset, lastOffset, type });
   }
 
-  /** Takes back what was sent without success; what was said of an offset since then is newer, and stays. */
+  /** Restores acknowledgements that failed. An offset that was acknowledged again meanwhile keeps the newer type. */
   restore(batches: readonly AcknowledgementBatch[]): void {
     const newer = [...this.#types.keys()].sort((left, right) => left - right);
     for (const { firstOffset, lastOffset, acknowledgeTypes } of batches) {
@@ -50,7 +50,7 @@ export class Acknowledgements {
     }
   }
 
-  /** Everything, in the order of offsets, neighbours of one type together. */
+  /** Returns all acknowledgements in offset order, merging adjacent offsets of one type. */
   batches(): readonly AcknowledgementBatch[] {
     const runs: Run[] = [];
     for (const run of this.#sorted()) {
@@ -69,7 +69,7 @@ export class Acknowledgements {
   }
 }
 
-/** The same in words, for the caller. */
+/** Converts batches to the public form, with type names. */
 export function rangesOf(batches: readonly AcknowledgementBatch[]): readonly AcknowledgedRange[] {
   return batches.map(({ firstOffset, lastOffset, acknowledgeTypes: [type] }) => ({
     firstOffset,
@@ -78,7 +78,7 @@ export function rangesOf(batches: readonly AcknowledgementBatch[]): readonly Ack
   }));
 }
 
-/** Whether a batch holds renewals: such a request must not fetch (KIP-1222). */
+/** Whether a batch contains renewals. A request with renewals must not fetch (KIP-1222). */
 export function isRenewal({ acknowledgeTypes }: AcknowledgementBatch): boolean {
   return acknowledgeTypes[0] === ACKNOWLEDGE.renew;
 }

@@ -22,23 +22,23 @@ function marker(baseOffset: number): Uint8Array {
   return bytes;
 }
 
-/** What comes out: records with their delivery count, what was skipped, errors by code. */
+/** Returns a log of the records with their delivery counts, the skipped ranges and the error codes. */
 function walk(batches: readonly Uint8Array[], ranges: readonly AcquiredRange[], bytesMax = 1_000_000): string[] {
-  const said: string[] = [];
+  const log: string[] = [];
   const bytes = new Uint8Array(Buffer.concat(batches));
   const options = { crc32c, compression, maxBatchBytes: bytesMax };
   const acquired = new AcquiredRecords(bytes, ranges, options, (first, last, type) => {
-    said.push(`${ACKNOWLEDGE_NAMES[type as 0]} ${first}-${last}`);
+    log.push(`${ACKNOWLEDGE_NAMES[type as 0]} ${first}-${last}`);
   });
   while (!acquired.isDone) {
     try {
       const next = acquired.next();
-      if (next !== undefined) said.push(`${next.record.offset}:${next.deliveryCount}`);
+      if (next !== undefined) log.push(`${next.record.offset}:${next.deliveryCount}`);
     } catch (reason) {
-      said.push(Reflect.get(Object(reason), 'code') as string);
+      log.push(Reflect.get(Object(reason), 'code') as string);
     }
   }
-  return said;
+  return log;
 }
 
 const range = (firstOffset: number, lastOffset: number, deliveryCount = 1): AcquiredRange => ({
@@ -48,79 +48,79 @@ const range = (firstOffset: number, lastOffset: number, deliveryCount = 1): Acqu
 });
 
 describe('acquired records', () => {
-  it('are those of the acquired ranges only, with the delivery count of their range', () => {
+  it('include only acquired offsets, with the delivery count of their range', () => {
     expect(walk([batch(0, ['a', 'b', 'c', 'd'])], [range(1, 1, 3), range(3, 3, 1)])).toEqual(['1:3', '3:1']);
   });
 
-  it('tell control batches as gaps', () => {
+  it('report control batches as gaps', () => {
     expect(walk([batch(0, ['a']), marker(1), batch(2, ['b'])], [range(0, 2)])).toEqual(['0:1', 'gap 1-1', '2:1']);
   });
 
-  it('tell what compaction took as gaps, at every place', () => {
+  it('report compacted offsets as gaps, at any position', () => {
     expect(walk([batch(5, ['a'])], [range(3, 8)])).toEqual(['gap 3-4', '5:1', 'gap 6-8']);
   });
 
-  it('tell everything as a gap when there are no batches', () => {
+  it('report everything as a gap if there are no batches', () => {
     expect(walk([], [range(3, 4), range(6, 2 ** 50)])).toEqual(['gap 3-4', `gap 6-${2 ** 50}`]);
   });
 
-  it('hand back the batch whose checksum does not hold, and go on behind it', () => {
+  it('release a batch with a checksum mismatch and continue after it', () => {
     const broken = batch(2, ['c', 'd']);
     broken[broken.length - 1]! ^= 1;
-    const said = walk([batch(0, ['a', 'b']), broken, batch(4, ['e'])], [range(0, 4)]);
-    expect(said).toEqual(['0:1', '1:1', 'release 2-3', 'CORRUPT_MESSAGE', '4:1']);
+    const log = walk([batch(0, ['a', 'b']), broken, batch(4, ['e'])], [range(0, 4)]);
+    expect(log).toEqual(['0:1', '1:1', 'release 2-3', 'CORRUPT_MESSAGE', '4:1']);
   });
 
-  it('hand back all behind bytes that are no batch', () => {
+  it('release everything after an invalid batch header', () => {
     const broken = batch(1, ['b']);
     broken[16] = 9;
     expect(walk([batch(0, ['a']), broken], [range(0, 7)])).toEqual(['0:1', 'release 1-7', 'CORRUPT_MESSAGE']);
   });
 
-  it('hand back a batch that grows beyond the limit, without growing it', () => {
+  it('release a batch that exceeds the decompression limit', () => {
     const bomb = batch(0, ['x'.repeat(1_000_000)], 'gzip');
     expect(walk([bomb, batch(1, ['b'])], [range(0, 1)], 10_000)).toEqual(['release 0-0', 'MESSAGE_TOO_LARGE', '1:1']);
   });
 
-  it('skip batches before the first acquired offset without a look at their records', () => {
+  it('skip batches before the first acquired offset without reading them', () => {
     const broken = batch(0, ['a']);
     broken[broken.length - 1]! ^= 1;
     expect(walk([broken, batch(1, ['b'])], [range(1, 1)])).toEqual(['1:1']);
   });
 
-  it('hand back what was not given out when they are released', () => {
-    const said: string[] = [];
+  it('release the undelivered records on request', () => {
+    const log: string[] = [];
     const options = { crc32c, compression, maxBatchBytes: 1_000 };
     const ranges = [range(0, 2), range(5, 5)];
     const acquired = new AcquiredRecords(batch(0, ['a', 'b', 'c']), ranges, options, (first, last) => {
-      said.push(`${first}-${last}`);
+      log.push(`${first}-${last}`);
     });
     acquired.next();
     acquired.release();
-    expect(said).toEqual(['1-2', '5-5']);
+    expect(log).toEqual(['1-2', '5-5']);
     expect(acquired.isDone).toBe(true);
   });
 
   it.each([
-    ['an end before its beginning', [[5n, 4n]]],
+    ['an inverted range', [[5n, 4n]]],
     [
-      'ranges that overlap',
+      'overlapping ranges',
       [
         [0n, 4n],
         [4n, 6n],
       ],
     ],
     [
-      'ranges that go back',
+      'unordered ranges',
       [
         [7n, 8n],
         [0n, 1n],
       ],
     ],
     ['a negative offset', [[-1n, 4n]]],
-    ['an offset that no log can have', [[0n, 2n ** 62n]]],
-  ])('are refused with %s', (_what, ranges) => {
-    const said = ranges.map(([first, last]) => ({ firstOffset: first!, lastOffset: last!, deliveryCount: 1 }));
-    expect(() => acquiredRanges(said, 'topic t/0')).toThrow(/PROTOCOL_VIOLATION.*t\/0/);
+    ['an impossible offset', [[0n, 2n ** 62n]]],
+  ])('are rejected with %s', (_what, ranges) => {
+    const log = ranges.map(([first, last]) => ({ firstOffset: first!, lastOffset: last!, deliveryCount: 1 }));
+    expect(() => acquiredRanges(log, 'topic t/0')).toThrow(/PROTOCOL_VIOLATION.*t\/0/);
   });
 });

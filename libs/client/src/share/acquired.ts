@@ -3,7 +3,7 @@ import { batchesIn, type LogRecord, type RecordBatch } from '@trunkline/records'
 import { KafkaError, type KafkaErrorName } from '../error.js';
 import { ACKNOWLEDGE } from './share-record.js';
 
-/** Offsets that were acquired together, both ends included. */
+/** An inclusive range of offsets that were acquired together. */
 export interface AcquiredRange {
   readonly firstOffset: number;
   readonly lastOffset: number;
@@ -16,12 +16,12 @@ export interface AcquiredOptions {
   readonly maxBatchBytes: number;
 }
 
-/** Told of offsets that hold no record for the caller: gaps, or what cannot be read and is handed back. */
+/** Receives offsets that yield no record: gaps, and unreadable records that are released. */
 export type Skipped = (firstOffset: number, lastOffset: number, type: number) => void;
 
 /**
- * The acquired ranges of an answer as numbers in order. Throws KafkaError PROTOCOL_VIOLATION for what no broker may say:
- * ends before beginnings, ranges that overlap or go back, offsets that no log can have.
+ * Converts a response's acquired ranges to numbers. Throws PROTOCOL_VIOLATION for inverted, overlapping or unordered
+ * ranges and for impossible offsets.
  */
 export function acquiredRanges(
   ranges: readonly { readonly firstOffset: bigint; readonly lastOffset: bigint; readonly deliveryCount: number }[],
@@ -32,7 +32,7 @@ export function acquiredRanges(
     const range = { firstOffset: Number(firstOffset), lastOffset: Number(lastOffset), deliveryCount };
     const fits = range.firstOffset >= next && range.lastOffset >= range.firstOffset;
     if (!fits || !Number.isSafeInteger(range.lastOffset)) {
-      const detail = `acquired records from ${firstOffset} to ${lastOffset}, behind those up to ${next - 1}`;
+      const detail = `invalid acquired range ${firstOffset} to ${lastOffset} after offset ${next - 1}`;
       throw new KafkaError('PROTOCOL_VIOLATION', detail, { about });
     }
     next = range.lastOffset + 1;
@@ -41,19 +41,19 @@ export function acquiredRanges(
 }
 
 /**
- * Walks what a broker sent for one partition, and gives the records that were acquired, a few at a time.
+ * Iterates over the acquired records in one partition's response.
  *
- * Nothing is decompressed or decoded before it is asked for. Acquired offsets without a record (control batches, what
- * compaction took) are told as gaps; those of a batch that cannot be read are handed back, so that they are tried again
- * until the group's delivery limit ends it.
+ * Records are decompressed and decoded on demand. Acquired offsets without a record (control batches, compacted
+ * records) are reported as gaps. The offsets of an unreadable batch are released, so they are redelivered until the
+ * group's delivery limit is reached.
  */
 export class AcquiredRecords {
   readonly #batches: Iterator<RecordBatch>;
   #records: Iterator<LogRecord> | undefined;
-  /** The end of the batch that is read, so that a failure in it is told of what it covers. */
+  /** The last offset of the current batch, which bounds what a failure in it releases. */
   #batchEnd = -1;
   #range = 0;
-  /** The first acquired offset of which nothing was told. */
+  /** The first acquired offset that has not been returned or skipped. */
   #next: number;
   #ended = false;
 
@@ -72,7 +72,7 @@ export class AcquiredRecords {
     return this.#ended;
   }
 
-  /** The next record with its delivery count; undefined: that was the last. Throws KafkaError for a batch that cannot be read. */
+  /** Returns the next record and its delivery count, or undefined at the end. Throws for an unreadable batch. */
   next(): { readonly record: LogRecord; readonly deliveryCount: number } | undefined {
     while (!this.#ended) {
       const record = this.#nextRecord();
@@ -91,12 +91,12 @@ export class AcquiredRecords {
     return undefined;
   }
 
-  /** Hands back all that was not given out. */
+  /** Releases every record that has not been returned. */
   release(): void {
     this.#pass(Infinity, ACKNOWLEDGE.release);
   }
 
-  /** Tells the acquired offsets below `until` as `type`. */
+  /** Reports the acquired offsets below `until` as skipped with this type. */
   #pass(until: number, type: number): void {
     for (let range = this.ranges[this.#range]; range !== undefined; range = this.ranges[this.#range]) {
       if (range.firstOffset >= until || this.#next >= until) return;
@@ -125,14 +125,14 @@ export class AcquiredRecords {
       } catch (reason) {
         this.#records = undefined;
         const from = this.#next;
-        // Without a batch header nobody knows where the next batch would be.
+        // Without a valid batch header, the next batch cannot be located.
         this.#pass(this.#batchEnd < 0 ? Infinity : this.#batchEnd + 1, ACKNOWLEDGE.release);
         throw unreadable(reason, from);
       }
     }
   }
 
-  /** Opens the next batch that may hold acquired records; false: there is none. */
+  /** Opens the next batch that may contain acquired records. Returns false if there is none. */
   #openBatch(): boolean {
     this.#batchEnd = -1;
     const batch = this.#batches.next();
@@ -143,7 +143,7 @@ export class AcquiredRecords {
     this.#batchEnd = lastOffset;
     const { crc32c, compression, maxBatchBytes } = this.options;
     if (crc32c !== undefined && !batch.value.checksumHolds(crc32c)) {
-      throw new ApiError('CORRUPT_MESSAGE', 'the checksum of a batch does not hold');
+      throw new ApiError('CORRUPT_MESSAGE', 'batch checksum mismatch');
     }
     this.#records = batch.value.records(compression, maxBatchBytes);
     return true;
@@ -155,6 +155,6 @@ function unreadable(reason: unknown, offset: number): KafkaError {
   const detail = reason instanceof Error ? reason.message : String(reason);
   return new KafkaError(code, `the batch at offset ${offset} cannot be read: ${detail}`, {
     cause: reason,
-    advice: 'its records were released, for another try here or elsewhere, until the group’s delivery limit',
+    advice: "its records were released and will be redelivered until the group's delivery limit is reached",
   });
 }

@@ -2,7 +2,7 @@ import type { Logger } from '@trunkline/kernel';
 import { asError } from '@trunkline/kernel';
 import type { AcknowledgeResult } from './share-record.js';
 
-/** Who wants to hear what became of acknowledgements: the caller's function, and the commits that are under way. */
+/** Delivers acknowledgement results to `onAcknowledged` and to the commits in progress. */
 export class ResultListeners {
   readonly #lists = new Set<AcknowledgeResult[]>();
 
@@ -11,13 +11,13 @@ export class ResultListeners {
     readonly logger: Logger,
   ) {}
 
-  /** Collects into `list` until the function that it returns is called. */
+  /** Collects results into `list` until the returned function is called. */
   listen(list: AcknowledgeResult[]): () => void {
     this.#lists.add(list);
     return () => this.#lists.delete(list);
   }
 
-  tell(results: readonly AcknowledgeResult[]): void {
+  notify(results: readonly AcknowledgeResult[]): void {
     if (results.length === 0) return;
     for (const list of this.#lists) list.push(...results);
     try {

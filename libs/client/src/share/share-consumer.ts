@@ -4,30 +4,35 @@ import type { BrokerResponse, Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { ResultListeners } from './result-listeners.js';
 import { type HeartbeatRequest, type MembershipChange, ShareMembership } from './share-membership.js';
-import { tellAcknowledged, tellAcquired } from './share-observer.js';
+import { notifyAcknowledged, notifyAcquired } from './share-observer.js';
 import { type ShareConsumerOptions, type ShareConsumerSettings, shareConsumerSettings } from './share-options.js';
 import type { AcknowledgeResult, AcknowledgeType, ShareRecord } from './share-record.js';
 import { type LedPartition, type ShareRequest, ShareSessions } from './share-sessions.js';
 import { ShareWaits } from './share-waits.js';
 
-/** How long one round of the iteration waits for records; it goes on until somebody ends it. */
+/** The wait of each poll during iteration, which continues until the loop or the consumer ends. */
 const ITERATION_WAIT_MS = 5_000;
-/** A topic that the broker assigned and metadata does not know yet is looked up again so soon. */
-const LOOK_AGAIN_MS = 500;
+/** The retry interval for an assigned topic that is not in the metadata yet. */
+const LOOKUP_RETRY_MS = 500;
 const COORDINATOR_LOST = ['NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'DISCONNECTED', 'TIMED_OUT'] as const;
 
 /**
- * A member of a share group (KIP-932): takes records that no other member has, and says of each what is to become of it.
- * Members share partitions; order across them is not promised, nor that a record comes only once: a record whose lock
- * ends before it is acknowledged comes again, here or elsewhere, with a higher `deliveryCount`.
+ * A member of a share group (KIP-932). It acquires records that no other member holds and acknowledges each one.
+ * Members share partitions, so there is no ordering guarantee. Delivery is at least once: a record whose lock expires
+ * before it is acknowledged is redelivered, to any member, with a higher `deliveryCount`.
  *
- * Where a new group begins (`share.auto.offset.reset`, latest by default), isolation, lock time and delivery limit are
- * configurations of the group. Needs a broker with share groups (Apache Kafka 4.1); errors are {@link KafkaError}.
+ * The start offset (`share.auto.offset.reset`, latest by default), isolation level, lock duration and delivery limit
+ * are group configs. Requires a broker with share groups (Apache Kafka 4.1). Errors are {@link KafkaError}.
+ *
+ * @example
+ * const consumer = client.shareConsumer({ groupId: 'mail' });
+ * consumer.subscribe(['mail.send']);
+ * for await (const record of consumer) await send(record.value);
  */
 export class ShareConsumer implements AsyncIterable<ShareRecord> {
   readonly settings: ShareConsumerSettings;
   readonly memberId: string;
-  readonly #lane: string;
+  readonly #connectionName: string;
   readonly #membership: ShareMembership;
   readonly #sessions: ShareSessions;
   readonly #waits: ShareWaits;
@@ -37,7 +42,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
   #watch: { release(): void } | undefined;
   #stopImages: (() => void) | undefined;
   #timer: Timer | undefined;
-  #lookAgainAtMs = Infinity;
+  #lookupRetryAtMs = Infinity;
   #isPolling = false;
   #isPumpDue = false;
   #closing: Promise<void> | undefined;
@@ -49,7 +54,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     const { ports } = cluster;
     this.settings = shareConsumerSettings(options);
     this.memberId = this.settings.memberId ?? ports.random.uuid();
-    this.#lane = `share-${this.memberId}`;
+    this.#connectionName = `share-${this.memberId}`;
     this.#membership = new ShareMembership({ ...this.settings, memberId: this.memberId });
     const { crc32c, compression } = ports;
     this.#sessions = new ShareSessions({ ...this.settings, memberId: this.memberId, crc32c, compression });
@@ -57,26 +62,28 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     this.#results = new ResultListeners(this.settings.onAcknowledged, ports.logger);
   }
 
-  /** How long the locks of what was taken hold, as a broker said last; milliseconds. undefined before the first records. */
+  /** The acquisition lock duration that a broker last reported; undefined before the first response. */
   get acquisitionLockTimeoutMs(): number | undefined {
     return this.#sessions.lockTimeoutMs;
   }
 
-  /** The topics that are read. */
+  /** The subscribed topics. */
   get subscription(): readonly string[] {
     return this.#topics ?? [];
   }
 
-  /** Partitions that the group has given to this member; empty until it has come in. */
+  /** The partitions assigned to this member; empty until it has joined. */
   get assignment(): readonly { readonly topic: string; readonly partition: number }[] {
     return this.#led.map(({ topic, partition }) => ({ topic, partition }));
   }
 
-  /** Reads these topics, and no others, from now on. They may come to be later. Joins the group when it must. */
+  /** Replaces the subscription, joining the group if needed. The topics need not exist yet. */
   subscribe(topics: readonly string[]): void {
-    this.#refuseClosed();
+    this.#throwIfClosed();
     if (topics.length === 0 || topics.some((topic) => typeof topic !== 'string' || topic === '')) {
-      throw new KafkaError('MISUSE', `subscribed to ${JSON.stringify(topics)}`, { advice: 'name one topic or more' });
+      throw new KafkaError('MISUSE', `invalid subscription: ${JSON.stringify(topics)}`, {
+        advice: 'pass at least one topic, and no empty names',
+      });
     }
     this.#topics = [...new Set(topics)];
     this.#watch?.release();
@@ -86,9 +93,9 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     this.#pump();
   }
 
-  /** Leaves the group, without waiting for its answer. What is held may still be acknowledged. */
+  /** Leaves the group without waiting for the response. Held records can still be acknowledged. */
   unsubscribe(): void {
-    this.#refuseClosed();
+    this.#throwIfClosed();
     this.#topics = undefined;
     this.#watch?.release();
     this.#watch = undefined;
@@ -97,37 +104,37 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
   }
 
   /**
-   * Up to `maxPollRecords` records; as soon as there are any, or none after `maxWaitMs`. One call at a time.
+   * Returns up to `maxPollRecords` records as soon as any are available, or none after `maxWaitMs`. Calls must not
+   * overlap.
    *
-   * Implicit mode: what the last call gave counts as accepted. Explicit mode: while `maxInFlightRecords` are not
-   * acknowledged nothing more comes. Rejects with what the group or a partition refused, CLOSED, ABORTED, MISUSE.
+   * In implicit mode, this accepts the records of the previous call. In explicit mode, nothing is fetched while
+   * `maxInFlightRecords` are unacknowledged. Rejects with a group or partition error, CLOSED, ABORTED or MISUSE.
    */
   async poll(maxWaitMs: number, options: { readonly signal?: AbortSignal } = {}): Promise<readonly ShareRecord[]> {
-    this.#refuseClosed();
-    if (this.#isPolling)
-      throw new KafkaError('MISUSE', 'polled while a poll is under way', { advice: 'await it first' });
+    this.#throwIfClosed();
+    if (this.#isPolling) throw new KafkaError('MISUSE', 'another poll is in progress', { advice: 'await it first' });
     if (this.#topics === undefined)
-      throw new KafkaError('MISUSE', 'polled without topics', { advice: 'subscribe first' });
+      throw new KafkaError('MISUSE', 'cannot poll without a subscription', { advice: 'call subscribe() first' });
     this.#isPolling = true;
     try {
       return await this.#poll(this.#nowMs() + Math.max(maxWaitMs, 1), options.signal);
     } finally {
       this.#isPolling = false;
-      this.#sessions.rest();
+      this.#sessions.endPoll();
     }
   }
 
   /**
-   * Says what is to become of a record, in explicit mode. Told with the next poll or `commit`; a renewal at once.
+   * Acknowledges a record in explicit mode. It is sent with the next poll or `commit`; a renewal is sent immediately.
    *
-   * Throws KafkaError INVALID_RECORD_STATE when the record is not held any more, UNSUPPORTED_VERSION for a renewal that
-   * the broker does not know, MISUSE. Whether the broker took it is told by `commit` and `onAcknowledged`.
+   * Throws INVALID_RECORD_STATE if the record is no longer held, UNSUPPORTED_VERSION if the broker does not support
+   * renewals, or MISUSE. The broker's result is reported by `commit` and `onAcknowledged`.
    */
   acknowledge(record: ShareRecord, type: AcknowledgeType = 'accept'): void {
-    this.#refuseClosed();
+    this.#throwIfClosed();
     if (this.settings.acknowledgementMode === 'implicit') {
-      throw new KafkaError('MISUSE', 'acknowledged one by one in implicit mode', {
-        advice: "give acknowledgementMode: 'explicit'",
+      throw new KafkaError('MISUSE', 'acknowledge() cannot be used in implicit mode', {
+        advice: "set acknowledgementMode to 'explicit'",
       });
     }
     this.#sessions.acknowledge(record, type);
@@ -135,24 +142,25 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
   }
 
   /**
-   * Sends what was acknowledged (implicit mode: accepts what the last poll gave) and tells what became of it. A
-   * partition's failure is in its result; rejects with TIMED_OUT when not all is known in time, and with CLOSED.
+   * Sends pending acknowledgements and returns their results. In implicit mode, it first accepts the last poll's
+   * records. A partition's error is part of its result. Rejects with TIMED_OUT if results are missing at the deadline,
+   * or with CLOSED.
    */
   async commit(options: { readonly timeoutMs?: number } = {}): Promise<readonly AcknowledgeResult[]> {
-    this.#refuseClosed();
+    this.#throwIfClosed();
     const results: AcknowledgeResult[] = [];
     const untilMs = this.#nowMs() + (options.timeoutMs ?? this.settings.commitTimeoutMs);
     if (this.settings.acknowledgementMode === 'implicit') this.#sessions.acceptHeld();
-    const words = this.#sessions.flush();
+    const flushed = this.#sessions.flush();
     const stop = this.#results.listen(results);
     try {
       this.#pump();
-      const isKnown = (): boolean => this.#sessions.isSettled(words);
+      const isKnown = (): boolean => this.#sessions.isSettled(flushed);
       const isOver = (): boolean => this.#closing !== undefined || isKnown();
       await this.#waits.until(isOver, untilMs);
       if (isKnown()) return results;
-      this.#refuseClosed();
-      const detail = 'what became of the acknowledgements is not known in time';
+      this.#throwIfClosed();
+      const detail = 'the acknowledgement results did not arrive in time';
       throw new KafkaError('TIMED_OUT', detail, { about: `share group ${this.settings.groupId}` });
     } finally {
       stop();
@@ -160,8 +168,8 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
   }
 
   /**
-   * Every record, until the loop is left or the consumer is closed. Implicit mode: a record is accepted once the loop has
-   * asked for the next one; leaving the loop releases the one it is at, and those behind it.
+   * Yields records until the loop is left or the consumer is closed. In implicit mode, a record is accepted once the
+   * loop has requested the next one. Leaving the loop releases the current record and the remaining ones.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<ShareRecord, void, void> {
     while (this.#closing === undefined) {
@@ -178,7 +186,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     }
   }
 
-  /** Sends what was acknowledged, releases the rest, and leaves the group; ends within `closeTimeoutMs`. Rejects never. */
+  /** Sends acknowledgements, releases other records and leaves the group, within `closeTimeoutMs`. Never rejects. */
   close(): Promise<void> {
     this.#closing ??= Promise.resolve().then(() => this.#close());
     return this.#closing;
@@ -195,7 +203,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     this.#watch?.release();
     this.#timer?.cancel();
     this.#waits.end();
-    this.cluster.closeLane(this.#lane);
+    this.cluster.closeLane(this.#connectionName);
   }
 
   async #poll(untilMs: number, signal: AbortSignal | undefined): Promise<readonly ShareRecord[]> {
@@ -203,48 +211,48 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     let records: readonly ShareRecord[] = [];
     const isOver = (): boolean => {
       if (this.#closing !== undefined || signal?.aborted === true) return true;
-      if (records.length === 0) records = this.#sessions.holdings.take(this.settings.maxPollRecords, this.#nowMs());
-      const isDone = records.length > 0 || this.#sessions.news.hasError || this.#membership.error !== undefined;
-      // Nobody waits any more: the rest of this turn must not ask for records that nobody takes.
-      if (isDone) this.#sessions.rest();
+      if (records.length === 0) records = this.#sessions.buffer.take(this.settings.maxPollRecords, this.#nowMs());
+      const isDone = records.length > 0 || this.#sessions.events.hasError || this.#membership.error !== undefined;
+      // The poll is finished, so the rest of this tick must not fetch records that no caller would take.
+      if (isDone) this.#sessions.endPoll();
       return isDone;
     };
-    this.#sessions.want(untilMs, this.#nowMs());
+    this.#sessions.startPoll(untilMs, this.#nowMs());
     if (isOver()) this.#sessions.flush();
     this.#pump();
     await this.#waits.until(isOver, untilMs, signal);
     if (records.length > 0) return records;
-    this.#refuseClosed();
+    this.#throwIfClosed();
     if (signal?.aborted === true) throw new KafkaError('ABORTED', 'the poll was aborted', { cause: signal.reason });
-    const error = this.#sessions.news.takeError() ?? this.#membership.error;
+    const error = this.#sessions.events.takeError() ?? this.#membership.error;
     if (error !== undefined) throw error;
     return records;
   }
 
-  /** The loop was left while it was at record `at`. */
+  /** Settles the polled records after the loop was left at index `at`. */
   #leaveLoop(records: readonly ShareRecord[], at: number): void {
     if (this.#closing !== undefined) return;
     const isImplicit = this.settings.acknowledgementMode === 'implicit';
     for (const [index, record] of records.entries()) {
       const isDone = index < at || (index === at && !isImplicit);
       if (isDone && !isImplicit) continue;
-      if (this.#sessions.holdings.holds(record)) this.#sessions.acknowledge(record, isDone ? 'accept' : 'release');
+      if (this.#sessions.buffer.holds(record)) this.#sessions.acknowledge(record, isDone ? 'accept' : 'release');
     }
     this.#sessions.flush();
     this.#pump();
   }
 
-  /** Does all that is due now, and sees to it that it is called again. */
+  /** Performs all work that is due and schedules the next call. */
   #pump(): void {
     this.#waits.check();
     const nowMs = this.#nowMs();
     const heartbeat = this.#membership.next(nowMs);
-    if (heartbeat !== undefined) void this.#beat(heartbeat);
-    if (nowMs >= this.#lookAgainAtMs) this.#lookUp();
+    if (heartbeat !== undefined) void this.#heartbeat(heartbeat);
+    if (nowMs >= this.#lookupRetryAtMs) this.#lookUp();
     for (const request of this.#sessions.next(nowMs)) this.#send(request);
-    this.#tell();
+    this.#dispatchEvents();
     this.#waits.check();
-    const wakeAtMs = Math.min(this.#membership.wakeAtMs, this.#sessions.wakeAtMs(nowMs), this.#lookAgainAtMs);
+    const wakeAtMs = Math.min(this.#membership.wakeAtMs, this.#sessions.wakeAtMs(nowMs), this.#lookupRetryAtMs);
     this.#timer?.cancel();
     if (wakeAtMs < Infinity && !this.#waits.hasEnded) {
       this.#timer = this.cluster.after(Math.max(0, wakeAtMs - nowMs), () => this.#pump());
@@ -260,7 +268,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     });
   }
 
-  async #beat(request: HeartbeatRequest): Promise<void> {
+  async #heartbeat(request: HeartbeatRequest): Promise<void> {
     const { groupId, requestTimeoutMs: timeoutMs } = this.settings;
     const target = { kind: 'coordinator', type: 'group', key: groupId } as const;
     let change: MembershipChange;
@@ -268,7 +276,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
       const { body } = await this.cluster.ask(target, ShareGroupHeartbeat, request, { timeoutMs });
       const error = KafkaError.ofCode(body.errorCode, '');
       if (error?.is(...COORDINATOR_LOST)) this.cluster.forgetCoordinator('group', groupId);
-      change = this.#membership.answered(body, this.#nowMs());
+      change = this.#membership.onResponse(body, this.#nowMs());
     } catch (reason) {
       const error = KafkaError.from(reason, 'DISCONNECTED', `share group ${groupId}`);
       if (error.is(...COORDINATOR_LOST)) this.cluster.forgetCoordinator('group', groupId);
@@ -280,11 +288,11 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
 
   #send(request: ShareRequest): void {
     const { nodeId } = request;
-    const lane = this.#lane;
+    const lane = this.#connectionName;
     if (request.kind === 'acknowledge') {
       const options = { lane, timeoutMs: this.settings.requestTimeoutMs };
-      this.cluster.send(nodeId, ShareAcknowledge, request.body, options, (error, answer) => {
-        this.#answered(nodeId, error, answer, (version, body, nowMs) => {
+      this.cluster.send(nodeId, ShareAcknowledge, request.body, options, (error, response) => {
+        this.#onResponse(nodeId, error, response, (version, body, nowMs) => {
           this.#sessions.acknowledged(nodeId, version, body, nowMs);
         });
       });
@@ -292,49 +300,49 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     }
     const timeoutMs = this.settings.requestTimeoutMs + request.body.maxWaitMs;
     const versionMin = this.settings.acquireMode === 'record_limit' ? 2 : 1;
-    this.cluster.send(nodeId, ShareFetch, request.body, { lane, timeoutMs, versionMin }, (error, answer) => {
-      this.#answered(nodeId, error, answer, (version, body, nowMs) => {
+    this.cluster.send(nodeId, ShareFetch, request.body, { lane, timeoutMs, versionMin }, (error, response) => {
+      this.#onResponse(nodeId, error, response, (version, body, nowMs) => {
         this.#sessions.fetched(nodeId, version, body, nowMs);
-        tellAcquired(this.cluster.observer, this.settings.groupId, body, this.#sessions.holdings);
+        notifyAcquired(this.cluster.observer, this.settings.groupId, body, this.#sessions.buffer);
       });
     });
   }
 
-  #answered<A extends typeof ShareFetch | typeof ShareAcknowledge>(
+  #onResponse<A extends typeof ShareFetch | typeof ShareAcknowledge>(
     nodeId: number,
     error: Error | undefined,
-    answer: BrokerResponse<A> | undefined,
+    response: BrokerResponse<A> | undefined,
     take: (version: number, body: BrokerResponse<A>['body'], nowMs: number) => void,
   ): void {
     if (this.#waits.hasEnded) return;
-    if (answer !== undefined) take(answer.version, answer.body, this.#nowMs());
+    if (response !== undefined) take(response.version, response.body, this.#nowMs());
     else this.#sessions.failed(nodeId, KafkaError.from(error, 'DISCONNECTED', `node ${nodeId}`), this.#nowMs());
     this.#pump();
   }
 
-  /** Performs what the sessions want others to hear. */
-  #tell(): void {
+  /** Dispatches the sessions' events. */
+  #dispatchEvents(): void {
     const results: AcknowledgeResult[] = [];
-    for (const effect of this.#sessions.news.effects()) {
+    for (const effect of this.#sessions.events.effects()) {
       if (effect.kind === 'result') results.push(effect.result);
-      else if (effect.kind === 'doubt') this.cluster.doubt(effect.topic, effect.partition);
+      else if (effect.kind === 'invalidateLeader') this.cluster.doubt(effect.topic, effect.partition);
       else {
         const { topic, partition, leader, node } = effect;
         this.cluster.learnLeader(topic, partition, leader, node && { ...node, rack: node.rack ?? undefined });
       }
     }
-    tellAcknowledged(this.cluster.observer, this.settings.groupId, results);
-    this.#results.tell(results);
+    notifyAcknowledged(this.cluster.observer, this.settings.groupId, results);
+    this.#results.notify(results);
   }
 
-  /** Reads what is assigned from those who lead it, as far as metadata knows. */
+  /** Maps the assigned partitions to their leaders, as far as the metadata knows them. */
   #assign(): void {
     const { topicsById } = this.cluster.image;
     const led: LedPartition[] = [];
-    this.#lookAgainAtMs = Infinity;
+    this.#lookupRetryAtMs = Infinity;
     for (const [topicId, partitions] of this.#membership.assignment) {
       const topic = topicsById.get(topicId);
-      if (topic === undefined) this.#lookAgainAtMs = this.#nowMs() + LOOK_AGAIN_MS;
+      if (topic === undefined) this.#lookupRetryAtMs = this.#nowMs() + LOOKUP_RETRY_MS;
       else {
         for (const partition of partitions) {
           led.push({ topicId, topic: topic.name, partition, leader: topic.partitions[partition]?.leader ?? -1 });
@@ -346,12 +354,15 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     this.#pump();
   }
 
-  /** The group reads a topic that metadata does not tell of yet. */
+  /** Refreshes metadata for an assigned topic that is not in it yet. */
   #lookUp(): void {
-    this.#lookAgainAtMs = this.#nowMs() + LOOK_AGAIN_MS;
+    this.#lookupRetryAtMs = this.#nowMs() + LOOKUP_RETRY_MS;
     this.cluster.refresh(this.#topics ?? []).catch((reason: unknown) => {
       const { groupId } = this.settings;
-      this.cluster.ports.logger.warn('topics not found yet', { groupId, reason: asError(reason).message });
+      this.cluster.ports.logger.warn('failed to look up the topics of a share group', {
+        groupId,
+        reason: asError(reason).message,
+      });
     });
   }
 
@@ -359,7 +370,7 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     return this.cluster.ports.clock.monotonicMs();
   }
 
-  #refuseClosed(): void {
+  #throwIfClosed(): void {
     if (this.#closing === undefined) return;
     throw new KafkaError('CLOSED', 'the share consumer is closed', { about: `share group ${this.settings.groupId}` });
   }

@@ -6,7 +6,7 @@ import { type HeartbeatResponse, ShareMembership } from './share-membership.js';
 
 const TOPIC = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid;
 
-/** A member, the requests that it sent, and what it says of its answers. */
+/** A member with a log of its requests and of how it interprets responses. */
 class Script {
   readonly member = new ShareMembership({
     groupId: 'g',
@@ -18,7 +18,7 @@ class Script {
   readonly lines: string[] = [];
   nowMs = 0;
 
-  /** Moves to when the member wants to be woken, and writes down what it sends. */
+  /** Advances to the member's wake-up time and logs its request. */
   beat(): this {
     const atMs = this.member.wakeAtMs;
     if (atMs === Infinity) this.lines.push('waits');
@@ -32,7 +32,7 @@ class Script {
     return this;
   }
 
-  answer(memberEpoch: number, partitions?: readonly number[], error?: ErrorName): this {
+  respond(memberEpoch: number, partitions?: readonly number[], error?: ErrorName): this {
     const response: HeartbeatResponse = {
       throttleTimeMs: 0,
       errorCode: error === undefined ? 0 : errorCode(error),
@@ -42,7 +42,7 @@ class Script {
       heartbeatIntervalMs: 5_000,
       assignment: partitions === undefined ? null : { topicPartitions: [{ topicId: TOPIC, partitions }] },
     };
-    this.lines.push(`< ${error ?? `epoch ${memberEpoch}`}: ${this.member.answered(response, this.nowMs)}`);
+    this.lines.push(`< ${error ?? `epoch ${memberEpoch}`}: ${this.member.onResponse(response, this.nowMs)}`);
     return this;
   }
 
@@ -60,8 +60,8 @@ function subscribed(): Script {
 }
 
 describe('a member of a share group', () => {
-  it('joins with epoch 0 and its topics, then beats with its epoch alone', () => {
-    const script = subscribed().beat().answer(1, [0]).beat().answer(1).beat();
+  it('joins with epoch 0 and its topics, then sends only its epoch', () => {
+    const script = subscribed().beat().respond(1, [0]).beat().respond(1).beat();
     expect(script.lines.join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      < epoch 1: assigned
@@ -71,9 +71,9 @@ describe('a member of a share group', () => {
     `);
   });
 
-  it('asks sooner while it has no partitions, and less and less often', () => {
+  it('sends early heartbeats with backoff while it has no partitions', () => {
     const script = subscribed();
-    for (let beat = 0; beat < 8; beat++) script.beat().answer(1);
+    for (let beat = 0; beat < 8; beat++) script.beat().respond(1);
     expect(script.lines.filter((line) => line.includes('>')).join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      100 > epoch 1 as before
@@ -86,10 +86,10 @@ describe('a member of a share group', () => {
     `);
   });
 
-  it('tells a new subscription at once, though an answer is under way', () => {
+  it('sends a subscription changed during a request immediately after it', () => {
     const script = subscribed().beat();
     script.member.subscribe(['t', 'u'], 0);
-    script.answer(1, [0]).beat().answer(2, [0, 1]).beat();
+    script.respond(1, [0]).beat().respond(2, [0, 1]).beat();
     expect(script.lines.join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      < epoch 1: assigned
@@ -99,16 +99,16 @@ describe('a member of a share group', () => {
     `);
   });
 
-  it.each(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'] as const)('joins again at once after %s', (error) => {
-    const script = subscribed().beat().answer(4, [0]).beat().answer(-1, undefined, error);
+  it.each(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'] as const)('rejoins immediately after %s', (error) => {
+    const script = subscribed().beat().respond(4, [0]).beat().respond(-1, undefined, error);
     expect(script.member.assignment.size).toBe(0);
     script.beat();
     expect(script.lines.at(-1)).toBe('5000 > epoch 0 t rack r1');
   });
 
-  it('does not join in a hot loop when it is fenced each time', () => {
-    const script = subscribed().beat().answer(4, [0]);
-    for (let time = 0; time < 6; time++) script.beat().answer(-1, undefined, 'FENCED_MEMBER_EPOCH');
+  it('backs off if every join is fenced', () => {
+    const script = subscribed().beat().respond(4, [0]);
+    for (let time = 0; time < 6; time++) script.beat().respond(-1, undefined, 'FENCED_MEMBER_EPOCH');
     expect(script.lines.filter((line) => line.includes('>')).join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      5000 > epoch 4 as before
@@ -120,8 +120,8 @@ describe('a member of a share group', () => {
     `);
   });
 
-  it('keeps its epoch and its partitions over lost answers, with back-off', () => {
-    const script = subscribed().beat().answer(3, [0]).beat().fail().beat().fail().beat().answer(3).beat();
+  it('keeps its epoch and partitions across lost responses, with backoff', () => {
+    const script = subscribed().beat().respond(3, [0]).beat().fail().beat().fail().beat().respond(3).beat();
     expect(script.member.assignment.get(TOPIC)).toEqual([0]);
     expect(script.lines.join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
@@ -136,8 +136,8 @@ describe('a member of a share group', () => {
     `);
   });
 
-  it('says what the group refused for good, and asks no more until it subscribes again', () => {
-    const script = subscribed().beat().answer(0, undefined, 'GROUP_AUTHORIZATION_FAILED').beat();
+  it('reports a permanent error and stops until it subscribes again', () => {
+    const script = subscribed().beat().respond(0, undefined, 'GROUP_AUTHORIZATION_FAILED').beat();
     expect(script.lines.slice(-2)).toEqual(['< GROUP_AUTHORIZATION_FAILED: failed', 'waits']);
     expect(script.member.error?.code).toBe('GROUP_AUTHORIZATION_FAILED');
     script.member.subscribe(['t'], script.nowMs);
@@ -147,23 +147,23 @@ describe('a member of a share group', () => {
   });
 
   it('leaves with epoch -1', () => {
-    const script = subscribed().beat().answer(2, [0]);
+    const script = subscribed().beat().respond(2, [0]);
     expect(script.member.leave(100)).toBe(true);
-    script.beat().answer(-1).beat();
+    script.beat().respond(-1).beat();
     expect(script.lines.slice(-3)).toEqual(['100 > epoch -1 as before', '< epoch -1: left', 'waits']);
     expect(script.member.isMember).toBe(false);
   });
 
-  it('leaves after the answer to its join, when it is told to leave before that', () => {
+  it('leaves after the join response if asked to leave earlier', () => {
     const script = subscribed().beat();
     script.member.leave(0);
-    script.answer(1, [0]).beat().answer(-1).beat();
+    script.respond(1, [0]).beat().respond(-1).beat();
     expect(script.lines.slice(1)).toEqual(['< epoch 1: none', '0 > epoch -1 as before', '< epoch -1: left', 'waits']);
   });
 
-  it('has left when its farewell is not answered, whatever a broker says to it', () => {
-    for (const end of [(script: Script) => script.fail(), (script: Script) => script.answer(7, [0])]) {
-      const script = subscribed().beat().answer(2, [0]);
+  it('has left whatever the outcome of its last heartbeat', () => {
+    for (const end of [(script: Script) => script.fail(), (script: Script) => script.respond(7, [0])]) {
+      const script = subscribed().beat().respond(2, [0]);
       script.member.leave(0);
       end(script.beat()).beat();
       expect(script.lines.at(-1)).toBe('waits');
@@ -171,11 +171,11 @@ describe('a member of a share group', () => {
     }
   });
 
-  it('has nothing to leave before it came in', () => {
+  it('has nothing to leave before it has joined', () => {
     expect(new Script().member.leave(0)).toBe(false);
   });
 
-  it('does not believe intervals of no time or of years', () => {
+  it('clamps the heartbeat interval', () => {
     for (const [heartbeatIntervalMs, expected] of [
       [0, 50],
       [-5, 50],
@@ -185,7 +185,7 @@ describe('a member of a share group', () => {
       member.next(0);
       const assignment = { topicPartitions: [{ topicId: TOPIC, partitions: [0] }] };
       const base = { throttleTimeMs: 0, errorCode: 0, errorMessage: null, memberId: 'm', memberEpoch: 1 };
-      member.answered({ ...base, heartbeatIntervalMs, assignment }, 0);
+      member.onResponse({ ...base, heartbeatIntervalMs, assignment }, 0);
       expect(member.wakeAtMs).toBe(expected);
     }
   });

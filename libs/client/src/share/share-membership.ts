@@ -1,9 +1,9 @@
-import type { Uuid } from '@trunkline/kernel';
+import { type Uuid, backoffDelayMs } from '@trunkline/kernel';
 import type { Decoded, Encodable, ShareGroupHeartbeat } from '@trunkline/protocol';
-import { doubledMs } from '../backoff.js';
+import { retryPolicy } from '../backoff.js';
 import { KafkaError } from '../error.js';
 
-/** What a heartbeat came back with: the assignment is new, the membership is over, or nothing that matters to others. */
+/** The effect of a heartbeat: a new assignment, the end of the membership, or nothing that concerns the caller. */
 export type MembershipChange = 'assigned' | 'lost' | 'failed' | 'left' | 'none';
 
 export type HeartbeatRequest = Encodable<(typeof ShareGroupHeartbeat)['request']>;
@@ -20,18 +20,21 @@ export interface MembershipOptions {
 
 const JOIN_EPOCH = 0;
 const LEAVE_EPOCH = -1;
-/** What a broker may ask for at most: a member that beats less often than this is not one. */
+/** The broker's heartbeat interval is clamped to this range. */
 const INTERVAL_MS_MAX = 60_000;
 const INTERVAL_MS_MIN = 50;
-/** A member without partitions asks again so soon, then less and less often: the broker prepares a new group behind its answer. */
+/**
+ * The first interval of a member without partitions, which then doubles. The broker initializes a new group only after
+ * its first response.
+ */
 const FIRST_INTERVAL_MS = 100;
 const NONE: ShareAssignment = new Map();
 
 /**
- * A member of a share group, without clock and network (KIP-932): when a heartbeat is due, what it says, and what its
- * answer means. The broker assigns; a share group has no revocation to wait for.
+ * The pure state machine of a share group member (KIP-932): when a heartbeat is due, what it contains and what its
+ * response means. The broker assigns partitions, and there is no revocation to wait for.
  *
- * Errors that may pass are tried again for ever, with back-off; the others end the membership until the next `subscribe`.
+ * Retriable errors are retried indefinitely with backoff. Other errors end the membership until the next `subscribe`.
  */
 export class ShareMembership {
   #topics: readonly string[] | undefined;
@@ -39,14 +42,14 @@ export class ShareMembership {
   #dueAtMs = Infinity;
   #intervalMs = 0;
   #failures = 0;
-  #emptyAnswers = 0;
-  #asks = false;
-  /** The member is about to leave, or the request that is under way says so. */
+  #emptyResponses = 0;
+  #isInFlight = false;
+  /** Whether the member is about to leave, and whether the request in flight says so. */
   #leaving = false;
-  #asksToLeave = false;
-  /** The topics of the request that is under way; the broker keeps what it was told. */
-  #told: readonly string[] | undefined;
-  #asked: readonly string[] | undefined;
+  #isLeaveInFlight = false;
+  /** The subscription that the broker has confirmed and remembers, and the one in flight. */
+  #confirmedTopics: readonly string[] | undefined;
+  #sentTopics: readonly string[] | undefined;
   assignment: ShareAssignment = NONE;
   error: KafkaError | undefined;
 
@@ -56,14 +59,14 @@ export class ShareMembership {
     return this.#epoch;
   }
 
-  /** When `next` wants to be called; Infinity: an answer or a call must come first. */
+  /** When to call `next`; Infinity while it waits for a response or a call. */
   get wakeAtMs(): number {
-    return this.#asks ? Infinity : this.#dueAtMs;
+    return this.#isInFlight ? Infinity : this.#dueAtMs;
   }
 
-  /** Whether the broker may hold this member. */
+  /** Whether the broker may consider this a member. */
   get isMember(): boolean {
-    return this.#epoch > JOIN_EPOCH || this.#asks;
+    return this.#epoch > JOIN_EPOCH || this.#isInFlight;
   }
 
   subscribe(topics: readonly string[], nowMs: number): void {
@@ -71,11 +74,11 @@ export class ShareMembership {
     this.#leaving = false;
     this.error = undefined;
     this.#failures = 0;
-    this.#emptyAnswers = 0;
+    this.#emptyResponses = 0;
     this.#dueAtMs = nowMs;
   }
 
-  /** Leaves with the next heartbeat. A member that never came in leaves at once: false. */
+  /** Leaves with the next heartbeat. Returns false if it never joined, in which case there is nothing to send. */
   leave(nowMs: number): boolean {
     const wasMember = this.isMember;
     this.#topics = undefined;
@@ -86,50 +89,50 @@ export class ShareMembership {
     return wasMember;
   }
 
-  /** The request that is due; it counts as sent. */
+  /** Returns the request that is due and marks it as sent. */
   next(nowMs: number): HeartbeatRequest | undefined {
-    if (this.#asks || this.#dueAtMs > nowMs) return undefined;
-    this.#asks = true;
+    if (this.#isInFlight || this.#dueAtMs > nowMs) return undefined;
+    this.#isInFlight = true;
     const { groupId, memberId, rackId } = this.options;
-    this.#asksToLeave = this.#leaving;
+    this.#isLeaveInFlight = this.#leaving;
     if (this.#leaving) return { groupId, memberId, memberEpoch: LEAVE_EPOCH };
     const joins = this.#epoch === JOIN_EPOCH;
-    this.#asked = this.#topics;
+    this.#sentTopics = this.#topics;
     return {
       groupId,
       memberId,
       memberEpoch: this.#epoch,
       rackId: joins ? (rackId ?? null) : null,
-      subscribedTopicNames: joins || this.#told !== this.#topics ? (this.#topics ?? null) : null,
+      subscribedTopicNames: joins || this.#confirmedTopics !== this.#topics ? (this.#topics ?? null) : null,
     };
   }
 
-  answered(response: HeartbeatResponse, nowMs: number): MembershipChange {
+  onResponse(response: HeartbeatResponse, nowMs: number): MembershipChange {
     const { errorCode, errorMessage } = response;
     if (errorCode !== 0) {
       return this.failed(KafkaError.ofCode(errorCode, `share group ${this.options.groupId}`, errorMessage)!, nowMs);
     }
-    this.#asks = false;
+    this.#isInFlight = false;
     this.#failures = 0;
-    if (this.#topics === undefined || this.#asksToLeave) return this.#left(nowMs);
+    if (this.#topics === undefined || this.#isLeaveInFlight) return this.#left(nowMs);
     this.#epoch = Math.max(response.memberEpoch, JOIN_EPOCH);
-    this.#told = this.#asked;
+    this.#confirmedTopics = this.#sentTopics;
     this.#intervalMs = Math.min(Math.max(response.heartbeatIntervalMs, INTERVAL_MS_MIN), INTERVAL_MS_MAX);
     const { assignment } = response;
     if (assignment !== null) {
       this.assignment = new Map(assignment.topicPartitions.map(({ topicId, partitions }) => [topicId, partitions]));
     }
-    // A subscription that changed meanwhile is told at once.
-    this.#dueAtMs = this.#told === this.#topics ? nowMs + this.#pauseMs() : nowMs;
+    // A subscription that changed meanwhile is sent immediately.
+    this.#dueAtMs = this.#confirmedTopics === this.#topics ? nowMs + this.#delayMs() : nowMs;
     return assignment === null ? 'none' : 'assigned';
   }
 
-  /** No answer came, or one that refuses. */
+  /** Handles an error response or a missing response. */
   failed(error: KafkaError, nowMs: number): MembershipChange {
-    this.#asks = false;
+    this.#isInFlight = false;
     this.#failures += 1;
-    // Who leaves does not insist: the session timeout does the rest.
-    if (this.#topics === undefined || this.#asksToLeave) return this.#left(nowMs);
+    // A leaving member does not retry, because the session timeout removes it anyway.
+    if (this.#topics === undefined || this.#isLeaveInFlight) return this.#left(nowMs);
     this.#dueAtMs = nowMs + this.#backoffMs();
     if (error.is('FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID')) {
       this.#rejoin();
@@ -143,31 +146,30 @@ export class ShareMembership {
     return 'failed';
   }
 
-  /** An answer while the member leaves. One to an earlier heartbeat is only the sign that the last one may go. */
+  /** Handles a response while leaving. If it belongs to an earlier heartbeat, the leave request is sent next. */
   #left(nowMs: number): MembershipChange {
     this.#dueAtMs = nowMs;
-    if (this.#leaving && !this.#asksToLeave) return 'none';
-    this.#asksToLeave = false;
+    if (this.#leaving && !this.#isLeaveInFlight) return 'none';
+    this.#isLeaveInFlight = false;
     this.#leaving = false;
     this.#rejoin();
     if (this.#topics === undefined) this.#dueAtMs = Infinity;
     return 'left';
   }
 
-  #pauseMs(): number {
+  #delayMs(): number {
     if (this.assignment.size > 0) return this.#intervalMs;
-    this.#emptyAnswers += 1;
-    return doubledMs(this.#emptyAnswers, FIRST_INTERVAL_MS, this.#intervalMs);
+    this.#emptyResponses += 1;
+    return backoffDelayMs({ initialMs: FIRST_INTERVAL_MS, maxMs: this.#intervalMs }, this.#emptyResponses);
   }
 
   #rejoin(): void {
     this.#epoch = JOIN_EPOCH;
-    this.#told = undefined;
+    this.#confirmedTopics = undefined;
     this.assignment = NONE;
   }
 
   #backoffMs(): number {
-    const { retryBackoffMs, retryBackoffMaxMs } = this.options;
-    return doubledMs(this.#failures, retryBackoffMs, retryBackoffMaxMs);
+    return backoffDelayMs(retryPolicy(this.options), this.#failures);
   }
 }

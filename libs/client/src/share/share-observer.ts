@@ -1,19 +1,19 @@
 import type { ClientObserver } from '../observer.js';
-import type { ShareHoldings } from './share-holdings.js';
+import type { ShareBuffer } from './share-buffer.js';
 import type { AcknowledgeResult } from './share-record.js';
 import type { ShareFetchResponse } from './share-sessions.js';
 
-/** Tells who watches what a fetch acquired. Impossible ranges are the sessions' to refuse: they count as nothing here. */
-export function tellAcquired(
+/** Notifies the observer of acquired records. Invalid ranges count as zero here; the sessions reject them. */
+export function notifyAcquired(
   observer: ClientObserver,
   group: string,
   { responses }: ShareFetchResponse,
-  holdings: ShareHoldings,
+  buffer: ShareBuffer,
 ): void {
   if (observer.recordsAcquired === undefined) return;
   for (const { topicId, partitions } of responses) {
     for (const { partitionIndex, acquiredRecords } of partitions) {
-      const partition = holdings.known(topicId, partitionIndex);
+      const partition = buffer.known(topicId, partitionIndex);
       if (partition === undefined) continue;
       let records = 0;
       for (const { firstOffset, lastOffset } of acquiredRecords) {
@@ -24,8 +24,12 @@ export function tellAcquired(
   }
 }
 
-/** Tells who watches what became of acknowledgements. */
-export function tellAcknowledged(observer: ClientObserver, group: string, results: readonly AcknowledgeResult[]): void {
+/** Notifies the observer of acknowledgement results. */
+export function notifyAcknowledged(
+  observer: ClientObserver,
+  group: string,
+  results: readonly AcknowledgeResult[],
+): void {
   if (observer.recordsAcknowledged === undefined) return;
   for (const { topic, partition, ranges, error } of results) {
     const records = ranges.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0);

@@ -7,52 +7,56 @@ import {
 import { KafkaError } from '../error.js';
 import type { AcknowledgeResult } from './share-record.js';
 
-/** `implicit`: what a poll gave is accepted by the next. `explicit`: every record is acknowledged one by one. */
+/** With `implicit`, each poll accepts the previous poll's records. With `explicit`, each record is acknowledged. */
 export type AcknowledgementMode = 'implicit' | 'explicit';
-/** `batch_optimized`: whole batches, maybe more than asked for. `record_limit`: never more than asked for (KIP-1206). */
+/**
+ * `batch_optimized` acquires whole batches, which may exceed the requested count. `record_limit` never does (KIP-1206).
+ */
 export type AcquireMode = 'batch_optimized' | 'record_limit';
 
-/** How a share consumer behaves. Kafka's names in brackets. Isolation and where a new group begins are the group's own. */
+/** Options of a share consumer. Kafka's names are in brackets. Isolation level and start offset are group configs. */
 export interface ShareConsumerOptions extends DeprecatedShareOptions {
-  /** [group.id] 1 to 255 characters. No default. */
+  /** [group.id] 1 to 255 characters. Required. */
   readonly groupId: string;
-  /** Letters and digits, at most 36, of this member alone. Default: a new UUID. */
+  /** A unique ID of at most 36 letters and digits. Default: a new UUID. */
   readonly memberId?: string | undefined;
   /** [client.rack] Default: none. */
   readonly rackId?: string | undefined;
-  /** [share.acknowledgement.mode] Default `implicit`. */
+  /** [share.acknowledgement.mode] Default: `implicit`. */
   readonly acknowledgementMode?: AcknowledgementMode | undefined;
-  /** [share.acquire.mode] `record_limit` needs a broker with ShareFetch 2 (Apache Kafka 4.2). Default `batch_optimized`. */
+  /**
+   * [share.acquire.mode] `record_limit` requires ShareFetch version 2 (Apache Kafka 4.2). Default: `batch_optimized`.
+   */
   readonly acquireMode?: AcquireMode | undefined;
-  /** [max.poll.records] Records that one poll gives. 1 to 1,000,000. Default 500. */
+  /** [max.poll.records] The most records that one poll returns, from 1 to 1,000,000. Default: 500. */
   readonly maxPollRecords?: number | undefined;
-  /** [fetch.min.bytes] Bytes that a broker waits for before it answers. Default 1. */
+  /** [fetch.min.bytes] The broker responds once this much data is available. Default: 1. */
   readonly fetchMinBytes?: number | undefined;
-  /** [fetch.max.bytes] Bytes that one answer holds; one larger batch comes all the same. Default 52,428,800. */
+  /** [fetch.max.bytes] The size limit of a response. A single larger batch is still returned. Default: 50 MiB. */
   readonly fetchMaxBytes?: number | undefined;
-  /** [fetch.max.wait.ms] Milliseconds that a broker waits for `fetchMinBytes`. Default 500. */
+  /** [fetch.max.wait.ms] How long a broker waits for `fetchMinBytes`. Default: 500 ms. */
   readonly fetchMaxWaitMs?: number | undefined;
-  /** [check.crcs] Whether the checksum of each batch is looked at. Default true. */
+  /** [check.crcs] Whether to verify each batch's checksum. Default: true. */
   readonly checkCrcs?: boolean | undefined;
-  /** Bytes that one compressed batch may grow to. Default 67,108,864. */
+  /** The largest decompressed size of one batch. Default: 64 MiB. */
   readonly maxDecompressedBytes?: number | undefined;
-  /** Records that may be given out and not yet acknowledged; above it no more are fetched. Default 5,000. */
+  /** Delivered but unacknowledged records at which fetching stops. Default: 5,000. */
   readonly maxInFlightRecords?: number | undefined;
-  /** [request.timeout.ms] Milliseconds for an answer, beside what the broker may wait. Default 30,000. */
+  /** [request.timeout.ms] Time limit for a response, in addition to the broker's wait. Default: 30,000 ms. */
   readonly requestTimeoutMs?: number | undefined;
-  /** [retry.backoff.ms] Milliseconds before the second try; doubled for each after it. Default 100. */
+  /** [retry.backoff.ms] Delay before the first retry; doubles with each attempt. Default: 100 ms. */
   readonly retryBackoffMs?: number | undefined;
-  /** [retry.backoff.max.ms] Default 1,000. */
+  /** [retry.backoff.max.ms] Upper bound of the backoff. Default: 1,000 ms. */
   readonly retryBackoffMaxMs?: number | undefined;
-  /** [default.api.timeout.ms] Milliseconds that `commit` waits. Default 60,000. */
+  /** [default.api.timeout.ms] Time limit of `commit`. Default: 60,000 ms. */
   readonly commitTimeoutMs?: number | undefined;
-  /** Milliseconds that `close` takes at most. Default 10,000. */
+  /** Time limit of `close`. Default: 10,000 ms. */
   readonly closeTimeoutMs?: number | undefined;
-  /** Told what became of acknowledgements, a partition at a time. What it throws is logged. */
+  /** Receives acknowledgement results, one per partition. Its exceptions are logged. */
   readonly onAcknowledged?: ((results: readonly AcknowledgeResult[]) => void) | undefined;
 }
 
-/** Every option with its value. */
+/** The options with defaults applied. */
 export type ShareConsumerSettings = {
   readonly [Name in keyof ShareConsumerOptions]-?: Name extends 'memberId' | 'rackId' | 'onAcknowledged'
     ? ShareConsumerOptions[Name]
@@ -97,7 +101,7 @@ const BOUNDS = {
   closeTimeoutMs: [1, 3_600_000],
 } as const satisfies Partial<Record<keyof ShareConsumerOptions, readonly [number, number]>>;
 
-/** The options with their defaults, frozen. Throws KafkaError MISUSE, which names the option, its value and what is allowed. */
+/** Applies the defaults and freezes the result. Throws MISUSE with the option, its value and the allowed values. */
 export function shareConsumerSettings(options: ShareConsumerOptions): ShareConsumerSettings {
   const given = Object.fromEntries(
     Object.entries(withCurrentNames(options, SHARE_ALIASES)).filter(([, value]) => value !== undefined),
@@ -107,7 +111,7 @@ export function shareConsumerSettings(options: ShareConsumerOptions): ShareConsu
   for (const [name, [least, most]] of Object.entries(BOUNDS)) {
     const value: unknown = settings[name as keyof typeof BOUNDS];
     if (!Number.isInteger(value) || (value as number) < least || (value as number) > most) {
-      throw misuse(name, value, `a whole number from ${least} to ${most}`);
+      throw misuse(name, value, `an integer from ${least} to ${most}`);
     }
   }
   return withFormerNames(settings, SHARE_ALIASES);
@@ -115,10 +119,10 @@ export function shareConsumerSettings(options: ShareConsumerOptions): ShareConsu
 
 function checkNames({ groupId, memberId, acknowledgementMode, acquireMode }: ShareConsumerSettings): void {
   if (typeof groupId !== 'string' || groupId.length < 1 || groupId.length > 255) {
-    throw misuse('groupId', groupId, 'a text of 1 to 255 characters');
+    throw misuse('groupId', groupId, 'a string of 1 to 255 characters');
   }
   if (memberId !== undefined && (memberId.length < 1 || memberId.length > 36)) {
-    throw misuse('memberId', memberId, 'a text of 1 to 36 characters');
+    throw misuse('memberId', memberId, 'a string of 1 to 36 characters');
   }
   if (acknowledgementMode !== 'implicit' && acknowledgementMode !== 'explicit') {
     throw misuse('acknowledgementMode', acknowledgementMode, "'implicit' or 'explicit'");
@@ -129,8 +133,8 @@ function checkNames({ groupId, memberId, acknowledgementMode, acquireMode }: Sha
 }
 
 function misuse(name: string, value: unknown, allowed: string): KafkaError {
-  return new KafkaError('MISUSE', `${name} is ${JSON.stringify(value) ?? String(value)}`, {
+  return new KafkaError('MISUSE', `invalid ${name}: ${JSON.stringify(value) ?? String(value)}`, {
     about: 'share consumer options',
-    advice: `give ${allowed}`,
+    advice: `use ${allowed}`,
   });
 }

@@ -3,67 +3,67 @@ import type { LogRecord, RecordHeader } from '@trunkline/records';
 import type { KafkaError } from '../error.js';
 
 /**
- * What is to become of a record (KIP-932, KIP-1222): done; again, for anybody; never again; or still at it, so that the
- * lock begins anew (a record that was renewed wants one of the others later).
+ * How a record is acknowledged (KIP-932, KIP-1222): `accept` completes it, `release` makes it available to any member,
+ * `reject` discards it, and `renew` extends its lock. A renewed record still needs one of the other three.
  */
 export type AcknowledgeType = 'accept' | 'release' | 'reject' | 'renew';
 
-/** The types as numbers; 0 says that no record has this offset. */
+/** The wire codes of the types. 0 marks an offset without a record. */
 export const ACKNOWLEDGE = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const;
-/** How a type is called by its number. */
+/** The type names by wire code. */
 export const ACKNOWLEDGE_NAMES = ['gap', 'accept', 'release', 'reject', 'renew'] as const;
 
-/** Offsets in a row, both ends included, that had the same acknowledgement. */
+/** An inclusive range of offsets with the same acknowledgement. */
 export interface AcknowledgedRange {
   readonly firstOffset: number;
   readonly lastOffset: number;
   readonly type: (typeof ACKNOWLEDGE_NAMES)[number];
 }
 
-/** What became of the acknowledgements that one request carried for one partition. */
+/** The result of one request's acknowledgements for one partition. */
 export interface AcknowledgeResult {
   readonly topic: string;
   readonly partition: number;
   readonly ranges: readonly AcknowledgedRange[];
-  /** INVALID_RECORD_STATE: the lock had ended. undefined: the broker took them all. */
+  /** Undefined if the broker accepted them all. INVALID_RECORD_STATE means that a lock had expired. */
   readonly error: KafkaError | undefined;
 }
 
-/** A partition as a share group reads it. One object as long as the consumer lives; `held` is bounded by its options. */
+/** A share consumer's state for one partition. Its identity is stable, and the consumer's options bound `held`. */
 export interface SharePartition {
   readonly topicId: Uuid;
   readonly topic: string;
   readonly partition: number;
-  /** Records given out and not yet acknowledged for good, by offset. */
+  /** Delivered records without a final acknowledgement, by offset. */
   readonly held: Map<number, Held>;
 }
 
-/** A record that the caller has. */
+/** A record that the caller holds. */
 export interface Held {
   readonly record: ShareRecord;
   readonly nodeId: number;
-  /** The share session in which it was acquired; in a later one the lock is gone. */
+  /** The share session in which it was acquired. The lock does not survive into a later session. */
   readonly generation: number;
-  /** When its lock ends, as this side's clock sees it; milliseconds, monotonic. */
+  /** When its lock expires, on the client's monotonic clock. */
   lockedUntilMs: number;
 }
 
 /**
- * A record that this member has acquired: nobody else gets it until the lock ends.
+ * A record that this member has acquired. No other member gets it until the lock ends.
  *
- * Key, value and headers are views on what the broker sent: copy them before you keep or change them.
+ * Key, value and headers are views of the broker's response, so copy them before you keep or change them.
  */
 export class ShareRecord {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  /** Milliseconds since 1970; -1 means none. */
+  /** Epoch milliseconds; -1 if the record has no timestamp. */
   readonly timestampMs: number;
   readonly key: Uint8Array | null;
   /** null is a tombstone. */
   readonly value: Uint8Array | null;
   readonly headers: readonly RecordHeader[];
-  /** How often it was given to somebody, this time included. The group's limit (5 by default) makes it the last time. */
+  /** How often the record has been delivered, including this time. The group limits this, by default to 5. */
   readonly deliveryCount: number;
   readonly #from: SharePartition;
 
@@ -79,7 +79,7 @@ export class ShareRecord {
     this.#from = from;
   }
 
-  /** The partition that holds a record. */
+  /** Returns the partition state that a record belongs to. */
   static partitionOf(record: ShareRecord): SharePartition {
     return record.#from;
   }

@@ -6,11 +6,11 @@ import type { SharePartition } from './share-record.js';
 export type ShareFetchRequest = Encodable<(typeof ShareFetch)['request']>;
 export type ShareAcknowledgeRequest = Encodable<(typeof ShareAcknowledge)['request']>;
 
-/** Acknowledgements on their way. */
+/** The acknowledgements carried by one request. */
 export type Sent = ReadonlyMap<SharePartition, readonly AcknowledgementBatch[]>;
 
-/** What a fetch asks for; units as in the options. */
-export interface FetchWish {
+/** The limits of one ShareFetch request, in the units of the options. */
+export interface FetchLimits {
   readonly maxWaitMs: number;
   readonly minBytes: number;
   readonly maxBytes: number;
@@ -30,42 +30,42 @@ const THROTTLE_MS_MAX = 60_000;
 const EPOCH_MAX = 2_147_483_647;
 
 /**
- * The share session with one leader (KIP-932): its epoch, the partitions that the broker knows to be in it, and the
- * acknowledgements that wait for the next request. One request at a time: the epochs are a sequence.
+ * The share session with one leader (KIP-932): its epoch, the partitions that the broker has in it, and the
+ * acknowledgements for the next request. Only one request is in flight at a time, because epochs are sequential.
  */
 export class ShareSession {
   #epoch = NEW_SESSION;
   readonly #known = new Set<SharePartition>();
   #pending = new Map<SharePartition, Acknowledgements>();
   #sent: Sent | undefined;
-  /** Tells this session from those before it, of any node: what was acquired in those is not held any more. */
+  /** Distinguishes this session from earlier ones on any node, whose records are no longer held. */
   generation: number;
-  /** Counts requests; what waits goes with the next. */
+  /** The number of requests sent. Pending acknowledgements go with the next one. */
   requests = 0;
-  /** Up to which request everything has its answer. */
+  /** The number of requests that have completed. */
   settledRequests = 0;
-  /** The request that carries again what was refused for the time being. */
-  owedRequest = 0;
+  /** The number of the request that retries acknowledgements after a transient error. */
+  retryRequest = 0;
   readonly #attempts = new Map<SharePartition, number>();
-  /** Of ShareFetch and ShareAcknowledge, as the broker answered last. */
+  /** The ShareFetch and ShareAcknowledge version of the last response. */
   version = 0;
-  /** Nothing is asked before; milliseconds. */
+  /** No request is sent before this time. */
   notBeforeMs = 0;
-  /** Answers in a row that brought nothing though nobody waited for them, and failures. */
-  fruitless = 0;
-  /** Answers in a row whose acquired offsets held no record that can be read. */
-  dry = 0;
-  /** When the last fetch went, and how long the broker may keep it. */
+  /** Consecutive failures and early empty responses. */
+  emptyResponses = 0;
+  /** Consecutive responses whose acquired offsets contained no readable record. */
+  unreadableResponses = 0;
+  /** When the last fetch was sent, and how long the broker may hold it. */
   sentAtMs = -Infinity;
   waitMs = 0;
-  /** Of the request that is under way. */
-  asksForRecords = false;
+  /** Whether the request in flight fetches records, and whether it closes the session. */
+  fetchesRecords = false;
   isLast = false;
-  /** The broker may hold a session, and records acquired in it, of which this side knows nothing: it is ended first. */
+  /** The broker may hold a session and acquired records that the client does not know of, so it is closed first. */
   mustEnd = false;
-  /** Acknowledgements of a renewal, or of a commit, do not wait for a fetch. */
+  /** Set by a renewal or a commit, whose acknowledgements do not wait for a fetch. */
   flushes = false;
-  /** The partitions that it should read. */
+  /** The partitions to fetch from this leader. */
   wanted: ReadonlySet<SharePartition> = new Set();
 
   constructor(
@@ -78,34 +78,34 @@ export class ShareSession {
   get isOpen(): boolean {
     return this.#epoch !== NEW_SESSION;
   }
-  get isAsking(): boolean {
+  get hasRequestInFlight(): boolean {
     return this.#sent !== undefined;
   }
   get hasPending(): boolean {
     return this.#pending.size > 0;
   }
 
-  /** Nothing is asked before then. */
-  pause(untilMs: number): void {
+  /** Sends nothing before this time. */
+  backOffUntil(untilMs: number): void {
     if (untilMs > this.notBeforeMs) this.notBeforeMs = untilMs;
   }
 
-  /** What the broker asks for (KIP-219), up to a minute. */
+  /** Honours the broker's throttle time (KIP-219), for up to a minute. */
   throttle(throttleTimeMs: number, nowMs: number): void {
-    if (throttleTimeMs > 0) this.pause(nowMs + Math.min(throttleTimeMs, THROTTLE_MS_MAX));
+    if (throttleTimeMs > 0) this.backOffUntil(nowMs + Math.min(throttleTimeMs, THROTTLE_MS_MAX));
   }
 
-  /** What waits to be said of a partition's records. */
+  /** Returns a partition's unsent acknowledgements. */
   pendingOf(partition: SharePartition): Acknowledgements {
     let pending = this.#pending.get(partition);
     if (pending === undefined) this.#pending.set(partition, (pending = new Acknowledgements()));
     return pending;
   }
 
-  /** Puts back what was refused for the time being; returns how often in a row that was so. */
+  /** Requeues acknowledgements after a transient error. Returns the number of consecutive attempts. */
   restore(partition: SharePartition, batches: readonly AcknowledgementBatch[]): number {
     this.pendingOf(partition).restore(batches);
-    this.owedRequest = this.requests + 1;
+    this.retryRequest = this.requests + 1;
     this.flushes = true;
     const attempts = (this.#attempts.get(partition) ?? 0) + 1;
     this.#attempts.set(partition, attempts);
@@ -120,22 +120,22 @@ export class ShareSession {
     this.#attempts.delete(partition);
   }
 
-  /** The request whose answer tells what becomes of all acknowledgements so far. */
-  get lastWord(): number {
+  /** The number of the request whose response completes all acknowledgements made so far. */
+  get completingRequest(): number {
     return this.hasPending ? this.requests + 1 : this.requests;
   }
 
   hasSettled(request: number): boolean {
-    return this.settledRequests >= Math.max(request, this.owedRequest);
+    return this.settledRequests >= Math.max(request, this.retryRequest);
   }
 
-  /** A fetch for what is wanted; it carries what waits, and says what is no longer read. */
-  fetch(member: Member, wish: FetchWish, nowMs: number): ShareFetchRequest {
+  /** Builds a fetch for the wanted partitions. It carries pending acknowledgements and forgets unwanted partitions. */
+  fetch(member: Member, limits: FetchLimits, nowMs: number): ShareFetchRequest {
     const sent = this.#send();
-    this.asksForRecords = true;
+    this.fetchesRecords = true;
     this.isLast = false;
     this.sentAtMs = nowMs;
-    this.waitMs = wish.maxWaitMs;
+    this.waitMs = limits.maxWaitMs;
     const named = new Set(sent.keys());
     const forgotten = [...this.#known].filter((partition) => !this.wanted.has(partition));
     for (const partition of this.wanted) if (!this.#known.has(partition)) named.add(partition);
@@ -145,7 +145,7 @@ export class ShareSession {
     return {
       ...member,
       shareSessionEpoch: this.#epoch,
-      ...wish,
+      ...limits,
       topics: topicsOf(named, sent),
       forgottenTopicsData: byTopic(new Set(forgotten)).map(([topicId, partitions]) => ({
         topicId,
@@ -154,7 +154,7 @@ export class ShareSession {
     };
   }
 
-  /** The acknowledgements alone; `last` ends the session, and the broker releases what is acquired in it. */
+  /** Builds a ShareAcknowledge request. `last` closes the session, and the broker then releases its records. */
   acknowledge(member: Member, last: boolean): ShareAcknowledgeRequest {
     const sent = this.#send();
     this.isLast = last;
@@ -167,17 +167,17 @@ export class ShareSession {
     };
   }
 
-  /** The request was answered: what it carried, for its results. */
+  /** Completes the request in flight and returns the acknowledgements that it carried. */
   settled(isAccepted: boolean): Sent {
     const sent: Sent = this.#sent ?? new Map();
     this.#sent = undefined;
-    this.asksForRecords = false;
+    this.fetchesRecords = false;
     this.settledRequests = this.requests;
     if (isAccepted) this.#epoch = this.#epoch === EPOCH_MAX ? 1 : this.#epoch + 1;
     return sent;
   }
 
-  /** Begins anew with the next fetch. Whoever holds records of this session has lost them; what waited is void. */
+  /** Starts a new session with the next fetch. Held records are lost, and the unsent acknowledgements are returned. */
   reset(): Sent {
     this.#epoch = NEW_SESSION;
     this.#known.clear();

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Script, holding } from '../../test/share-script.js';
 
 describe('share sessions', () => {
-  it('open with epoch 0 and all partitions, then name only what changes', () => {
+  it('open with epoch 0 and all partitions, then send only changes', () => {
     const script = new Script().assign('0@1 1@1').want().send().fetched(1);
     script.nowMs = 490;
     script.want().send().fetched(1);
@@ -13,11 +13,11 @@ describe('share sessions', () => {
     `);
   });
 
-  it('ask nobody while nobody waits for records', () => {
+  it('fetch nothing without a pending poll', () => {
     expect(new Script().assign('0@1').send().wait().text).toBe('waits');
   });
 
-  it('have one request a leader under way', () => {
+  it('keep one request in flight per leader', () => {
     const script = new Script().assign('0@1 1@2').want().send().send();
     expect(script.text).toMatchInlineSnapshot(`
      "1 < fetch 0 500 in 500 ms [0]
@@ -25,7 +25,7 @@ describe('share sessions', () => {
     `);
   });
 
-  it('ask one leader after the other when records are limited', () => {
+  it('fetch from one leader at a time in record_limit mode', () => {
     const script = new Script({ acquireMode: 'record_limit' }).assign('0@1 1@2').want().send().send();
     script.nowMs = 250;
     script.fetched(1).send();
@@ -38,7 +38,7 @@ describe('share sessions', () => {
     `);
   });
 
-  it('carry acknowledgements with the next fetch, and tell what became of them', () => {
+  it('piggyback acknowledgements on the next fetch and report their results', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
     script.sessions.acknowledge(records[1]!, 'release');
@@ -46,25 +46,25 @@ describe('share sessions', () => {
     script.want().send().fetched(1, [{}]);
     expect(script.text).toMatchInlineSnapshot(`
      "1 < fetch 1 500 in 500 ms [0 0-0=1 1-1=2 2-2=3]
-     told 0: accept 0-0, release 1-1, reject 2-2: ok"
+     result 0: accept 0-0, release 1-1, reject 2-2: ok"
     `);
   });
 
-  it('send acknowledgements alone on flush, and know when that is settled', () => {
+  it('send acknowledgements separately on flush and track their completion', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
-    const words = script.sessions.flush();
+    const flushed = script.sessions.flush();
     script.send();
-    expect(script.sessions.isSettled(words)).toBe(false);
+    expect(script.sessions.isSettled(flushed)).toBe(false);
     script.acknowledged(1, [{ error: 'INVALID_RECORD_STATE' }]);
-    expect(script.sessions.isSettled(words)).toBe(true);
+    expect(script.sessions.isSettled(flushed)).toBe(true);
     expect(script.text).toMatchInlineSnapshot(`
      "1 < acknowledge 1 [0 0-0=1]
-     told 0: accept 0-0: INVALID_RECORD_STATE"
+     result 0: accept 0-0: INVALID_RECORD_STATE"
     `);
   });
 
-  it('send a renewal at once and without a fetch, and hold the record', () => {
+  it('send a renewal immediately without a fetch and keep the record', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'renew');
     script.want().send().acknowledged(1, [{}]);
@@ -72,19 +72,19 @@ describe('share sessions', () => {
     script.send();
     expect(script.text).toMatchInlineSnapshot(`
      "1 < acknowledge 1 renews [0 0-0=4]
-     told 0: renew 0-0: ok
+     result 0: renew 0-0: ok
      1 < fetch 2 500 in 500 ms [0 0-0=1]"
     `);
   });
 
-  it('do not hold a record whose renewal was refused', () => {
+  it('drop a record whose renewal was rejected', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'renew');
     script.send().acknowledged(1, [{ error: 'INVALID_RECORD_STATE' }]);
     expect(() => script.sessions.acknowledge(records[0]!, 'accept')).toThrow(/INVALID_RECORD_STATE/);
   });
 
-  it('refuse a renewal that the broker does not know', () => {
+  it('reject a renewal if the broker does not support it', () => {
     const script = new Script()
       .assign('0@1')
       .want()
@@ -93,20 +93,20 @@ describe('share sessions', () => {
     expect(() => script.sessions.acknowledge(script.take()[0]!, 'renew')).toThrow(/UNSUPPORTED_VERSION/);
   });
 
-  it('try again what the broker could not write down, and give up in the end', () => {
+  it('retry acknowledgements after transient errors, up to a limit', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
-    const words = script.sessions.flush();
+    const flushed = script.sessions.flush();
     script.send();
     for (let time = 0; time < 5; time++) {
       script
         .acknowledged(1, [{ error: 'COORDINATOR_NOT_AVAILABLE' }])
         .wait()
         .send();
-      expect(script.sessions.isSettled(words)).toBe(false);
+      expect(script.sessions.isSettled(flushed)).toBe(false);
     }
     script.acknowledged(1, [{ error: 'COORDINATOR_NOT_AVAILABLE' }]);
-    expect(script.sessions.isSettled(words)).toBe(true);
+    expect(script.sessions.isSettled(flushed)).toBe(true);
     expect(script.text).toMatchInlineSnapshot(`
      "1 < acknowledge 1 [0 0-0=1]
      wakes after 100 ms
@@ -119,11 +119,11 @@ describe('share sessions', () => {
      1 < acknowledge 5 [0 0-0=1]
      wakes after 1000 ms
      1 < acknowledge 6 [0 0-0=1]
-     told 0: accept 0-0: COORDINATOR_NOT_AVAILABLE"
+     result 0: accept 0-0: COORDINATOR_NOT_AVAILABLE"
     `);
   });
 
-  it('tell acknowledgements that came to an old leader, and learn the new one', () => {
+  it('fail acknowledgements sent to an old leader and follow the hint', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
     script.sessions.flush();
@@ -133,12 +133,12 @@ describe('share sessions', () => {
     expect(script.text).toMatchInlineSnapshot(`
      "1 < acknowledge 1 [0 0-0=1]
      learns 0 is led by 2
-     told 0: accept 0-0: NOT_LEADER_OR_FOLLOWER
+     result 0: accept 0-0: NOT_LEADER_OR_FOLLOWER
      2 < fetch 0 500 in 500 ms [0]"
     `);
   });
 
-  it('acknowledge records of a partition that is not read any more, without reading it again', () => {
+  it('acknowledge records of an unassigned partition without fetching it again', () => {
     const { script, records } = holding();
     script.assign('0@1 1@1').want().send().fetched(1).assign('1@1');
     script.nowMs = 500;
@@ -149,7 +149,7 @@ describe('share sessions', () => {
     expect(script.lines.at(-1)).toBe('1 < fetch 3 500 in 500 ms [0 0-0=1] without 0');
   });
 
-  it('end a session that has no partitions, once nothing of it is held', () => {
+  it('close a session without partitions once none of its records is held', () => {
     const { script, records } = holding();
     script.assign('0@2').want().send();
     for (const record of records) script.sessions.acknowledge(record, 'accept');
@@ -157,37 +157,37 @@ describe('share sessions', () => {
     expect(script.text).toMatchInlineSnapshot(`
      "2 < fetch 0 500 in 500 ms [0]
      1 < acknowledge 1 [0 0-4=1]
-     told 0: accept 0-4: ok
+     result 0: accept 0-4: ok
      1 < acknowledge -1"
     `);
   });
 
   it.each(['SHARE_SESSION_NOT_FOUND', 'SHARE_SESSION_LIMIT_REACHED'] as const)(
-    'begin anew after %s, with back-off',
+    'reopen with backoff after %s',
     (error) => {
       const { script, records } = holding();
       script.sessions.acknowledge(records[0]!, 'accept');
       script.want(5_000).send().fetched(1, [], error).send().wait().send();
       script.sessions.acknowledge(records[1]!, 'accept');
-      script.news();
+      script.events();
       expect(script.lines).toEqual([
         '1 < fetch 1 500 in 500 ms [0 0-0=1]',
-        'doubts 0',
-        `told 0: accept 0-0: ${error}`,
+        'invalidates 0',
+        `result 0: accept 0-0: ${error}`,
         'wakes after 100 ms',
         '1 < fetch 0 500 in 500 ms [0]',
-        'told 0: accept 1-1: SHARE_SESSION_NOT_FOUND',
+        'result 0: accept 1-1: SHARE_SESSION_NOT_FOUND',
       ]);
     },
   );
 
   it.each(['INVALID_SHARE_SESSION_EPOCH', 'UNKNOWN_SERVER_ERROR'] as const)(
-    'end a session first that failed with %s',
+    'close a session before reopening it after %s',
     (error) => {
       const { script } = holding();
       script.want(5_000).send().fetched(1, [], error).wait().send().acknowledged(1).send();
       expect(script.lines.slice(1)).toEqual([
-        'doubts 0',
+        'invalidates 0',
         'wakes after 100 ms',
         '1 < acknowledge -1',
         '1 < fetch 0 500 in 500 ms [0]',
@@ -195,38 +195,38 @@ describe('share sessions', () => {
     },
   );
 
-  it('tell of an unknown error only when it goes on', () => {
+  it('report UNKNOWN_SERVER_ERROR only if it persists', () => {
     const script = new Script().assign('0@1').want(100_000);
-    for (let time = 0; time < 12 && !script.text.includes('fault'); time++) {
+    for (let time = 0; time < 12 && !script.text.includes('error'); time++) {
       script.send().fetched(1, [], 'UNKNOWN_SERVER_ERROR').wait().send().acknowledged(1);
     }
-    expect(script.lines.filter((line) => line.startsWith('fault'))).toEqual(['fault UNKNOWN_SERVER_ERROR']);
+    expect(script.lines.filter((line) => line.startsWith('error'))).toEqual(['error UNKNOWN_SERVER_ERROR']);
     expect(script.lines.filter((line) => line.includes('fetch 0')).length).toBe(9);
   });
 
-  it('lose what is held with the connection, and say so', () => {
+  it('lose held records with the connection and report it', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
     script.want(5_000).send().fail(1);
     script.sessions.acknowledge(records[1]!, 'accept');
-    script.news().wait().send();
+    script.events().wait().send();
     expect(script.text).toMatchInlineSnapshot(`
      "1 < fetch 1 500 in 500 ms [0 0-0=1]
-     doubts 0
-     told 0: accept 0-0: DISCONNECTED
-     told 0: accept 1-1: SHARE_SESSION_NOT_FOUND
+     invalidates 0
+     result 0: accept 0-0: DISCONNECTED
+     result 0: accept 1-1: SHARE_SESSION_NOT_FOUND
      wakes after 100 ms
      1 < fetch 0 500 in 500 ms [0]"
     `);
   });
 
-  it('say which partitions are refused for good, and doubt the others', () => {
+  it('report permanent partition errors and refresh metadata for the others', () => {
     const script = new Script().assign('0@1 1@1').want().send();
     script.fetched(1, [{ error: 'TOPIC_AUTHORIZATION_FAILED' }, { partition: 1, error: 'UNKNOWN_TOPIC_OR_PARTITION' }]);
-    expect(script.lines.slice(1)).toEqual(['doubts 1', 'fault TOPIC_AUTHORIZATION_FAILED']);
+    expect(script.lines.slice(1)).toEqual(['invalidates 1', 'error TOPIC_AUTHORIZATION_FAILED']);
   });
 
-  it('ask more and more seldom when answers come early and empty', () => {
+  it('back off after early empty responses', () => {
     const script = new Script().assign('0@1').want(100_000);
     for (let time = 0; time < 9; time++) script.send().fetched(1).wait();
     expect(script.lines.filter((line) => line.startsWith('wakes')).join('\n')).toMatchInlineSnapshot(`
@@ -242,7 +242,7 @@ describe('share sessions', () => {
     `);
   });
 
-  it('ask more and more seldom when nothing that was acquired is a record', () => {
+  it('back off if the acquired offsets contain no record', () => {
     const script = new Script().assign('0@1').want(100_000);
     for (let time = 0; time < 7; time++) {
       script.send().fetched(1, [{ acquired: [[10 + time, 10 + time, 1]] }]);
@@ -260,23 +260,23 @@ describe('share sessions', () => {
     `);
   });
 
-  it('refuse acquired records that cannot be, and go on', () => {
+  it('reject invalid acquired ranges and continue', () => {
     const script = new Script()
       .assign('0@1')
       .want()
       .send()
       .fetched(1, [{ acquired: [[4, 2, 1]] }]);
-    expect(script.lines.slice(1)).toEqual(['fault PROTOCOL_VIOLATION']);
+    expect(script.lines.slice(1)).toEqual(['error PROTOCOL_VIOLATION']);
   });
 
-  it('say that an answer keeps silent about acknowledgements', () => {
+  it('report acknowledgements that a response omits', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
     script.want().send().fetched(1);
-    expect(script.lines.slice(1)).toEqual(['told 0: accept 0-0: UNKNOWN_SERVER_ERROR']);
+    expect(script.lines.slice(1)).toEqual(['result 0: accept 0-0: UNKNOWN_SERVER_ERROR']);
   });
 
-  it('give no more than was asked for, and fetch nothing while something waits', () => {
+  it('return at most the requested count and fetch nothing while records are buffered', () => {
     const script = new Script()
       .assign('0@1')
       .want()
@@ -296,7 +296,7 @@ describe('share sessions', () => {
     `);
   });
 
-  it('do not give out what was locked too long ago', () => {
+  it('do not deliver records whose lock has expired', () => {
     const script = new Script()
       .assign('0@1')
       .want()
@@ -306,7 +306,7 @@ describe('share sessions', () => {
     expect(script.take()).toEqual([]);
   });
 
-  it('release what waits of a partition that is not read any more', () => {
+  it('release buffered records of an unassigned partition', () => {
     const script = new Script()
       .assign('0@1 1@1')
       .want()
@@ -316,7 +316,7 @@ describe('share sessions', () => {
     expect(script.lines.at(-1)).toBe('1 < acknowledge 1 [0 0-4=2]');
   });
 
-  it('fetch nothing while too much is held', () => {
+  it('fetch nothing at maxInFlightRecords', () => {
     const { script, records } = holding({ maxInFlightRecords: 5 });
     script.want().send();
     expect(script.lines).toEqual([]);
@@ -325,7 +325,7 @@ describe('share sessions', () => {
     expect(script.lines).toEqual(['1 < fetch 1 2 in 500 ms [0 0-1=1]']);
   });
 
-  it('forget a record long after its lock, so that its reader does not stand still', () => {
+  it('drop a record long after its lock expired, so that the consumer is not blocked', () => {
     const { script, records } = holding({ maxInFlightRecords: 5 });
     script.nowMs = 35_001;
     script.want().send();
@@ -333,7 +333,7 @@ describe('share sessions', () => {
     expect(() => script.sessions.acknowledge(records[0]!, 'accept')).toThrow(/INVALID_RECORD_STATE/);
   });
 
-  it('take the newer of two deliveries of one record', () => {
+  it('keep the newer of two deliveries of a record', () => {
     const { script, records } = holding();
     script
       .want()
@@ -342,28 +342,28 @@ describe('share sessions', () => {
     const [again] = script.take();
     expect(() => script.sessions.acknowledge(records[0]!, 'accept')).toThrow(/delivered again/);
     script.sessions.acknowledge(again!, 'accept');
-    expect(script.sessions.holdings.heldCount).toBe(4);
+    expect(script.sessions.buffer.heldCount).toBe(4);
   });
 
-  it('refuse words that are no acknowledgement, and records of others', () => {
+  it("reject unknown acknowledgement types and other consumers' records", () => {
     const { script, records } = holding();
     const { records: foreign } = holding();
     expect(() => script.sessions.acknowledge(records[0]!, 'toString' as 'accept')).toThrow(/MISUSE/);
     expect(() => script.sessions.acknowledge(foreign[0]!, 'accept')).toThrow(/MISUSE/);
   });
 
-  it('close by ending each session with what waits, and leave the rest to the broker', () => {
+  it('close each session with its pending acknowledgements and let the broker release the rest', () => {
     const { script, records } = holding();
     script.sessions.acknowledge(records[0]!, 'accept');
     script.sessions.close();
     script.send();
     expect(script.sessions.isClosed).toBe(false);
     script.acknowledged(1, [{}]);
-    expect(script.lines).toEqual(['1 < acknowledge -1 [0 0-0=1]', 'told 0: accept 0-0: ok']);
+    expect(script.lines).toEqual(['1 < acknowledge -1 [0 0-0=1]', 'result 0: accept 0-0: ok']);
     expect(script.sessions.isClosed).toBe(true);
   });
 
-  it('wait with closing for the answer that is under way', () => {
+  it('wait for the response in flight before closing', () => {
     const script = new Script().assign('0@1').want().send();
     script.sessions.close();
     script

@@ -1,20 +1,25 @@
-import type { Compression, Crc32c, Uuid } from '@trunkline/kernel';
+import { type Compression, type Crc32c, type Uuid, backoffDelayMs } from '@trunkline/kernel';
 import type { Decoded, ShareAcknowledge, ShareFetch } from '@trunkline/protocol';
-import { doubledMs } from '../backoff.js';
+import { retryPolicy } from '../backoff.js';
 import { KafkaError } from '../error.js';
 import type { AcknowledgementBatch } from './acknowledgements.js';
 import { AcquiredRecords, acquiredRanges } from './acquired.js';
-import { aboutRecord, numberOf, ShareHoldings } from './share-holdings.js';
-import { ShareNews } from './share-news.js';
+import { aboutRecord, acknowledgeCodeOf, ShareBuffer } from './share-buffer.js';
+import { ShareEvents } from './share-events.js';
 import type { ShareConsumerSettings } from './share-options.js';
 import { ACKNOWLEDGE, type AcknowledgeType, type SharePartition, type ShareRecord } from './share-record.js';
-import { type FetchWish, type ShareAcknowledgeRequest, type ShareFetchRequest, ShareSession } from './share-session.js';
+import {
+  type FetchLimits,
+  type ShareAcknowledgeRequest,
+  type ShareFetchRequest,
+  ShareSession,
+} from './share-session.js';
 
 export type ShareFetchResponse = Decoded<(typeof ShareFetch)['response']>;
 export type ShareAcknowledgeResponse = Decoded<(typeof ShareAcknowledge)['response']>;
 type FetchedPartition = ShareFetchResponse['responses'][number]['partitions'][number];
 
-/** A partition that is read, and who leads it; -1: nobody. */
+/** An assigned partition and its leader, which is -1 if there is none. */
 export interface LedPartition {
   readonly topicId: Uuid;
   readonly topic: string;
@@ -22,7 +27,7 @@ export interface LedPartition {
   readonly leader: number;
 }
 
-/** A request that is due. One at a time and node. */
+/** A request that is due. Each node has at most one in flight. */
 export type ShareRequest = { readonly nodeId: number } & (
   | { readonly kind: 'fetch'; readonly body: ShareFetchRequest }
   | { readonly kind: 'acknowledge'; readonly body: ShareAcknowledgeRequest }
@@ -35,33 +40,33 @@ export interface ShareSessionsOptions extends Omit<ShareConsumerSettings, 'membe
 }
 
 const LOCK_MS_MAX = 3_600_000;
-/** Tries of an acknowledgement that the broker could not write down. */
+/** How often an acknowledgement is retried after a transient error. */
 const ACKNOWLEDGE_TRIES_MAX = 5;
-/** The shortest wait of a fetch that takes its turn among several leaders. */
-const TURN_MS_MIN = 20;
-/** The first pause after an answer that brought nothing though it did not wait. */
-const FRUITLESS_MS = 10;
-/** A broker says UNKNOWN_SERVER_ERROR while a topic goes; only one that goes on is told. */
+/** The shortest wait of a fetch when several leaders are polled in round-robin order. */
+const MIN_ROUND_ROBIN_WAIT_MS = 20;
+/** The base of the backoff after an early empty response. */
+const EMPTY_BACKOFF_MS = 10;
+/** Brokers return UNKNOWN_SERVER_ERROR while a topic is being deleted, so it is reported only if it persists. */
 const UNKNOWN_ERRORS_MAX = 8;
-/** After these the broker holds no session, or releases what was acquired in it by itself. */
+/** After these errors the broker has no session, or releases its records by itself. */
 const SESSIONLESS = ['SHARE_SESSION_NOT_FOUND', 'SHARE_SESSION_LIMIT_REACHED', 'DISCONNECTED', 'UNREACHABLE'] as const;
 const LEADERSHIP = ['NOT_LEADER_OR_FOLLOWER', 'FENCED_LEADER_EPOCH'] as const;
 
 /**
- * Share sessions with all leaders, without clock and network: which request is due to whom, and what its answer means
+ * The pure state machine of the share sessions with all leaders: which requests are due, and what their responses mean
  * (KIP-932, KIP-1206, KIP-1222).
  *
- * Records are fetched when somebody polls, never ahead: what waits here is locked for everybody else. Time is
- * milliseconds that never go back.
+ * Records are fetched only during a poll and never ahead, because buffered records are locked for all other members.
+ * Time is in monotonic milliseconds.
  */
 export class ShareSessions {
   readonly #sessions = new Map<number, ShareSession>();
   #generations = 0;
   #wantedUntilMs = -Infinity;
   #closing = false;
-  readonly news = new ShareNews();
-  readonly holdings = new ShareHoldings(this.news);
-  /** How long a lock holds, as a broker said last; undefined before the first answer. */
+  readonly events = new ShareEvents();
+  readonly buffer = new ShareBuffer(this.events);
+  /** The lock duration that a broker last reported; undefined before the first response. */
   lockTimeoutMs: number | undefined;
 
   constructor(readonly options: ShareSessionsOptions) {}
@@ -70,14 +75,14 @@ export class ShareSessions {
     return this.#closing && this.#sessions.size === 0;
   }
 
-  /** All partitions that are to be read, each time anew. What was acquired of others and not given out is released. */
+  /** Replaces the assignment. Buffered records of other partitions are released. */
   assign(partitions: readonly LedPartition[]): void {
     const wanted = new Map<number, Set<SharePartition>>();
     const read = new Set<SharePartition>();
     for (const { topicId, topic, partition, leader } of partitions) {
-      const known = this.holdings.partition(topicId, topic, partition);
+      const known = this.buffer.partition(topicId, topic, partition);
       read.add(known);
-      if (leader < 0) this.news.doubt(known);
+      if (leader < 0) this.events.invalidateLeader(known);
       else wanted.set(leader, (wanted.get(leader) ?? new Set()).add(known));
     }
     for (const nodeId of wanted.keys()) {
@@ -86,98 +91,99 @@ export class ShareSessions {
       }
     }
     for (const session of this.#sessions.values()) session.wanted = wanted.get(session.nodeId) ?? new Set();
-    this.holdings.keep(read);
+    this.buffer.keep(read);
   }
 
-  /** Somebody waits for records until then. */
-  want(untilMs: number, nowMs: number): void {
+  /** Starts a poll that waits for records until the given time. */
+  startPoll(untilMs: number, nowMs: number): void {
     this.#wantedUntilMs = untilMs;
-    this.holdings.sweep(nowMs);
+    this.buffer.sweep(nowMs);
   }
 
-  /** Nobody waits any more; a fetch that is under way still brings what it brings. */
-  rest(): void {
+  /** Ends the poll. A fetch in flight still delivers into the buffer. */
+  endPoll(): void {
     this.#wantedUntilMs = -Infinity;
   }
 
   /**
-   * Notes what is to become of a record; the next request tells the broker. Throws KafkaError INVALID_RECORD_STATE when
-   * the record is not held any more, UNSUPPORTED_VERSION for a renewal that the broker does not know, and MISUSE.
+   * Queues an acknowledgement for the next request. Throws INVALID_RECORD_STATE if the record is no longer held,
+   * UNSUPPORTED_VERSION if the broker does not support renewals, or MISUSE.
    */
   acknowledge(record: ShareRecord, type: AcknowledgeType): void {
-    const number = numberOf(type, record);
-    const { partition, held } = this.holdings.heldOf(record);
+    const number = acknowledgeCodeOf(type, record);
+    const { partition, held } = this.buffer.heldOf(record);
     const session = this.#sessions.get(held.nodeId);
     if (session === undefined || session.generation !== held.generation) {
-      this.holdings.drop(partition, record.offset);
-      const detail = `the share session with node ${held.nodeId} has ended, and with it the lock`;
+      this.buffer.drop(partition, record.offset);
+      const detail = `the share session with node ${held.nodeId} has ended, which released the record's lock`;
       const lost = new KafkaError('SHARE_SESSION_NOT_FOUND', detail, { about: aboutRecord(record) });
       const { offset } = record;
-      this.news.result(partition, [{ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [number] }], lost);
+      this.events.result(partition, [{ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [number] }], lost);
       return;
     }
     if (type === 'renew' && session.version < 2) {
-      const detail = `node ${held.nodeId} knows no renewal of locks`;
+      const detail = `node ${held.nodeId} does not support lock renewal`;
       throw new KafkaError('UNSUPPORTED_VERSION', detail, { about: aboutRecord(record) });
     }
     session.pendingOf(partition).set(record.offset, number);
     if (type === 'renew') session.flushes = true;
-    else this.holdings.drop(partition, record.offset);
+    else this.buffer.drop(partition, record.offset);
   }
 
-  /** Accepts everything that was given out. */
+  /** Accepts every delivered record. */
   acceptHeld(): void {
-    for (const record of this.holdings.held()) this.acknowledge(record, 'accept');
+    for (const record of this.buffer.held()) this.acknowledge(record, 'accept');
   }
 
-  /** Sends what waits at once, without a poll. Returns what `isSettled` wants to know. */
+  /** Sends pending acknowledgements without waiting for a poll. Pass the result to `isSettled`. */
   flush(): ReadonlyMap<ShareSession, number> {
-    const words = new Map<ShareSession, number>();
+    const flushed = new Map<ShareSession, number>();
     for (const session of this.#sessions.values()) {
       if (session.hasPending) session.flushes = true;
-      if (session.hasPending || session.isAsking) words.set(session, session.lastWord);
+      if (session.hasPending || session.hasRequestInFlight) flushed.set(session, session.completingRequest);
     }
-    return words;
+    return flushed;
   }
 
-  /** Whether it is known what became of everything that was flushed. */
-  isSettled(words: ReadonlyMap<ShareSession, number>): boolean {
-    for (const [session, word] of words) {
-      if (this.#sessions.get(session.nodeId) === session && !session.hasSettled(word)) return false;
+  /** Whether every flushed acknowledgement has its result. */
+  isSettled(flushed: ReadonlyMap<ShareSession, number>): boolean {
+    for (const [session, request] of flushed) {
+      if (this.#sessions.get(session.nodeId) === session && !session.hasSettled(request)) return false;
     }
     return true;
   }
 
-  /** No more records. Each session ends with its next request, and the broker releases what is acquired in it. */
+  /** Stops fetching. Each session closes with its next request, and the broker releases its records. */
   close(): void {
     this.#closing = true;
-    this.holdings.dropWaiting();
-    this.rest();
+    this.buffer.dropWaiting();
+    this.endPoll();
   }
 
-  /** The requests that are due; they count as sent. */
+  /** Returns the requests that are due and marks them as sent. */
   next(nowMs: number): readonly ShareRequest[] {
     const due: ShareRequest[] = [];
     const fetching: ShareSession[] = [];
     let isFetching = false;
     for (const session of this.#sessions.values()) {
-      if (session.isAsking) isFetching ||= session.asksForRecords;
+      if (session.hasRequestInFlight) isFetching ||= session.fetchesRecords;
       else if (this.#ends(session) && !session.isOpen && !session.mustEnd) this.#sessions.delete(session.nodeId);
       else if (session.notBeforeMs > nowMs && !this.#closing) continue;
       else if (this.#ends(session) || (session.flushes && session.hasPending)) due.push(this.#acknowledgement(session));
       else if (this.#wantsFrom(session, nowMs)) fetching.push(session);
       else if (session.hasPending && this.#wantedUntilMs > nowMs) due.push(this.#acknowledgement(session));
     }
-    for (const session of this.#turns(fetching, isFetching)) due.push(this.#fetch(session, fetching.length, nowMs));
+    for (const session of this.#selectFetches(fetching, isFetching))
+      due.push(this.#fetch(session, fetching.length, nowMs));
     return due;
   }
 
-  /** When `next` wants to be called; Infinity: an answer or a call must come first. */
+  /** When to call `next`; Infinity while it waits for a response or a call. */
   wakeAtMs(nowMs: number): number {
     let wakeAtMs = Infinity;
     for (const session of this.#sessions.values()) {
-      const { isAsking, notBeforeMs, flushes } = session;
-      if (isAsking || notBeforeMs <= nowMs || notBeforeMs >= wakeAtMs) continue;
+      const { hasRequestInFlight, notBeforeMs, flushes } = session;
+      if (hasRequestInFlight || notBeforeMs <= nowMs || notBeforeMs >= wakeAtMs) continue;
       if (flushes || this.#wantedUntilMs > notBeforeMs || this.#ends(session)) wakeAtMs = notBeforeMs;
     }
     return wakeAtMs;
@@ -187,73 +193,75 @@ export class ShareSessions {
     const session = this.#sessions.get(nodeId);
     if (session === undefined) return;
     session.throttle(response.throttleTimeMs, nowMs);
-    if (this.#isRefused(session, response, nowMs)) return;
+    if (this.#isRejected(session, response, nowMs)) return;
     session.version = version;
     const sent = new Map(session.settled(true));
     this.#learnLock(response.acquisitionLockTimeoutMs);
-    let isFruitful = false;
+    let hasRecords = false;
     for (const { topicId, partitions } of response.responses) {
-      for (const answer of partitions) {
-        const partition = this.holdings.known(topicId, answer.partitionIndex);
+      for (const result of partitions) {
+        const partition = this.buffer.known(topicId, result.partitionIndex);
         if (partition === undefined) continue;
         const batches = sent.get(partition);
         sent.delete(partition);
-        const { acknowledgeErrorCode: code, acknowledgeErrorMessage: said } = answer;
-        if (batches !== undefined) this.#settle(session, partition, batches, { code, said, nowMs });
-        if (answer.errorCode !== 0) this.#fetchFailed(session, partition, answer, response);
-        else if (this.#acquire(session, partition, answer, nowMs)) isFruitful = true;
+        const { acknowledgeErrorCode: code, acknowledgeErrorMessage: message } = result;
+        if (batches !== undefined) this.#settle(session, partition, batches, { code, message, nowMs });
+        if (result.errorCode !== 0) this.#fetchFailed(session, partition, result, response);
+        else if (this.#acquire(session, partition, result, nowMs)) hasRecords = true;
       }
     }
-    this.#unmentioned(sent);
-    this.#pace(session, isFruitful, nowMs);
+    this.#failOmitted(sent);
+    this.#pace(session, hasRecords, nowMs);
   }
 
   acknowledged(nodeId: number, version: number, response: ShareAcknowledgeResponse, nowMs: number): void {
     const session = this.#sessions.get(nodeId);
     if (session === undefined) return;
     session.throttle(response.throttleTimeMs, nowMs);
-    if (this.#isRefused(session, response, nowMs)) return;
+    if (this.#isRejected(session, response, nowMs)) return;
     const sent = new Map(session.settled(true));
     if (version >= 2) this.#learnLock(response.acquisitionLockTimeoutMs);
     for (const { topicId, partitions } of response.responses) {
-      for (const { partitionIndex, errorCode: code, errorMessage: said, currentLeader } of partitions) {
-        const partition = this.holdings.known(topicId, partitionIndex);
+      for (const { partitionIndex, errorCode: code, errorMessage: message, currentLeader } of partitions) {
+        const partition = this.buffer.known(topicId, partitionIndex);
         const batches = partition === undefined ? undefined : sent.get(partition);
         if (partition === undefined || batches === undefined) continue;
         sent.delete(partition);
         const error = KafkaError.ofCode(code, '');
-        if (error?.is(...LEADERSHIP)) this.news.leader(partition, currentLeader, response.nodeEndpoints);
-        this.#settle(session, partition, batches, { code, said, nowMs });
+        if (error?.is(...LEADERSHIP)) this.events.leader(partition, currentLeader, response.nodeEndpoints);
+        this.#settle(session, partition, batches, { code, message, nowMs });
       }
     }
-    this.#unmentioned(sent);
+    this.#failOmitted(sent);
     if (!session.isLast) return;
-    // A session that is wanted again has ended all the same.
+    // The session has ended even if its partitions were assigned again meanwhile.
     if (session.wanted.size === 0 || this.#closing) this.#sessions.delete(nodeId);
     else session.reset();
   }
 
-  /** No answer: whether the request had an effect is not known, so the session begins anew. */
+  /** Handles a missing response. The request may have taken effect, so the session restarts. */
   failed(nodeId: number, error: KafkaError, nowMs: number): void {
     const session = this.#sessions.get(nodeId);
     if (session === undefined) return;
-    for (const partition of session.wanted) this.news.doubt(partition);
+    for (const partition of session.wanted) this.events.invalidateLeader(partition);
     this.#restart(session, error, nowMs);
   }
 
   #fetch(session: ShareSession, others: number, nowMs: number): ShareRequest {
     const { fetchMaxWaitMs, maxPollRecords, fetchMinBytes, fetchMaxBytes, acquireMode } = this.options;
-    const takesTurns = acquireMode === 'record_limit' && others > 1;
-    const longestMs = takesTurns ? Math.max(Math.floor(fetchMaxWaitMs / others), TURN_MS_MIN) : fetchMaxWaitMs;
-    const wish: FetchWish = {
+    const isRoundRobin = acquireMode === 'record_limit' && others > 1;
+    const longestMs = isRoundRobin
+      ? Math.max(Math.floor(fetchMaxWaitMs / others), MIN_ROUND_ROBIN_WAIT_MS)
+      : fetchMaxWaitMs;
+    const limits: FetchLimits = {
       maxWaitMs: Math.max(0, Math.min(longestMs, Math.ceil(this.#wantedUntilMs - nowMs))),
       minBytes: fetchMinBytes,
       maxBytes: fetchMaxBytes,
-      maxRecords: Math.min(maxPollRecords, this.#room()),
+      maxRecords: Math.min(maxPollRecords, this.#capacity()),
       batchSize: maxPollRecords,
       shareAcquireMode: acquireMode === 'record_limit' ? 1 : 0,
     };
-    const body = session.fetch(this.#member(), wish, nowMs);
+    const body = session.fetch(this.#member(), limits, nowMs);
     return { nodeId: session.nodeId, kind: 'fetch', body };
   }
 
@@ -262,8 +270,8 @@ export class ShareSessions {
     return { nodeId: session.nodeId, kind: 'acknowledge', body };
   }
 
-  /** With a limit on records one leader is asked at a time, the one that waited longest first. */
-  #turns(fetching: ShareSession[], isFetching: boolean): ShareSession[] {
+  /** In `record_limit` mode, only one leader is fetched from at a time: the one that has waited longest. */
+  #selectFetches(fetching: ShareSession[], isFetching: boolean): ShareSession[] {
     if (this.options.acquireMode !== 'record_limit') return fetching;
     if (isFetching) return [];
     return fetching.sort((left, right) => left.sentAtMs - right.sentAtMs).slice(0, 1);
@@ -271,21 +279,21 @@ export class ShareSessions {
 
   #wantsFrom(session: ShareSession, nowMs: number): boolean {
     const isWanted = this.#wantedUntilMs > nowMs && session.wanted.size > 0 && !this.#closing;
-    return isWanted && this.#room() > 0 && !this.holdings.hasWaiting(session);
+    return isWanted && this.#capacity() > 0 && !this.buffer.hasWaiting(session);
   }
 
-  #room(): number {
-    return this.options.maxInFlightRecords - this.holdings.heldCount;
+  #capacity(): number {
+    return this.options.maxInFlightRecords - this.buffer.heldCount;
   }
 
-  /** Whether a session has nothing more to do, or begins anew: its last request says so to the broker. */
+  /** Whether the session's next request must close it, because it has no work left or must restart. */
   #ends(session: ShareSession): boolean {
     if (this.#closing || session.mustEnd) return true;
-    return session.wanted.size === 0 && !session.hasPending && !this.holdings.hasHeld(session);
+    return session.wanted.size === 0 && !session.hasPending && !this.buffer.hasHeld(session);
   }
 
-  /** An answer that refuses the request as a whole. */
-  #isRefused(
+  /** Handles a top-level error code. Returns whether there was one. */
+  #isRejected(
     session: ShareSession,
     { errorCode, errorMessage }: { readonly errorCode: number; readonly errorMessage: string | null },
     nowMs: number,
@@ -293,18 +301,18 @@ export class ShareSessions {
     const about = `share group ${this.options.groupId}, node ${session.nodeId}`;
     const error = KafkaError.ofCode(errorCode, about, errorMessage);
     if (error === undefined) return false;
-    for (const partition of session.wanted) this.news.doubt(partition);
+    for (const partition of session.wanted) this.events.invalidateLeader(partition);
     this.#restart(session, error, nowMs);
     return true;
   }
 
   #restart(session: ShareSession, error: KafkaError, nowMs: number): void {
     for (const sent of [session.settled(false), session.reset()]) {
-      for (const [partition, batches] of sent) this.news.result(partition, batches, error);
+      for (const [partition, batches] of sent) this.events.result(partition, batches, error);
     }
-    if (!this.#mayPass(session, error) && !this.#closing) this.news.fault(error);
-    session.pause(nowMs + this.#backoffMs(++session.fruitless));
-    // What was acquired by a request that failed halfway would stay locked; a broker that lost us has released it.
+    if (!this.#isTransient(session, error) && !this.#closing) this.events.addError(error);
+    session.backOffUntil(nowMs + this.#backoffMs(++session.emptyResponses));
+    // Records acquired by a partly failed request would stay locked, unless the broker has dropped the session.
     session.mustEnd = !session.isLast && !error.is(...SESSIONLESS);
     if (this.#closing) this.#sessions.delete(session.nodeId);
   }
@@ -313,81 +321,81 @@ export class ShareSessions {
     session: ShareSession,
     partition: SharePartition,
     batches: readonly AcknowledgementBatch[],
-    { code, said, nowMs }: { readonly code: number; readonly said: string | null; readonly nowMs: number },
+    { code, message, nowMs }: { readonly code: number; readonly message: string | null; readonly nowMs: number },
   ): void {
-    const error = KafkaError.ofCode(code, `topic ${partition.topic}/${partition.partition}`, said);
-    const mayPass = error !== undefined && error.retriable && !error.is(...LEADERSHIP) && !session.isLast;
-    if (mayPass && session.attemptsOf(partition) < ACKNOWLEDGE_TRIES_MAX) {
-      session.pause(nowMs + this.#backoffMs(session.restore(partition, batches)));
+    const error = KafkaError.ofCode(code, `topic ${partition.topic}/${partition.partition}`, message);
+    const isTransient = error !== undefined && error.retriable && !error.is(...LEADERSHIP) && !session.isLast;
+    if (isTransient && session.attemptsOf(partition) < ACKNOWLEDGE_TRIES_MAX) {
+      session.backOffUntil(nowMs + this.#backoffMs(session.restore(partition, batches)));
       return;
     }
     session.forgetAttempts(partition);
     for (const { firstOffset, lastOffset, acknowledgeTypes } of batches) {
       if (acknowledgeTypes[0] !== ACKNOWLEDGE.renew) continue;
       const lockedUntilMs = error === undefined ? nowMs + (this.lockTimeoutMs ?? 0) : undefined;
-      this.holdings.renewed(partition, firstOffset, lastOffset, lockedUntilMs);
+      this.buffer.renewed(partition, firstOffset, lastOffset, lockedUntilMs);
     }
-    this.news.result(partition, batches, error);
+    this.events.result(partition, batches, error);
   }
 
-  /** Acknowledgements of which the answer says nothing: nobody knows what became of them. */
-  #unmentioned(sent: ReadonlyMap<SharePartition, readonly AcknowledgementBatch[]>): void {
+  /** Fails acknowledgements that the response omits, since their outcome is unknown. */
+  #failOmitted(sent: ReadonlyMap<SharePartition, readonly AcknowledgementBatch[]>): void {
     for (const [partition, batches] of sent) {
       const about = `topic ${partition.topic}/${partition.partition}`;
-      const detail = 'the answer does not say what became of the acknowledgements';
-      this.news.result(partition, batches, new KafkaError('UNKNOWN_SERVER_ERROR', detail, { about }));
+      const detail = "the broker's response has no result for these acknowledgements";
+      this.events.result(partition, batches, new KafkaError('UNKNOWN_SERVER_ERROR', detail, { about }));
     }
   }
 
   #fetchFailed(
     session: ShareSession,
     partition: SharePartition,
-    answer: FetchedPartition,
+    result: FetchedPartition,
     { nodeEndpoints }: ShareFetchResponse,
   ): void {
     const about = `topic ${partition.topic}/${partition.partition}`;
-    const error = KafkaError.ofCode(answer.errorCode, about, answer.errorMessage);
+    const error = KafkaError.ofCode(result.errorCode, about, result.errorMessage);
     if (error === undefined) return;
-    if (error.is(...LEADERSHIP)) this.news.leader(partition, answer.currentLeader, nodeEndpoints);
-    else if (this.#mayPass(session, error)) this.news.doubt(partition);
-    else this.news.fault(error);
+    if (error.is(...LEADERSHIP)) this.events.leader(partition, result.currentLeader, nodeEndpoints);
+    else if (this.#isTransient(session, error)) this.events.invalidateLeader(partition);
+    else this.events.addError(error);
   }
 
-  #mayPass({ fruitless }: ShareSession, error: KafkaError): boolean {
-    return error.retriable || (error.is('UNKNOWN_SERVER_ERROR') && fruitless < UNKNOWN_ERRORS_MAX);
+  #isTransient({ emptyResponses }: ShareSession, error: KafkaError): boolean {
+    return error.retriable || (error.is('UNKNOWN_SERVER_ERROR') && emptyResponses < UNKNOWN_ERRORS_MAX);
   }
 
-  /** Takes over what was acquired; false: nothing was, or nothing that can be. */
-  #acquire(session: ShareSession, partition: SharePartition, answer: FetchedPartition, nowMs: number): boolean {
-    if (answer.acquiredRecords.length === 0 || this.#closing) return false;
+  /** Buffers the acquired records. Returns false if there are none or the ranges are invalid. */
+  #acquire(session: ShareSession, partition: SharePartition, result: FetchedPartition, nowMs: number): boolean {
+    if (result.acquiredRecords.length === 0 || this.#closing) return false;
     try {
-      const ranges = acquiredRanges(answer.acquiredRecords, `topic ${partition.topic}/${partition.partition}`);
+      const ranges = acquiredRanges(result.acquiredRecords, `topic ${partition.topic}/${partition.partition}`);
       const { checkCrcs, crc32c, compression, maxDecompressedBytes: maxBatchBytes } = this.options;
       const { generation } = session;
       const options = { crc32c: checkCrcs ? crc32c : undefined, compression, maxBatchBytes };
-      const records = new AcquiredRecords(answer.records, ranges, options, (firstOffset, lastOffset, type) => {
+      const records = new AcquiredRecords(result.records, ranges, options, (firstOffset, lastOffset, type) => {
         if (generation === session.generation) session.pendingOf(partition).addRange(firstOffset, lastOffset, type);
       });
       const lockedUntilMs = nowMs + (this.lockTimeoutMs ?? LOCK_MS_MAX);
-      this.holdings.waits({ partition, session, generation, lockedUntilMs, records });
+      this.buffer.add({ partition, session, generation, lockedUntilMs, records });
       return true;
     } catch (reason) {
-      this.news.fault(KafkaError.from(reason, 'PROTOCOL_VIOLATION'));
+      this.events.addError(KafkaError.from(reason, 'PROTOCOL_VIOLATION'));
       return false;
     }
   }
 
-  /** An answer that came early and empty, again and again, is asked for more and more seldom. */
-  #pace(session: ShareSession, isFruitful: boolean, nowMs: number): void {
+  /** Backs off after consecutive early empty responses. */
+  #pace(session: ShareSession, hasRecords: boolean, nowMs: number): void {
     const isEarly = nowMs - session.sentAtMs < session.waitMs / 2;
-    session.fruitless = isFruitful || !isEarly ? 0 : session.fruitless + 1;
-    if (session.fruitless === 0) return;
-    session.pause(nowMs + doubledMs(session.fruitless + 1, FRUITLESS_MS, this.options.retryBackoffMaxMs));
+    session.emptyResponses = hasRecords || !isEarly ? 0 : session.emptyResponses + 1;
+    if (session.emptyResponses === 0) return;
+    const policy = { initialMs: EMPTY_BACKOFF_MS, maxMs: this.options.retryBackoffMaxMs };
+    session.backOffUntil(nowMs + backoffDelayMs(policy, session.emptyResponses + 1));
   }
 
   #backoffMs(failures: number): number {
-    const { retryBackoffMs, retryBackoffMaxMs } = this.options;
-    return doubledMs(failures, retryBackoffMs, retryBackoffMaxMs);
+    return backoffDelayMs(retryPolicy(this.options), failures);
   }
 
   #learnLock(timeoutMs: number): void {

@@ -6,14 +6,14 @@ interface Wait {
   readonly end: () => void;
 }
 
-/** Promises that wait for something to become true, each with its deadline. */
+/** Promises that each wait for a condition, with a deadline. */
 export class ShareWaits {
   readonly #waits = new Set<Wait>();
   hasEnded = false;
 
   constructor(readonly cluster: Pick<Cluster, 'after' | 'ports'>) {}
 
-  /** Resolves when `isOver` is true at a `check`, when the time is over, on abort, or at the end. */
+  /** Resolves when `isOver` is true at a `check`, at the deadline, on abort, or on `end`. */
   until(isOver: () => boolean, untilMs: number, signal?: AbortSignal): Promise<void> {
     const leftMs = untilMs - this.cluster.ports.clock.monotonicMs();
     if (leftMs <= 0 || signal?.aborted === true || this.hasEnded || isOver()) return Promise.resolve();
@@ -32,7 +32,7 @@ export class ShareWaits {
     });
   }
 
-  /** Ends the waits that are over. */
+  /** Resolves the waits whose condition holds. */
   check(): void {
     for (const { isOver, end } of this.#waits) if (isOver()) end();
   }

@@ -3,49 +3,50 @@ import { type AnyApi, SaslAuthenticate, SaslHandshake, errorName } from '@trunkl
 import type { BrokerResponse, BodyOf } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
 import type { ClientPorts } from '../../ports.js';
-import { type SaslExchange, saslExchange } from './exchange.js';
+import type { SaslExchange } from './exchange.js';
+import { saslExchange } from './mechanisms.js';
 import type { SaslOptions } from './sasl-options.js';
 
-/** No mechanism of these takes more steps than SCRAM's two; a broker may not draw it out. */
+/** SCRAM, the longest mechanism, takes two steps. The limit stops a broker from prolonging the exchange. */
 const STEPS_MAX = 4;
 const LIFETIME_MS_MAX = 2 ** 31 - 1;
 
-export type AskOwn = <A extends AnyApi>(api: A, body: BodyOf<A>) => Promise<BrokerResponse<A>>;
+export type SendHandshake = <A extends AnyApi>(api: A, body: BodyOf<A>) => Promise<BrokerResponse<A>>;
 
 /**
- * Goes through a whole SASL exchange on an open connection (KIP-43, KIP-152). Resolves with how long the session lasts,
- * 0 for no end. Rejects with SASL_AUTHENTICATION_FAILED or UNSUPPORTED_SASL_MECHANISM in the broker's words.
+ * Runs a SASL exchange on an open connection (KIP-43, KIP-152) and resolves with the session lifetime, where 0 means
+ * unlimited. Rejects with SASL_AUTHENTICATION_FAILED or UNSUPPORTED_SASL_MECHANISM and the broker's message.
  */
 export async function authenticate(
   options: SaslOptions,
   ports: ClientPorts,
   about: string,
-  ask: AskOwn,
+  send: SendHandshake,
 ): Promise<{ readonly sessionLifetimeMs: number }> {
   const { mechanism } = options;
-  const handshake = await ask(SaslHandshake, { mechanism });
+  const handshake = await send(SaslHandshake, { mechanism });
   const { errorCode, mechanisms } = handshake.body;
   if (errorCode !== 0) {
-    const known = mechanisms.length === 0 ? '' : `; the broker knows ${mechanisms.join(', ')}`;
-    throw new KafkaError(nameOf(errorCode), `${mechanism} was refused${known}`, { about });
+    const known = mechanisms.length === 0 ? '' : `; the broker supports ${mechanisms.join(', ')}`;
+    throw new KafkaError(nameOf(errorCode), `the broker rejected the mechanism ${mechanism}${known}`, { about });
   }
   if (handshake.version === 0) {
-    const detail = 'SaslHandshake version 1 is needed; the broker only knows version 0';
+    const detail = 'SaslHandshake version 1 is required, but the broker supports only version 0';
     throw new KafkaError('UNSUPPORTED_BROKER', detail, { about });
   }
   const exchange: SaslExchange = await saslExchange(options, ports, about);
   let message = exchange.first;
   for (let step = 0; step < STEPS_MAX; step++) {
-    const { body } = await ask(SaslAuthenticate, { authBytes: message });
+    const { body } = await send(SaslAuthenticate, { authBytes: message });
     if (body.errorCode !== 0) {
-      const said = body.errorMessage ? printable(body.errorMessage) : 'the broker refused';
-      throw new KafkaError(nameOf(body.errorCode), said, { about, advice: 'check the name and the secret' });
+      const detail = body.errorMessage ? printable(body.errorMessage) : 'the broker rejected the credentials';
+      throw new KafkaError(nameOf(body.errorCode), detail, { about, advice: 'check the credentials' });
     }
     const next = await exchange.next(body.authBytes);
     if (next === undefined) return { sessionLifetimeMs: Math.min(LIFETIME_MS_MAX, Number(body.sessionLifetimeMs)) };
     message = next;
   }
-  throw new KafkaError('PROTOCOL_VIOLATION', `${mechanism} did not end within ${STEPS_MAX} steps`, { about });
+  throw new KafkaError('PROTOCOL_VIOLATION', `${mechanism} did not complete within ${STEPS_MAX} steps`, { about });
 }
 
 function nameOf(code: number): Exclude<ReturnType<typeof errorName>, 'NONE'> {

@@ -1,7 +1,7 @@
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
 const VALUES = new Map(Array.from(ALPHABET, (letter, value) => [letter, value]));
 
-/** RFC 4648, padded. For a few bytes of a handshake. */
+/** Encodes padded base64 (RFC 4648). Intended for short handshake values. */
 export function toBase64(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 3) {
@@ -14,7 +14,7 @@ export function toBase64(bytes: Uint8Array): string {
   return text;
 }
 
-/** Undefined for what is not padded base64. */
+/** Returns undefined if the input is not padded base64. */
 export function fromBase64(text: string): Uint8Array | undefined {
   if (text.length % 4 !== 0) return undefined;
   const plain = text.replace(/={1,2}$/, '');

@@ -1,6 +1,6 @@
-/** A bearer token, as the provider got it. */
+/** A bearer token from a token provider. */
 export interface OauthToken {
-  /** The token itself, as it goes into `auth=Bearer …` (RFC 6750). Never logged. */
+  /** The token, as sent in `auth=Bearer …` (RFC 6750). Never logged. */
   readonly token: string;
   /** SASL extensions (KIP-342): names are letters only; `auth` is not allowed. */
   readonly extensions?: Readonly<Record<string, string>>;
@@ -8,18 +8,18 @@ export interface OauthToken {
   readonly authorizationId?: string;
 }
 
-/** [sasl.mechanism] and what it needs. Secrets are kept in memory only and never shown. */
+/** [sasl.mechanism] and its credentials. Secrets are kept only in memory and never logged. */
 export type SaslOptions =
   | { readonly mechanism: 'PLAIN'; readonly username: string; readonly password: string }
   | {
       readonly mechanism: 'SCRAM-SHA-256' | 'SCRAM-SHA-512';
       readonly username: string;
       readonly password: string;
-      /** The name and password are those of a delegation token (KIP-48). Default: false. */
+      /** Whether the username and password belong to a delegation token (KIP-48). Default: false. */
       readonly tokenAuthentication?: boolean;
     }
   | {
       readonly mechanism: 'OAUTHBEARER';
-      /** Asked for a token before each connection and each re-authentication. */
+      /** Called for a token before each connection and each re-authentication. */
       readonly token: () => Promise<OauthToken> | OauthToken;
     };

@@ -4,10 +4,11 @@ import { crc32c, nodeClock, nodeScramHashes } from '@trunkline/platform';
 import { ScriptedCluster } from '@trunkline/testing';
 import type { ClientPorts } from '../../ports.js';
 import { fromBase64, toBase64 } from './base64.js';
-import { type SaslExchange, saslExchange } from './exchange.js';
+import type { SaslExchange } from './exchange.js';
+import { saslExchange } from './mechanisms.js';
 import type { SaslOptions } from './sasl-options.js';
 
-/** The nonce of RFC 7677's example, in two halves as the exchange asks for it. */
+/** The nonce of the RFC 7677 example, in the two halves that the exchange draws. */
 const NONCE = ['rOprNGfwEb', 'eRWgbNEkqO'];
 
 function ports(over: Partial<ClientPorts> = {}): ClientPorts {
@@ -26,7 +27,7 @@ function begin(options: SaslOptions): Promise<SaslExchange> {
 }
 
 describe('SCRAM', () => {
-  it('goes through the example of RFC 7677', async () => {
+  it('reproduces the example of RFC 7677', async () => {
     const exchange = await begin(PENCIL);
     expect(fromUtf8(exchange.first)).toBe('n,,n=user,r=rOprNGfwEbeRWgbNEkqO');
     expect(fromUtf8((await exchange.next(utf8(SERVER_FIRST)))!)).toBe(
@@ -35,63 +36,63 @@ describe('SCRAM', () => {
     expect(await exchange.next(utf8(SERVER_FINAL))).toBeUndefined();
   });
 
-  it('writes commas and equal signs of names as the RFC says', async () => {
+  it('escapes commas and equals signs in usernames', async () => {
     const exchange = await begin({ ...PENCIL, username: 'a,b=c' });
     expect(fromUtf8(exchange.first)).toMatch(/^n,,n=a=2Cb=3Dc,r=/);
   });
 
-  it('says that the name is a delegation token', async () => {
+  it('marks delegation token authentication', async () => {
     const exchange = await begin({ ...PENCIL, tokenAuthentication: true });
     expect(fromUtf8(exchange.first)).toMatch(/,tokenauth=true$/);
   });
 
-  for (const [what, message, says] of [
-    ['a nonce that is not ours', SERVER_FIRST.replace('r=rOpr', 'r=xOpr'), /nonce/],
+  for (const [what, message, expected] of [
+    ['a nonce that does not start with ours', SERVER_FIRST.replace('r=rOpr', 'r=xOpr'), /nonce/],
     ['our nonce alone', 'r=rOprNGfwEbeRWgbNEkqO,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096', /nonce/],
     ['too few iterations', SERVER_FIRST.replace('i=4096', 'i=4095'), /4095 iterations/],
-    ['iterations that would freeze us', SERVER_FIRST.replace('i=4096', 'i=1000001'), /1000001 iterations/],
-    ['a count of ten digits', SERVER_FIRST.replace('i=4096', 'i=9999999999'), /9999999999 iterations/],
-    ['an extension that must be known', `m=ext,${SERVER_FIRST}`, /not one of SCRAM/],
-    ['a salt that is no base64', SERVER_FIRST.replace('s=W22Z', 's=W2Z'), /salt/],
-    ['nothing', '', /not one of SCRAM/],
-    ['far too much', 'r='.padEnd(5_000, 'x'), /5000 bytes/],
+    ['too many iterations', SERVER_FIRST.replace('i=4096', 'i=1000001'), /1000001 iterations/],
+    ['a ten-digit iteration count', SERVER_FIRST.replace('i=4096', 'i=9999999999'), /9999999999 iterations/],
+    ['a mandatory extension', `m=ext,${SERVER_FIRST}`, /not valid SCRAM/],
+    ['a salt that is not base64', SERVER_FIRST.replace('s=W22Z', 's=W2Z'), /salt/],
+    ['nothing', '', /not valid SCRAM/],
+    ['an oversized message', 'r='.padEnd(5_000, 'x'), /5000 bytes/],
   ] as const)
-    it(`refuses a broker that sends ${what}`, async () => {
+    it(`rejects a broker that sends ${what}`, async () => {
       const exchange = await begin(PENCIL);
       await expect(exchange.next(utf8(message))).rejects.toMatchObject({ code: 'SASL_AUTHENTICATION_FAILED' });
-      await expect((await begin(PENCIL)).next(utf8(message))).rejects.toThrow(says);
+      await expect((await begin(PENCIL)).next(utf8(message))).rejects.toThrow(expected);
     });
 
-  for (const [what, message, says] of [
+  for (const [what, message, expected] of [
     ['a wrong signature', SERVER_FINAL.replace('v=6', 'v=7'), /does not know the password/],
-    ['a signature of another length', 'v=6rri', /does not know the password/],
+    ['a signature of the wrong length', 'v=6rri', /does not know the password/],
     ['an error', 'e=invalid-proof', /invalid-proof/],
-    ['nothing', '', /not one of SCRAM/],
+    ['nothing', '', /not valid SCRAM/],
   ] as const)
-    it(`refuses a broker that ends with ${what}`, async () => {
+    it(`rejects a broker whose final message is ${what}`, async () => {
       const exchange = await begin(PENCIL);
       await exchange.next(utf8(SERVER_FIRST));
-      await expect(exchange.next(utf8(message))).rejects.toThrow(says);
+      await expect(exchange.next(utf8(message))).rejects.toThrow(expected);
     });
 
-  it('needs hashes', async () => {
+  it('requires the hashes port', async () => {
     const { hashes: _, ...without } = ports();
     await expect(saslExchange(PENCIL, without, 'broker 1')).rejects.toMatchObject({ code: 'MISUSE' });
   });
 
-  it('needs a name and a password', async () => {
+  it('requires a username and a password', async () => {
     await expect(begin({ ...PENCIL, password: '' })).rejects.toMatchObject({ code: 'MISUSE' });
   });
 });
 
 describe('PLAIN', () => {
-  it('sends name and password', async () => {
+  it('sends the username and password', async () => {
     const exchange = await begin({ mechanism: 'PLAIN', username: 'alice', password: 'secret' });
     expect(fromUtf8(exchange.first)).toBe('\0alice\0secret');
     expect(await exchange.next(new Uint8Array(0))).toBeUndefined();
   });
 
-  it('refuses NUL in a name: it would end there', async () => {
+  it('rejects NUL in a username, where it would act as a separator', async () => {
     const options = { mechanism: 'PLAIN', username: 'a\0b', password: 'secret' } as const;
     await expect(begin(options)).rejects.toMatchObject({ code: 'MISUSE' });
   });
@@ -110,13 +111,13 @@ describe('OAUTHBEARER', () => {
     expect(await exchange.next(new Uint8Array(0))).toBeUndefined();
   });
 
-  it('ends the exchange after a refusal, with what the broker said', async () => {
+  it("fails with the broker's reason after a rejection", async () => {
     const exchange = await begin(options());
     expect(await exchange.next(utf8('{"status":"invalid_token"}'))).toEqual(Uint8Array.of(1));
     await expect(exchange.next(new Uint8Array(0))).rejects.toThrow(/SASL_AUTHENTICATION_FAILED.*invalid_token/);
   });
 
-  it('refuses tokens and extensions that would break out of their place', async () => {
+  it('rejects tokens and extensions that would inject fields', async () => {
     await expect(begin(options({ token: 'a\x01auth=Bearer b' }))).rejects.toMatchObject({ code: 'MISUSE' });
     await expect(begin(options({ extensions: { auth: 'x' } }))).rejects.toMatchObject({ code: 'MISUSE' });
     await expect(begin(options({ extensions: { 'a=b': 'x' } }))).rejects.toMatchObject({ code: 'MISUSE' });
@@ -125,7 +126,7 @@ describe('OAUTHBEARER', () => {
 });
 
 describe('base64', () => {
-  it('reads what it writes', () => {
+  it('round-trips bytes', () => {
     for (let length = 0; length < 70; length++) {
       const bytes = Uint8Array.from({ length }, (_, at) => (at * 37 + length) & 0xff);
       expect(toBase64(bytes)).toBe(Buffer.from(bytes).toString('base64'));
@@ -133,7 +134,7 @@ describe('base64', () => {
     }
   });
 
-  it('refuses what is not base64', () => {
+  it('rejects invalid input', () => {
     for (const text of ['a', 'ab', 'abc', 'a===', '====', 'ab-_', 'ab=c']) expect(fromBase64(text)).toBeUndefined();
   });
 });

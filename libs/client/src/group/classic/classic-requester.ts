@@ -1,0 +1,150 @@
+import { type AnyApi, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from '@trunkline/protocol';
+import type { BrokerResponse, BodyOf, Cluster, ConnectionName } from '../../cluster/cluster.js';
+import { KafkaError } from '../../error.js';
+import type { ClassicRequest, ClassicResponse } from './classic-requests.js';
+import type { GroupSettings } from '../group-options.js';
+import { assignedIn, peersOf, protocolsOf, runAssignor } from './subscription.js';
+import type { GroupTopics } from '../group-topics.js';
+
+const PROTOCOL_TYPE = 'consumer';
+/** The first versions that support static members. */
+const STATIC_SINCE = { join: 5, sync: 3, heartbeat: 3 } as const;
+/** How long a coordinator lookup may take before the member records an error and looks again. */
+export const LOOKUP_TIMEOUT_MS = 3_000;
+/** A short timeout for LeaveGroup, so that it does not delay shutdown. */
+const LEAVE_TIMEOUT_MS = 5_000;
+
+/** Sends a classic member's requests and translates the responses for its state machine. It makes no decisions. */
+export class ClassicRequester {
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly settings: GroupSettings,
+    private readonly topics: GroupTopics,
+    /** A dedicated connection: the coordinator holds joins and syncs, which would block other requests. */
+    private readonly connectionName: ConnectionName,
+  ) {}
+
+  send(send: ClassicRequest): Promise<ClassicResponse> {
+    switch (send.api) {
+      case 'join':
+        return this.#join(send);
+      case 'assign':
+        return this.#assign(send);
+      case 'sync':
+        return this.#sync(send);
+      case 'heartbeat':
+        return this.#heartbeat(send);
+      case 'leave':
+        return this.#leave(send);
+    }
+  }
+
+  async #join(send: Extract<ClassicRequest, { api: 'join' }>): Promise<ClassicResponse> {
+    const { groupId, sessionTimeoutMs, rebalanceTimeoutMs, assignors, rack } = this.settings;
+    const body = {
+      groupId,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      memberId: send.memberId,
+      protocolType: PROTOCOL_TYPE,
+      protocols: protocolsOf(assignors, this.topics.subscribed, rack, send),
+      reason: send.reason.slice(0, 255),
+      ...this.#instance,
+    };
+    const { body: response } = await this.#call(JoinGroup, body, send.timeoutMs, STATIC_SINCE.join);
+    const isIdOnly = response.errorCode === MEMBER_ID_REQUIRED;
+    if (!isIdOnly) this.#check(response.errorCode, 'join');
+    return {
+      api: 'join',
+      isIdOnly,
+      memberId: response.memberId,
+      generation: response.generationId,
+      protocolName: response.protocolName ?? '',
+      leader: response.leader,
+      skipAssignment: response.skipAssignment,
+      peers: response.members,
+    };
+  }
+
+  async #assign(send: Extract<ClassicRequest, { api: 'assign' }>): Promise<ClassicResponse> {
+    const peers = peersOf(send.peers);
+    const topicsToAssign = await this.topics.lead(peers.flatMap(({ topics }) => topics));
+    return {
+      api: 'assign',
+      assignments: runAssignor(this.settings.assignors, send.protocolName, peers, topicsToAssign),
+    };
+  }
+
+  async #sync(send: Extract<ClassicRequest, { api: 'sync' }>): Promise<ClassicResponse> {
+    const body = {
+      groupId: this.settings.groupId,
+      generationId: send.generation,
+      memberId: send.memberId,
+      protocolType: PROTOCOL_TYPE,
+      protocolName: send.protocolName,
+      assignments: send.assignments,
+      ...this.#instance,
+    };
+    const { body: response } = await this.#call(SyncGroup, body, send.timeoutMs, STATIC_SINCE.sync);
+    this.#check(response.errorCode, 'sync');
+    return { api: 'sync', assigned: assignedIn(response.assignment) };
+  }
+
+  async #heartbeat(send: Extract<ClassicRequest, { api: 'heartbeat' }>): Promise<ClassicResponse> {
+    const { groupId } = this.settings;
+    const body = { groupId, generationId: send.generation, memberId: send.memberId, ...this.#instance };
+    const { body: response } = await this.#call(Heartbeat, body, send.timeoutMs, STATIC_SINCE.heartbeat);
+    this.#check(response.errorCode, 'heartbeat');
+    return { api: 'heartbeat' };
+  }
+
+  async #leave({ memberId }: Extract<ClassicRequest, { api: 'leave' }>): Promise<ClassicResponse> {
+    const { groupId } = this.settings;
+    const body = (version: number) =>
+      version < 3 ? { groupId, memberId } : { groupId, members: [{ memberId, reason: 'the member is closing' }] };
+    const coordinator = { kind: 'coordinator', type: 'group', key: groupId } as const;
+    const { body: response } = await this.cluster.ask(coordinator, LeaveGroup, body, { timeoutMs: LEAVE_TIMEOUT_MS });
+    this.#check(response.errorCode, 'leave');
+    for (const { errorCode } of response.members) this.#check(errorCode, 'leave');
+    return { api: 'leave' };
+  }
+
+  get #instance(): { groupInstanceId?: string } {
+    const { instanceId } = this.settings;
+    return instanceId === undefined ? {} : { groupInstanceId: instanceId };
+  }
+
+  /**
+   * Sends a request to the currently known coordinator. A slow lookup fails early, because the state machine must track
+   * the time without contact. The request itself, if it is a join, may be held for minutes.
+   */
+  async #call<A extends AnyApi>(
+    api: A,
+    body: BodyOf<A>,
+    timeoutMs: number,
+    staticSince: number,
+  ): Promise<BrokerResponse<A>> {
+    const { groupId, instanceId } = this.settings;
+    const lookupTimeoutMs = Math.min(timeoutMs, LOOKUP_TIMEOUT_MS);
+    const nodeId = await this.cluster.coordinator('group', groupId, { timeoutMs: lookupTimeoutMs });
+    const versionMin = instanceId === undefined ? {} : { versionMin: staticSince };
+    return await this.cluster.ask({ kind: 'node', nodeId }, api, body, {
+      timeoutMs,
+      lane: this.connectionName,
+      ...versionMin,
+    });
+  }
+
+  #check(errorCode: number, what: string): void {
+    const { groupId, instanceId } = this.settings;
+    const fenced =
+      instanceId === undefined
+        ? undefined
+        : `another member has the instance id ${instanceId}; instance ids must be unique`;
+    const advice = errorCode === FENCED_INSTANCE_ID ? fenced : undefined;
+    KafkaError.check(errorCode, `group ${groupId}`, `the coordinator rejected the ${what} request`, advice);
+  }
+}
+
+const MEMBER_ID_REQUIRED = 79;
+const FENCED_INSTANCE_ID = 82;

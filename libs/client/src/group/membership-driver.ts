@@ -1,0 +1,126 @@
+import { type Timer, asError } from '@trunkline/kernel';
+import type { Cluster, ConnectionName } from '../cluster/cluster.js';
+import { KafkaError } from '../error.js';
+import type { Membership, MembershipEffect, MembershipInput } from './membership.js';
+import type { TopicPartition } from '../topic-partition.js';
+
+/** Releases some partitions of a revocation early, so that other members can get them. */
+export type ReleasePartitions = (partitions: readonly TopicPartition[]) => void;
+
+/** Receives a membership's changes. Callbacks are invoked one at a time, and never from inside `close`. */
+export interface MembershipOwner {
+  assigned(partitions: readonly TopicPartition[], isRebalance: boolean): void;
+  /** Revokes partitions, and resolves when done or timed out. `release` reports some of them early. Never rejects. */
+  revoke(partitions: readonly TopicPartition[], release: ReleasePartitions): Promise<void>;
+  lost(partitions: readonly TopicPartition[]): void;
+  /** The membership has ended. The error is set unless it was closed deliberately. */
+  ended(error: KafkaError | undefined): void;
+  /** Called after each step, since state and identity may have changed. */
+  stepped(): void;
+}
+
+/** Performs a membership state machine's effects: requests, timers and owner callbacks. It makes no decisions. */
+export class MembershipDriver<Request, Response> {
+  #timer: Timer | undefined;
+  #isOver = false;
+  #inputs: MembershipInput<Response>[] = [];
+  #isStepping = false;
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly groupId: string,
+    private readonly machine: Membership<Request, Response>,
+    private readonly requester: { send(send: Request): Promise<Response> },
+    private readonly owner: MembershipOwner,
+    private readonly connectionName: ConnectionName,
+  ) {}
+
+  get nowMs(): number {
+    return this.cluster.ports.clock.monotonicMs();
+  }
+
+  /** An input caused by a step's own effects is queued until that step has finished. */
+  step(input: MembershipInput<Response>): void {
+    this.#inputs.push(input);
+    if (this.#isStepping) return;
+    this.#isStepping = true;
+    for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
+      for (const effect of this.machine.step(next)) this.#perform(effect);
+      this.owner.stepped();
+    }
+    this.#isStepping = false;
+    this.#scheduleWake();
+  }
+
+  /** Stops in any state. No more requests are sent and no more responses are handled. */
+  abandon(): void {
+    this.#isOver = true;
+    this.#timer?.cancel();
+    this.cluster.closeLane(this.connectionName);
+  }
+
+  #perform(effect: MembershipEffect<Request>): void {
+    switch (effect.kind) {
+      case 'request':
+        void this.#send(effect.id, effect.request);
+        break;
+      case 'forgetCoordinator':
+        this.cluster.forgetCoordinator('group', this.groupId);
+        break;
+      case 'abortRequest':
+        this.cluster.closeLane(this.connectionName);
+        break;
+      case 'assigned':
+        this.owner.assigned(effect.partitions, effect.isRebalance);
+        break;
+      case 'revoke':
+        void this.#revoke(effect.revocation, effect.partitions);
+        break;
+      case 'lost':
+        this.owner.lost(effect.partitions);
+        break;
+      case 'failed':
+        this.abandon();
+        this.owner.ended(effect.error);
+        break;
+      case 'left':
+        this.abandon();
+        this.owner.ended(undefined);
+        break;
+    }
+  }
+
+  async #send(id: number, send: Request): Promise<void> {
+    let response: Response;
+    try {
+      response = await this.requester.send(send);
+    } catch (reason) {
+      // Any other exception comes from a custom assignor or an undecodable assignment.
+      const detail = asError(reason).message;
+      const error =
+        reason instanceof KafkaError ? reason : new KafkaError('UNKNOWN_SERVER_ERROR', detail, { cause: reason });
+      if (!this.#isOver) this.step({ kind: 'failed', nowMs: this.nowMs, id, error });
+      return;
+    }
+    if (!this.#isOver) this.step({ kind: 'response', nowMs: this.nowMs, id, response });
+  }
+
+  async #revoke(revocation: number, partitions: readonly TopicPartition[]): Promise<void> {
+    const released = (some?: readonly TopicPartition[]): void => {
+      if (this.#isOver) return;
+      this.step({ kind: 'released', nowMs: this.nowMs, revocation, ...(some !== undefined && { partitions: some }) });
+    };
+    await this.owner.revoke(partitions, released);
+    released();
+  }
+
+  #scheduleWake(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const { wakeAtMs } = this.machine;
+    if (this.#isOver || wakeAtMs === Infinity) return;
+    this.#timer = this.cluster.after(Math.max(0, wakeAtMs - this.nowMs), () =>
+      this.step({ kind: 'wake', nowMs: this.nowMs }),
+    );
+  }
+}
