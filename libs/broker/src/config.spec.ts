@@ -83,7 +83,7 @@ describe('a setting that cannot be', () => {
     [{ 'num.partition': '1' }, 'test: there is no setting num.partition; did you mean num.partitions?'],
     [{ 'log.retention.hour': '1' }, 'did you mean log.retention.hours?'],
     [{ 'zookeeper.connect.string.of.old': 'x' }, '"trunkline-broker settings" lists the names'],
-    [{ 'num.partitions': 'many' }, 'Invalid value many for configuration num.partitions: must be a whole number'],
+    [{ 'num.partitions': 'many' }, 'Invalid value many for configuration num.partitions: must be an integer'],
     [{ 'num.partitions': '0' }, 'Invalid value 0 for configuration num.partitions: must be at least 1'],
     [{ flush: 'sometimes' }, 'Invalid value sometimes for configuration flush'],
     [{ 'log.dirs': '/a,/a' }, 'Invalid value /a,/a for configuration log.dirs'],

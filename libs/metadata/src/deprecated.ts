@@ -1,4 +1,4 @@
-import type { ReadIntegerConfig } from './config/cross-checks.js';
+import type { ReadIntegerConfig } from './config/related-configs.js';
 import type { ValidateOnlyOptions } from './controller/controller.js';
 import type { LivenessContext } from './controller/nodes/broker-registration.js';
 import type { PartitionUpdate } from './controller/partitions/partition-changes.js';

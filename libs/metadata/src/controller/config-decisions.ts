@@ -3,7 +3,7 @@ import { BROKER_CONFIG_DEFINITIONS } from '../config/broker-configs.js';
 import type { ConfigDefinition, ConfigDefinitions } from '../config/definition.js';
 import { brokerConfigText, inheritedText, type StaticBrokerConfig } from '../config/effective.js';
 import { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from '../config/other-configs.js';
-import { checkGroupConfigs, checkTopicConfigs } from '../config/cross-checks.js';
+import { checkGroupConfigs, checkTopicConfigs } from '../config/related-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from '../config/topic-configs.js';
 import { configFault, listOf, parseValidInteger } from '../config/value.js';
 import type { ConfigMap, ConfigResource, ConfigsImage } from '../image/image.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { BROKER_CONFIG_DEFINITIONS } from './broker-configs.js';
-import { brokerFault } from './cross-checks.js';
+import { brokerFault } from './related-configs.js';
 import { parseValidInteger } from './value.js';
 
 function faultOf(set: Readonly<Record<string, string>>): string | undefined {
