@@ -230,7 +230,7 @@ describe('parameter decorators', () => {
     }
     const bus = await start([ByName]);
     const unchecked = topic('orders.placed', json<{ id: number; email: string }>());
-    await bus.publish(unchecked, { id: 0, email: 'nobody' });
+    await bus.publish(unchecked, { id: 0, email: 'invalid' });
     await bus.publish(unchecked, { id: 3, email: 'a@example.com' });
     expect(await seen.until(1)).toEqual([[true, 3]]);
   });

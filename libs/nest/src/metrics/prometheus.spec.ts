@@ -14,7 +14,7 @@ const Price = call('price.of', { request: json<string>(), reply: json<number>(),
 class Shop {
   @Work(Send)
   send(to: string): void {
-    if (to === 'nobody') throw new TypeError('no such address');
+    if (to === 'invalid') throw new TypeError('no such address');
   }
   @Respond(Price)
   price(product: string): number {
@@ -45,7 +45,7 @@ async function value(name: string, ...labels: readonly string[]): Promise<number
 
 it('reports sent, handled, retried and dead-lettered messages by contract and group', async () => {
   const bus = await start('shop');
-  await Promise.all(['ada', 'bob', 'nobody'].map((to) => bus.enqueue(Send, to)));
+  await Promise.all(['ada', 'bob', 'invalid'].map((to) => bus.enqueue(Send, to)));
   await bus.request(Price, 'anvil');
   const group = 'messaging_consumer_group_name="email.send.workers"';
   await until('the dead letter', async () => (await value('trunkline_messages_dead_lettered_total', group)) === 1);
@@ -74,8 +74,8 @@ it('reports every bus in the process until it is closed', async () => {
 
 it('labels failed requests with their error', async () => {
   const bus = await start('asker');
-  const Nobody = call('unanswered', { request: json<string>(), reply: json<string>() });
-  await expect(bus.request(Nobody, 'hello?')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
+  const Unanswered = call('unanswered', { request: json<string>(), reply: json<string>() });
+  await expect(bus.request(Unanswered, 'hello?')).rejects.toMatchObject({ code: 'NO_RESPONDER' });
   const ended = 'messaging_client_operation_duration_seconds_count';
   expect(await value(ended, '"unanswered"', 'error_type="NO_RESPONDER"')).toBe(1);
   expect(await value(ended, '"unanswered"', '} 0')).toBe(0);

@@ -196,7 +196,7 @@ describe('handlers that are turned off', () => {
 it('validates plain objects and instances of a dto when they are sent', async () => {
   const app = await start(builder({ validateOnSend: true }));
   const bus = app.get(Bus);
-  const bad = { to: 'nobody', size: 1.5 };
+  const bad = { to: 'invalid', size: 1.5 };
   const error = { code: 'INVALID_PAYLOAD', details: [{ path: 'to' }, { path: 'size' }] };
   await expect(bus.enqueue(SendEmail, bad)).rejects.toMatchObject(error);
   await expect(bus.enqueue(SendEmail, Object.assign(new Email(), bad))).rejects.toMatchObject(error);

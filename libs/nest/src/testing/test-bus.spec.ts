@@ -11,7 +11,7 @@ const OrderPlaced = topic('orders.placed', json<{ id: number }>());
 const SendEmail = queue('email.send', json<string>(), { retry: { attempts: 3, backoff: fixed(60_000) } });
 const Gather = queue('gather', json<number>());
 const Slow = call('slow', { request: json<string>(), reply: json<string>(), timeoutMs: 30_000 });
-const Nobody = call('nobody', { request: json<string>(), reply: json<string>(), timeoutMs: 30_000 });
+const Unanswered = call('unanswered', { request: json<string>(), reply: json<string>(), timeoutMs: 30_000 });
 
 const Print = queue('print', json<number>());
 
@@ -144,7 +144,7 @@ describe('a test bus in memory', () => {
   });
 
   it('closes although a request is still waiting for its response', async () => {
-    const failed = expect(app.get(Bus).request(Nobody, 'x')).rejects.toThrow(/CLOSED|NO_RESPONDER|TIMED_OUT/);
+    const failed = expect(app.get(Bus).request(Unanswered, 'x')).rejects.toThrow(/CLOSED|NO_RESPONDER|TIMED_OUT/);
     await app.close();
     await failed;
   });

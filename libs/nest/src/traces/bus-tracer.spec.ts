@@ -45,7 +45,7 @@ class Shop {
 
   @Work(Send)
   send(to: string): void {
-    if (to === 'nobody') throw new TypeError('no such address');
+    if (to === 'invalid') throw new TypeError('no such address');
   }
 
   @Subscribe(Note, { batch: { size: 2, waitMs: 60_000 }, order: 'none' })
@@ -163,7 +163,7 @@ describe('with an SDK', () => {
 
   it("a retry and a dead letter are in the message's trace", async () => {
     await start();
-    await bus.enqueue(Send, 'nobody');
+    await bus.enqueue(Send, 'invalid');
     const all = await ended('enqueue email.send', 'retry email.send', 'dead_letter email.send');
     const attempts = spans.getFinishedSpans().filter(({ name }) => name === 'process email.send');
     expect(attempts.map(({ status, attributes }) => [status.code, attributes[ATTRIBUTE.attempt]])).toEqual([
