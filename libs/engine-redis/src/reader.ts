@@ -26,8 +26,8 @@ export interface ReaderOptions {
   readonly cursor: Cursor;
   /** The offset before which to stop. Default: reads indefinitely. */
   readonly until?: number;
-  /** Applied to the first message, which an earlier owner may have started. */
-  readonly first?: (delivery: Delivery) => Delivery;
+  /** Applied to each message until it returns one: the first that an earlier owner may have been running. */
+  readonly firstRunnable?: (delivery: Delivery) => Delivery | undefined;
   readonly onTruncation: TruncationPolicy;
 }
 
@@ -58,7 +58,7 @@ export class PartitionReader {
   #hasMore = false;
   /** Batches that arrived inside notifications. */
   #pushed: PushedBatch[] = [];
-  #first: ReaderOptions['first'];
+  #firstRunnable: ReaderOptions['firstRunnable'];
   #readSize = INITIAL_READ_MESSAGES;
   #isReading = false;
   #needsCheck = false;
@@ -75,7 +75,7 @@ export class PartitionReader {
     this.#keys = context.keys.partition(channel, partition);
     this.#cursor = options.cursor;
     this.#assigned = options.assigned;
-    this.#first = options.first;
+    this.#firstRunnable = options.firstRunnable;
   }
 
   get lastError(): string | undefined {
@@ -164,10 +164,9 @@ export class PartitionReader {
   #offer(delivery: Delivery): void {
     this.#cursor.offset = delivery.offset + 1;
     this.#cursor.timeMs = delivery.timestampMs;
-    const first = this.#first;
-    this.#first = undefined;
-    if (first !== undefined) this.#assigned.offer(first(delivery));
-    else this.#assigned.offer(this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery);
+    const first = this.#firstRunnable?.(delivery);
+    if (first !== undefined) this.#firstRunnable = undefined;
+    this.#assigned.offer(first ?? (this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery));
   }
 
   #isBehind(): boolean {

@@ -130,7 +130,7 @@ export class RedisSubscription implements Subscription {
     if (mode.kind === 'group') {
       const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs } = this.context.settings;
       const revokeDeadlineMs = isWork === true ? jobDeadlineMs : eventDeadlineMs;
-      const group = { group: mode.group, from, channels: configs, revokeDeadlineMs };
+      const group = { group: mode.group, from, channels: configs, revokeDeadlineMs, order: this.options.order };
       this.#group = new GroupReaders(this.context, group, this.#dispatcher, this.#readers);
       return await this.#group.start();
     }

@@ -1,9 +1,9 @@
-import type { AssignedPartition, Delivery, PartitionDispatcher } from '@trunkline/bus/engine';
+import type { AssignedPartition, Delivery, DeliveryOrder, PartitionDispatcher } from '@trunkline/bus/engine';
 import { Lease, type Acquired } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
 import { type RedisContext, partitionName } from '../context.js';
 import { PartitionReader } from '../reader.js';
-import { Redeliveries } from './redeliveries.js';
+import { Redeliveries, runnableFilter } from './redeliveries.js';
 
 /** The partitions that a member of a group reads, each with its lease. */
 export class GroupReaders implements PartitionOwner {
@@ -14,7 +14,7 @@ export class GroupReaders implements PartitionOwner {
 
   constructor(
     private readonly context: RedisContext,
-    private readonly options: MembershipOptions & { readonly revokeDeadlineMs: number },
+    private readonly options: MembershipOptions & { readonly revokeDeadlineMs: number; readonly order: DeliveryOrder },
     private readonly dispatcher: PartitionDispatcher,
     private readonly readers: Map<string, PartitionReader>,
   ) {
@@ -79,13 +79,18 @@ export class GroupReaders implements PartitionOwner {
     });
     this.#leases.set(name, lease);
     const config = channels.get(channel)!;
-    const first = (delivery: Delivery): Delivery => this.#redeliveries.count(delivery, acquired);
+    const canRun = runnableFilter(acquired.progress, this.options.order, this.context.settings.clock.nowMs());
+    const firstRunnable = (delivery: Delivery): Delivery | undefined => {
+      if (!canRun(delivery)) return undefined;
+      lease.suspectOffset = delivery.offset;
+      return this.#redeliveries.count(delivery, acquired);
+    };
     const onTruncation = { kind: 'stop', stopped: (): void => void lease.abandon() } as const;
     const reader = new PartitionReader(this.context, {
       assigned,
       config,
       cursor: acquired.cursor,
-      first,
+      firstRunnable,
       onTruncation,
     });
     this.readers.set(name, reader);

@@ -81,6 +81,8 @@ export async function acquire(
  * fencing number, so a member whose lease was taken over finds that out, and its commit is ignored.
  */
 export class Lease {
+  /** The first message that could run when the lease was acquired. Takeovers are charged to it. */
+  suspectOffset: number | undefined;
   #committedPosition: number;
   /** The encoded progress that Redis has. */
   #committedProgress: string;
@@ -168,7 +170,10 @@ export class Lease {
     const sentMs = this.context.settings.clock.monotonicMs();
     const { group, members } = this.owner;
     const encoded = encodeProgress(position, progress);
-    const moved = position === this.#committedPosition && !this.#hasFailed(position, progress) ? '' : position;
+    // Sending a position, even an unchanged one, resets the takeover count.
+    const hasMoved = position !== this.#committedPosition;
+    const isCleared = this.#isSuspectCleared(progress);
+    const moved = hasMoved || isCleared ? position : '';
     const args = [
       group,
       this.acquired.fence,
@@ -186,6 +191,7 @@ export class Lease {
       if (result === TRUNCATED && !this.#hasEnded) reportTruncation(this.context, this.assigned, cursor);
       if (result !== COMMITTED) return this.#lose(result === TRUNCATED ? 'truncated' : 'taken-over');
       this.#committedPosition = Math.max(this.#committedPosition, position);
+      if (isCleared || position > (this.suspectOffset ?? Infinity)) this.suspectOffset = undefined;
       this.#committedProgress = encoded;
       this.#renewedMs = sentMs;
     } catch (reason) {
@@ -193,10 +199,15 @@ export class Lease {
     }
   }
 
-  /** Whether the first message failed here and awaits a retry. That shows that it does not crash the process. */
-  #hasFailed(position: number, { retries: [first] }: Progress): boolean {
-    const [before] = this.acquired.progress.retries;
-    return first?.offset === position && first.attempt !== (before?.offset === position ? before.attempt : 1);
+  /** Whether the suspect has finished or failed here. Either shows that it does not crash the process any more. */
+  #isSuspectCleared({ finished, retries }: Progress): boolean {
+    const suspect = this.suspectOffset;
+    if (suspect === undefined) return false;
+    if (finished.some(({ from, until }) => suspect >= from && suspect < until)) return true;
+    const attemptIn = (list: Progress['retries']): number | undefined =>
+      list.find(({ offset }) => offset === suspect)?.attempt;
+    const attempt = attemptIn(retries);
+    return attempt !== undefined && attempt !== (attemptIn(this.acquired.progress.retries) ?? 1);
   }
 
   #warnBlocked(blockedMs: number): void {
