@@ -102,6 +102,10 @@ export class EmbeddedEngine implements Engine {
     return this.#engine().native();
   }
 
+  shutdownStarted(): void {
+    this.#opened?.engine.shutdownStarted();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#starting?.catch(() => {});

@@ -4,12 +4,20 @@ import {
   type Engine,
   type EngineFeatures,
   type EngineStartOptions,
+  OutageLog,
   type OutgoingMessage,
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
 } from '@trunkline/bus/engine';
-import { type ClientPorts, KafkaClient, KafkaError, LinkNetwork, hasTransactions } from '@trunkline/client';
+import {
+  type ClientObserver,
+  type ClientPorts,
+  KafkaClient,
+  KafkaError,
+  LinkNetwork,
+  hasTransactions,
+} from '@trunkline/client';
 import { type Link, type Logger, silentLogger } from '@trunkline/kernel';
 import {
   NodeNetwork,
@@ -25,6 +33,7 @@ import { Channels } from './channels.js';
 import { asTrunklineError } from './errors.js';
 import { KafkaSubscription, type SharedState } from './subscription.js';
 import { type KafkaOptions, type KafkaSettings, kafkaSettings } from './options.js';
+import { outageObserver } from './outage-observer.js';
 import { Publisher } from './publisher.js';
 import { ExclusiveRun } from './exclusive-run.js';
 
@@ -55,6 +64,7 @@ interface Running {
   readonly publisher: Publisher;
   readonly channels: Channels;
   readonly features: EngineFeatures;
+  readonly outages: OutageLog;
 }
 
 /**
@@ -154,6 +164,10 @@ export class KafkaEngine implements Engine {
     return this.#requireRunning().client;
   }
 
+  shutdownStarted(): void {
+    this.#running?.outages.shutdownStarted();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#connecting?.close();
@@ -161,10 +175,12 @@ export class KafkaEngine implements Engine {
     const running = this.#running;
     this.#running = undefined;
     if (running === undefined) return this.#releaseProcess();
+    running.outages.shutdownStarted();
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.publisher.close();
     await running.channels.close();
     await running.client.close();
+    running.outages.close();
     this.#releaseProcess();
   }
 
@@ -177,7 +193,11 @@ export class KafkaEngine implements Engine {
     // Only open connections keep the process alive, so without this timer a worker would exit silently during an
     // outage.
     if (this.ports.network === undefined) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);
-    const client = this.#createClient(logger);
+    const outages = new OutageLog(logger, this.ports.clock ?? nodeClock);
+    const client: KafkaClient = this.#createClient(
+      logger,
+      outageObserver(outages, () => client.cluster.image),
+    );
     this.#connecting = client;
     let transactions: boolean;
     try {
@@ -194,7 +214,7 @@ export class KafkaEngine implements Engine {
     }
     const channels = new Channels(client.cluster, this.#settings, logger);
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
-    this.#running = { client, publisher, channels, features: Object.freeze({ ...FEATURES, transactions }) };
+    this.#running = { client, publisher, channels, outages, features: Object.freeze({ ...FEATURES, transactions }) };
   }
 
   /** A broker may disconnect during the first requests. That is retried once for each further bootstrap address. */
@@ -210,11 +230,11 @@ export class KafkaEngine implements Engine {
     }
   }
 
-  #createClient(logger: Logger): KafkaClient {
+  #createClient(logger: Logger, observer: ClientObserver): KafkaClient {
     const { bootstrap, clientId, sasl, tls, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs } = this.#settings;
     const options = { bootstrap, clientId, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs };
     return new KafkaClient(
-      { ...options, ...(sasl !== undefined && { sasl }) },
+      { ...options, observer, ...(sasl !== undefined && { sasl }) },
       {
         network: this.ports.network ?? (tls === undefined ? new NodeNetwork() : new TlsNetwork(tls)),
         clock: this.ports.clock ?? nodeClock,

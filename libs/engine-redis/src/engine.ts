@@ -5,6 +5,7 @@ import {
   type EngineFeatures,
   type EngineStartOptions,
   type GlobalRate,
+  OutageLog,
   type OutgoingMessage,
   type RatePlace,
   type Subscription,
@@ -58,6 +59,7 @@ const FEATURES: EngineFeatures = Object.freeze({
 interface Running {
   readonly context: RedisContext;
   readonly publisher: Publisher;
+  readonly outages: OutageLog;
 }
 
 /**
@@ -160,6 +162,10 @@ export class RedisEngine implements Engine {
     return this.#requireRunning().context.reads.client;
   }
 
+  shutdownStarted(): void {
+    this.#running?.outages.shutdownStarted();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#keepAlive);
@@ -168,10 +174,12 @@ export class RedisEngine implements Engine {
     const running = this.#running;
     this.#running = undefined;
     if (running === undefined) return;
+    running.outages.shutdownStarted();
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.publisher.close();
     await running.context.trimmer.close();
     closeAll(running.context);
+    running.outages.close();
   }
 
   async #start(logger: Logger): Promise<void> {
@@ -207,7 +215,9 @@ export class RedisEngine implements Engine {
     reads.onFailover(() => notifications.reconnect()); // It only listens, so it cannot notice that its server was demoted.
     context.trimmer.start();
     channels.start();
-    this.#running = { context, publisher: new Publisher(context) };
+    const outages = new OutageLog(logger, settings.clock);
+    for (const connection of [writes, reads, notifications]) connection.reportOutages(outages);
+    this.#running = { context, outages, publisher: new Publisher(context) };
   }
 
   #requireRunning(): Running {

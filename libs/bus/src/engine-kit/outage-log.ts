@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@trunkline/kernel';
+import type { Clock, Logger, Timer } from '@trunkline/kernel';
 
 /** How often a shutdown that has not finished checks for unreachable servers. */
 const SHUTDOWN_CHECK_MS = 1_000;
@@ -6,6 +6,7 @@ const SHUTDOWN_CHECK_MS = 1_000;
 /** Logs once when one of an engine's servers becomes unreachable, and once when it is reachable again. */
 export class OutageLog {
   readonly #outages = new Map<string, { readonly reason: string; readonly sinceMs: number; isAwaited: boolean }>();
+  #shutdownTimer: Timer | undefined;
 
   constructor(
     private readonly logger: Logger,
@@ -27,21 +28,22 @@ export class OutageLog {
     this.logger.info(`${server} is reachable again after ${durationMs} ms (it failed with: ${outage.reason})`);
   }
 
-  /** Awaits a step of a shutdown. If the step is slow during an outage, warns once for that outage. */
-  async awaitShutdown(purpose: string, step: Promise<unknown> | undefined): Promise<void> {
-    const check = (): void => {
+  /** From now until {@link close}, warns once for each outage that may be holding up the shutdown. */
+  shutdownStarted(): void {
+    this.#shutdownTimer ??= this.clock.after(SHUTDOWN_CHECK_MS, () => {
+      this.#shutdownTimer = undefined;
       for (const [server, outage] of this.#outages) {
         if (outage.isAwaited) continue;
         outage.isAwaited = true;
-        this.logger.warn(`shutdown is waiting to ${purpose}, but ${server} is unreachable: ${outage.reason}`);
+        this.logger.warn(
+          `shutdown is waiting for pending sends and commits, but ${server} is unreachable: ${outage.reason}`,
+        );
       }
-      timer = this.clock.after(SHUTDOWN_CHECK_MS, check);
-    };
-    let timer = this.clock.after(SHUTDOWN_CHECK_MS, check);
-    try {
-      await step;
-    } finally {
-      timer.cancel();
-    }
+      this.shutdownStarted();
+    });
+  }
+
+  close(): void {
+    this.#shutdownTimer?.cancel();
   }
 }

@@ -1,4 +1,4 @@
-import { TrunklineError } from '@trunkline/bus/engine';
+import { type OutageLog, TrunklineError } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
 import { createClient } from './client.js';
@@ -60,6 +60,27 @@ export class Connection {
       if (this.#isDemoted) listener();
       this.#isDemoted = false;
     });
+  }
+
+  /** Reports connection errors and recoveries from now on. In a cluster, each node is reported separately. */
+  reportOutages(outages: OutageLog): void {
+    const { client } = this;
+    const report = (server: string, reason: unknown): void => {
+      if (!this.#isClosed) outages.unreachable(server, describeError(reason));
+    };
+    const server = `Redis at ${this.settings.where}`;
+    client.on('error', (reason: unknown) => report(server, reason));
+    client.on('ready', () => {
+      if (isReady(client)) outages.reachable(server);
+    });
+    if (!('nodes' in client)) return;
+    const watch = (node: Redis): void => {
+      const name = `Redis node ${node.options.host}:${node.options.port}`;
+      node.on('error', (reason: unknown) => report(name, reason));
+      node.on('ready', () => outages.reachable(name));
+    };
+    for (const node of client.nodes()) watch(node);
+    client.on('+node', watch);
   }
 
   /** Replaces a working connection to a single server, whose address may now lead to another one. */

@@ -1,3 +1,4 @@
+import type { OutageLog } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import { Connection } from './connection.js';
 import type { RedisSettings } from '../options.js';
@@ -33,6 +34,10 @@ export class Notifications {
     await this.#connection.open();
     this.#connection.client.on('ready', () => this.#pollAll());
     this.#tick();
+  }
+
+  reportOutages(outages: OutageLog): void {
+    this.#connection.reportOutages(outages);
   }
 
   reconnect(): void {
