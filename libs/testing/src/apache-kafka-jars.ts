@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-// Scripts import this file as it is, before anything is built: it imports nothing of ours.
+// Scripts import this source file before anything is built, so it must not import other workspace code.
 
-/** The version that everything is held against. */
+/** The reference version for all comparisons. */
 export const APACHE_KAFKA_DEFAULT_VERSION = '4.3.1';
 
 /** The version of the brokers that are started: `TRUNKLINE_KAFKA_VERSION`, else {@link APACHE_KAFKA_DEFAULT_VERSION}. */
@@ -12,18 +12,15 @@ export function apacheKafkaVersion(): string {
   return process.env['TRUNKLINE_KAFKA_VERSION'] || APACHE_KAFKA_DEFAULT_VERSION;
 }
 
-/**
- * The folder in which a version's jars are, or shall be: `TRUNKLINE_KAFKA_JARS`, else one of the user's cache, outside the
- * tree.
- */
+/** The folder for a version's jars: `TRUNKLINE_KAFKA_JARS`, or a folder in the user's cache. */
 export function apacheKafkaFolder(version: string): string {
   const cache = process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache');
   return process.env['TRUNKLINE_KAFKA_JARS'] || join(cache, 'trunkline-apache-kafka', version, 'libs');
 }
 
 /**
- * Where Apache Kafka's jars are, or undefined when they have not been fetched (`npm run kafka:jars`). Its tools and Java
- * clients are those of the default version, whatever version the brokers have.
+ * The folder with Apache Kafka's jars, or undefined if they were not fetched (`npm run kafka:jars`). Tests use the
+ * tools and Java clients of the default version, whichever version the brokers have.
  */
 export function apacheKafkaJars(version: string = APACHE_KAFKA_DEFAULT_VERSION): string | undefined {
   const folder = apacheKafkaFolder(version);

@@ -6,62 +6,61 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { apacheKafkaJars, apacheKafkaVersion } from './apache-kafka-jars.js';
 
-/** Three that start at once on a busy machine take more than a minute. One that ends is not waited for. */
+/** Three nodes that start together on a busy machine take over a minute. A node that exits fails immediately. */
 const READY_TIMEOUT_MS = 180_000;
 const STOP_TIMEOUT_MS = 20_000;
-const LOOK_EVERY_MS = 10;
-const LOG_CHARACTERS_MAX = 64_000;
-/** For Java that is not measured: its best compiler would take more of the processors than all it has to do. */
+const POLL_INTERVAL_MS = 10;
+const MAX_LOG_LENGTH = 64_000;
+/** JVM flags for runs that are not benchmarks. The optimising compiler would use more CPU than the test itself. */
 export const QUICK_JAVA: readonly string[] = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 
-/** How Apache Kafka is started. */
 export interface ApacheKafkaOptions {
   /** Port of the client listener on 127.0.0.1. The controller's is one higher. */
   readonly port: number;
-  /** Kafka's own properties, laid over those of the fixture. */
+  /** Kafka properties. They override the fixture's defaults. */
   readonly properties?: Readonly<Record<string, string>>;
   /** Further arguments of the storage tool's `format`: `--add-scram`, `--feature`. */
   readonly formatArguments?: readonly string[];
-  /** Java heap, MiB. */
+  /** The JVM heap in MiB. */
   readonly heapMb?: number;
-  /** Further arguments of Java. Default: {@link QUICK_JAVA}. */
+  /** Further JVM arguments. Default: {@link QUICK_JAVA}. */
   readonly javaArguments?: readonly string[];
-  /** A UUID as Kafka writes it; the nodes of one cluster share it. Default: a new one, of a cluster of one node. */
+  /** The cluster ID, shared by all nodes of a cluster. Default: a new ID, for a single-node cluster. */
   readonly clusterId?: string;
-  /** Formats its directory only; {@link ApacheKafka.start} starts it. */
+  /** Only formats the directory. Call {@link ApacheKafka.start} to start the node. */
   readonly formatOnly?: boolean;
 }
 
-/** One node of Apache Kafka with a data directory of its own, which ends with it. */
+/** One Apache Kafka node with a temporary data directory. */
 export interface ApacheKafka {
   /** `127.0.0.1:port`. */
   readonly bootstrap: string;
   readonly pid: number;
-  /** Whether its process is there. */
+  /** Whether its process is running. */
   readonly runs: boolean;
-  /** How long its process took to its first connection, ms: of the last start. */
+  /** How long the last start took until the first connection, in ms. */
   readonly startMs: number;
-  /** What it logged last, for the text of a failed test. */
+  /** The tail of its log, for failure messages. */
   log(): string;
-  /** Ends the process as a crash would; the data stays for {@link start}. */
+  /** Kills the process. The data is kept for {@link start}. */
   kill(): Promise<void>;
-  /** Asks the process to end, so that it hands its leaders over, and waits; kills it when it takes longer than 20 s. */
+  /** Stops the process gracefully, so that it hands over its leaderships. Kills it after 20 s. */
   stop(): Promise<void>;
-  /** Starts it again on the same data, on another port if one is given. Resolves when it accepts connections. */
+  /** Restarts it on the same data, optionally on another port. Resolves when it accepts connections. */
   start(port?: number): Promise<void>;
-  /** Ends the process and removes its data. */
+  /** Kills the process and removes its data. */
   close(): Promise<void>;
 }
 
-/** A UUID as Kafka writes it, which may stand behind an option of a command line. */
+/** A UUID in Kafka's format. It never starts with a dash, so it is safe as a command-line argument. */
 export function newClusterId(): string {
   return Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64url').replace(/^-/, 'A');
 }
 
 /**
- * Starts Apache Kafka (one node, KRaft) from its jars, in the version of {@link apacheKafkaVersion}; needs Java 17.
+ * Starts one Apache Kafka node (KRaft) in the version of {@link apacheKafkaVersion}. Needs Java 17.
  *
- * Topics are never made by asking for them. Rejects with what is missing, or with the end of its log.
+ * Automatic topic creation is off. Rejects with the missing prerequisite, or with the tail of the node's log.
  */
 export async function startApacheKafka(options: ApacheKafkaOptions): Promise<ApacheKafka> {
   const version = apacheKafkaVersion();
@@ -87,14 +86,14 @@ class Node implements ApacheKafka {
   #process: ChildProcess | undefined;
   #log = '';
   startMs = 0;
-  /** The process of the test may end by an error or a signal, also while this one is killed. */
-  readonly #orphaned = (): void => {
+  /** Cleans up if the test process exits through an error or a signal, even during `kill`. */
+  readonly #killOnExit = (): void => {
     this.#process?.kill('SIGKILL');
     this.#remove();
   };
 
   constructor(jars: string, options: ApacheKafkaOptions) {
-    process.once('exit', this.#orphaned);
+    process.once('exit', this.#killOnExit);
     this.#classpath = join(jars, '*');
     this.#options = options;
     this.#port = options.port;
@@ -177,14 +176,14 @@ class Node implements ApacheKafka {
     this.#process = child;
     for (const stream of [child.stdout, child.stderr]) {
       stream.on('data', (text: Buffer) => {
-        this.#log = (this.#log + text.toString()).slice(-LOG_CHARACTERS_MAX);
+        this.#log = (this.#log + text.toString()).slice(-MAX_LOG_LENGTH);
       });
     }
     while (!(await accepts(this.#port))) {
       if (!this.runs || performance.now() - startedAtMs > READY_TIMEOUT_MS) {
         throw new Error(`Apache Kafka did not start on port ${this.#port}: ${this.#log.slice(-2_000)}`);
       }
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
     this.startMs = performance.now() - startedAtMs;
   }
@@ -209,12 +208,12 @@ class Node implements ApacheKafka {
 
   async close(): Promise<void> {
     await this.kill();
-    process.off('exit', this.#orphaned);
+    process.off('exit', this.#killOnExit);
     this.#remove();
   }
 
   #remove(): void {
-    // Again, should a process that is just killed still write.
+    // Retries, because a process that was just killed may still be writing.
     rmSync(this.#dir, { recursive: true, force: true, maxRetries: 5 });
   }
 }

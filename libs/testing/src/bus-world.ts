@@ -2,7 +2,7 @@ import { Bus, type BusOptions } from '@trunkline/bus';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 
-/** Buses over one store, in a time that a test moves. */
+/** Creates buses that share one memory store and a virtual clock. */
 export class BusWorld {
   readonly clock = new VirtualClock();
   readonly store = new MemoryStore();
@@ -15,12 +15,12 @@ export class BusWorld {
     return bus;
   }
 
-  /** Moves on, and lets everything that falls due on the way run through at its time. */
+  /** Advances the clock, and runs everything that becomes due at its own time. */
   async pass(ms: number): Promise<void> {
     await this.clock.pass(ms);
   }
 
-  /** Closing waits for nobody here: time stands still. */
+  /** Closes without draining, because the virtual clock would never reach a deadline. */
   async close(): Promise<void> {
     await Promise.all(this.#buses.map((bus) => bus.close()));
   }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 
 const DEBIAN_FOLDER = '/usr/lib/postgresql';
 
-/** The folder of the newest PostgreSQL that Debian has installed, or of the one on the PATH; undefined without one. */
+/** The `bin` folder of the newest Debian PostgreSQL, or of the one on the PATH. Undefined if there is none. */
 export function postgresFolder(): string | undefined {
   const versions = existsSync(DEBIAN_FOLDER)
     ? readdirSync(DEBIAN_FOLDER).toSorted((a, b) => Number(b) - Number(a))

@@ -5,25 +5,25 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 
-/** How long a process may take to say `ready`, ms: on a busy machine, several start at once. */
-const READY_MS_MAX = 60_000;
+/** How long a process may take to print `ready`. Several may start together on a busy machine. */
+const READY_TIMEOUT_MS = 60_000;
 
-/** A process of ours that was started by a test. */
+/** A child process started by a test. */
 export interface TestProcess {
   readonly child: ChildProcess;
   /** Every line of stdout and stderr so far. */
   readonly lines: readonly string[];
-  /** Resolves with the exit code, null when a signal ended it. */
+  /** Resolves with the exit code, or null if a signal ended the process. */
   readonly ended: Promise<number | null>;
-  /** Ends it at once, as a power switch would. */
+  /** Sends SIGKILL and waits for the exit. */
   kill(): Promise<void>;
-  /** Asks it to end and resolves with its exit code. */
+  /** Sends SIGTERM and resolves with the exit code. */
   stop(): Promise<number | null>;
 }
 
 /**
- * Starts a script of the repository with Node and waits for a line that begins with `ready`. Rejects with all that it
- * printed when it ends before, or takes longer than 60 s.
+ * Runs a script of the repository with Node, and waits for a line that starts with `ready`. Rejects with its output if
+ * it exits first or takes longer than 60 s.
  */
 export async function startProcess(
   script: string,
@@ -49,11 +49,11 @@ export async function startProcess(
   await new Promise<void>((resolve, reject) => {
     const late = setTimeout(() => {
       child.kill('SIGKILL');
-      reject(new Error(`${script} was not ready within ${READY_MS_MAX} ms:\n${lines.join('\n')}`));
-    }, READY_MS_MAX);
+      reject(new Error(`${script} was not ready within ${READY_TIMEOUT_MS} ms:\n${lines.join('\n')}`));
+    }, READY_TIMEOUT_MS);
     void ended.then((code) => {
       clearTimeout(late);
-      reject(new Error(`${script} ended with ${code} before it was ready:\n${lines.join('\n')}`));
+      reject(new Error(`${script} exited with ${code} before it was ready:\n${lines.join('\n')}`));
     });
     createInterface({ input: child.stderr! }).on('line', (line) => lines.push(line));
     createInterface({ input: child.stdout! }).on('line', (line) => {
@@ -77,7 +77,7 @@ export function startBrokerProcess(
   return startProcess('apps/broker/bin/trunkline-broker.js', ['start', ...listeners, ...set]);
 }
 
-/** A TCP port that nobody listens on now. */
+/** Finds a TCP port that is currently free. */
 export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer().once('error', reject);

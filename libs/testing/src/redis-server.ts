@@ -5,39 +5,39 @@ import { join } from 'node:path';
 import { freePort } from './process-fixture.js';
 import { until } from './until.js';
 
-const LOG_CHARACTERS_MAX = 64_000;
+const MAX_LOG_LENGTH = 64_000;
 
-/** One real redis-server on 127.0.0.1 with a data directory of its own, which ends with it. */
+/** A real redis-server on 127.0.0.1 with a temporary data directory. */
 export interface RedisServer {
   readonly port: number;
   /** `redis://127.0.0.1:port`. */
   readonly url: string;
   readonly pid: number;
-  /** Ends the process as a crash would; the data stays for {@link start}. */
+  /** Kills the process. The data is kept for {@link start}. */
   kill(): Promise<void>;
-  /** Starts it again on the same data. Resolves when it answers. */
+  /** Restarts it on the same data. Resolves when it responds. */
   start(): Promise<void>;
-  /** Runs a command by redis-cli and answers what that prints. */
+  /** Runs a command with redis-cli, and returns its output. */
   cli(...command: readonly string[]): string;
-  /** Ends the process and removes its data. */
+  /** Kills the process and removes its data. */
   close(): Promise<void>;
 }
 
-/** Starts a redis-server on a free port, each write on disk before it is answered. Further arguments are its own. */
+/** Starts redis-server on a free port, with `appendfsync always`. `settings` are further command-line arguments. */
 export async function startRedis(...settings: readonly string[]): Promise<RedisServer> {
   const server = new Server(await freePort(), settings);
   await server.start();
   return server;
 }
 
-/** The same with Valkey's server, which knows WAITAOF where a distribution's Redis is older than 7.2. */
+/** Like {@link startRedis}, but with Valkey. It supports WAITAOF even if the distribution's Redis is older than 7.2. */
 export async function startValkey(...settings: readonly string[]): Promise<RedisServer> {
   const server = new Server(await freePort(), settings, 'valkey');
   await server.start();
   return server;
 }
 
-/** Three masters of one Redis Cluster, and behind them the replicas of each. */
+/** Starts a Redis Cluster. Returns its three primaries, followed by their replicas. */
 export async function startRedisCluster(replicasEach = 0): Promise<readonly RedisServer[]> {
   const nodes: RedisServer[] = [];
   for (let count = 0; count < 3 * (1 + replicasEach); count++) {
@@ -50,7 +50,7 @@ export async function startRedisCluster(replicasEach = 0): Promise<readonly Redi
   const addresses = nodes.map(({ port }) => `127.0.0.1:${port}`);
   const replicas = ['--cluster-replicas', String(replicasEach)];
   const made = first?.cli('--cluster', 'create', ...addresses, ...replicas, '--cluster-yes') ?? '';
-  if (!made.includes('All 16384 slots covered')) throw new Error(`the Redis Cluster was not made:\n${made}`);
+  if (!made.includes('All 16384 slots covered')) throw new Error(`the Redis Cluster could not be created:\n${made}`);
   const isWhole = (): boolean => nodes.every((node) => node.cli('cluster', 'info').includes('cluster_state:ok'));
   await until('each node knows the whole cluster', isWhole);
   return nodes;
@@ -60,8 +60,8 @@ class Server implements RedisServer {
   readonly #dir = mkdtempSync(join(tmpdir(), 'trunkline-redis-'));
   #process: ChildProcess | undefined;
   #log = '';
-  /** The process of the test may end by an error or a signal, also while this one is killed. */
-  readonly #orphaned = (): void => {
+  /** Cleans up if the test process exits through an error or a signal, even during `kill`. */
+  readonly #killOnExit = (): void => {
     this.#process?.kill('SIGKILL');
     rmSync(this.#dir, { recursive: true, force: true });
   };
@@ -71,7 +71,7 @@ class Server implements RedisServer {
     private readonly settings: readonly string[],
     private readonly program: 'redis' | 'valkey' = 'redis',
   ) {
-    process.once('exit', this.#orphaned);
+    process.once('exit', this.#killOnExit);
   }
 
   get url(): string {
@@ -88,14 +88,14 @@ class Server implements RedisServer {
     const name = `${this.program}-server`;
     const child = spawn(name, [...own, ...durable, ...this.settings], { stdio: ['ignore', 'pipe', 'pipe'] });
     this.#process = child;
-    const note = (text: Buffer): void => void (this.#log = (this.#log + text.toString()).slice(-LOG_CHARACTERS_MAX));
+    const note = (text: Buffer): void => void (this.#log = (this.#log + text.toString()).slice(-MAX_LOG_LENGTH));
     child.stdout.on('data', note);
     child.stderr.on('data', note);
     let failure: Error | undefined;
     child.once('error', (error) => (failure = error));
-    child.once('exit', (code) => (failure ??= new Error(`it ended with ${code}`)));
+    child.once('exit', (code) => (failure ??= new Error(`it exited with ${code}`)));
     const isUp = (): boolean => failure !== undefined || this.cli('ping').includes('PONG');
-    await until(`${name} answers on port ${this.port}`, isUp);
+    await until(`${name} responds on port ${this.port}`, isUp);
     if (failure !== undefined) throw new Error(`${name} did not start: ${failure.message}\n${this.#log}`);
   }
 
@@ -116,7 +116,7 @@ class Server implements RedisServer {
 
   async close(): Promise<void> {
     await this.kill();
-    process.off('exit', this.#orphaned);
+    process.off('exit', this.#killOnExit);
     rmSync(this.#dir, { recursive: true, force: true });
   }
 }

@@ -1,11 +1,10 @@
 import { asError } from '@trunkline/kernel';
 
-/** How often a condition is looked at, ms. */
-const LOOK_EVERY_MS = 10;
+const POLL_INTERVAL_MS = 10;
 
 /**
- * Waits until `condition` gives something other than false or undefined, and resolves with it. An error that it throws
- * counts as "not yet". Rejects after `limitMs` with `what` and the last error.
+ * Polls `condition` until it returns something other than false or undefined, and resolves with that value. A thrown
+ * error counts as "not yet". After `limitMs` it rejects with `what` and the last error.
  */
 export async function until<T>(
   what: string,
@@ -22,7 +21,7 @@ export async function until<T>(
     } catch (reason) {
       last = reason;
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
   throw new Error(`not within ${limitMs} ms: ${what}${last === undefined ? '' : ` (${asError(last).message})`}`);
 }

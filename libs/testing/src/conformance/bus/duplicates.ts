@@ -1,0 +1,138 @@
+import { describe, expect, it } from '@jest/globals';
+import { type Delivery, type Message, MemoryDedupeStore, call, fixed, json, queue, topic } from '@trunkline/bus';
+import { fromUtf8 } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
+import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
+import { until } from '../../until.js';
+
+/** Delivery is at least once and senders retry, so duplicates must be harmless. */
+export function describeDuplicates(kit: Kit): void {
+  const jobsOf = () =>
+    queue(kit.name('jobs'), json<number>(), { partitions: 1, retry: { attempts: 3, backoff: fixed(1) } });
+
+  /** Writes each message of a channel a second time, like a sender whose acknowledgement was lost. */
+  async function doubled(channel: string, partitions = 1): Promise<void> {
+    const engine = await kit.engine();
+    await engine.ensure([{ channel, partitions }]);
+    const known = new Set<string>();
+    const again = async ({ key, value, headers }: Delivery): Promise<void> => {
+      const id = [...headers].map(([name, said]) => `${name} ${fromUtf8(said)}`).join();
+      if (known.has(id)) return;
+      known.add(id);
+      await engine.publish([{ channel, value, headers, ...(key !== null && { key }) }]);
+    };
+    const mode = { kind: 'broadcast' } as const;
+    await engine.subscribe({ channels: [channel], mode, order: 'none', concurrency: 100, from: 'latest' }, again);
+  }
+
+  describe('duplicates', () => {
+    it('of a job are skipped while the first still runs, and after it is done', async () => {
+      const jobs = jobsOf();
+      await doubled(jobs.name);
+      const bus = kit.bus('shop');
+      const gate = new Gate();
+      const seen: number[] = [];
+      const handler = bus.work(
+        jobs,
+        async (job) => {
+          seen.push(job);
+          if (job === 1) await gate.passed;
+        },
+        { order: 'none', idempotent: { ttlMs: 60_000 } },
+      );
+      await bus.start();
+      await bus.enqueue(jobs, 1);
+      await until('the duplicate is postponed', () => handler.health().retried >= 1, WAIT_MS);
+      await bus.enqueue(jobs, 2);
+      gate.open();
+      await until('all four are handled', () => handler.health().handled === 4, WAIT_MS);
+      expect(seen).toEqual([1, 2]);
+    });
+
+    it('are not assumed after a failure, so the handler retries', async () => {
+      const jobs = jobsOf();
+      const bus = kit.bus('shop');
+      const attempts: number[] = [];
+      bus.work(
+        jobs,
+        (_, { attempt }) => {
+          attempts.push(attempt);
+          if (attempt < 3) throw new Error('busy');
+        },
+        { idempotent: { ttlMs: 60_000 } },
+      );
+      await bus.start();
+      await bus.enqueue(jobs, 1, { dedupeId: 'one' });
+      await atLeast(3, attempts);
+      expect(attempts).toEqual([1, 2, 3]);
+    });
+
+    it("are identified by the handler's key, per handler, across all processes that share a store", async () => {
+      const placed = topic(kit.name('placed'), json<number>(), { partitions: 4 });
+      const store = new MemoryDedupeStore(nodeClock);
+      const key = (_: Message, order: unknown): string | undefined => (order === 0 ? undefined : String(order));
+      const seen: string[] = [];
+      const buses = [1, 2].map(() => {
+        const bus = kit.bus('shop');
+        for (const group of ['mail', 'bill']) {
+          const idempotent = { ttlMs: 60_000, key, store };
+          bus.subscribe(placed, (order) => void seen.push(`${group} ${order}`), { group, idempotent });
+        }
+        return bus;
+      });
+      await Promise.all(buses.map((bus) => bus.start()));
+      // Different keys spread them over partitions and processes.
+      for (const order of [7, 0]) {
+        for (let at = 0; at < 8; at++) await buses[0]!.publish(placed, order, { key: `from ${at}` });
+      }
+      const handled = (): number =>
+        buses.flatMap((bus) => bus.health().lanes).reduce((sum, handler) => sum + handler.handled, 0);
+      await until('all are handled', () => handled() === 32, WAIT_MS);
+      expect(seen.filter((each) => each.endsWith('7')).toSorted()).toEqual(['bill 7', 'mail 7']);
+      expect(seen).toHaveLength(2 + 16);
+    });
+
+    if (!kit.tested.features.partitionedBroadcast) return;
+
+    it('of a request give its caller one reply', async () => {
+      const twice = call(kit.name('twice'), { request: json<number>(), reply: json<number>(), partitions: 1 });
+      await doubled(twice.name);
+      const [client, server] = [kit.bus('front'), kit.bus('back')];
+      const seen: number[] = [];
+      server.respond(twice, (number) => {
+        seen.push(number);
+        return number * 2;
+      });
+      await Promise.all([client.start(), server.start()]);
+      const replies = await Promise.all([1, 2, 3].map((number) => client.request(twice, number)));
+      expect(replies).toEqual([2, 4, 6]);
+      await until('the duplicate replies are counted as late', () => client.health().lateReplies === 3, WAIT_MS);
+      expect(seen.toSorted((left, right) => left - right)).toEqual([1, 1, 2, 2, 3, 3]);
+    });
+
+    it('of a stream request deliver each item once', async () => {
+      const count = call.stream(kit.name('count'), { request: json<number>(), item: json<number>(), partitions: 1 });
+      await doubled(count.name);
+      const [client, server] = [kit.bus('front'), kit.bus('back')];
+      let started = 0;
+      let ended = 0;
+      server.respondStream(count, async function* (to) {
+        started += 1;
+        try {
+          for (let at = 0; at < to; at++) yield at;
+        } finally {
+          ended += 1;
+        }
+      });
+      await Promise.all([client.start(), server.start()]);
+      const items: number[] = [];
+      for await (const item of client.requestStream(count, 500)) {
+        // A caller that has finished cannot cancel the second stream, which would then wait for its timeout.
+        if (item === 0) await until('both streams have started', () => started === 2, WAIT_MS);
+        items.push(item);
+      }
+      expect(items).toEqual(Array.from({ length: 500 }, (_, at) => at));
+      await until('both streams have ended', () => started === 2 && ended === 2, WAIT_MS);
+    });
+  });
+}

@@ -1,0 +1,51 @@
+import { describe, expect, it } from '@jest/globals';
+import { json, topic } from '@trunkline/bus';
+import { type Kit, WAIT_MS } from '../kit.js';
+import { until } from '../../until.js';
+
+export function describeBusTables(kit: Kit): void {
+  const prices = () => topic(kit.name('prices'), json<number>(), { partitions: 2, compact: true, tombstones: true });
+
+  describe('tables', () => {
+    it('hold the newest value of each key, written before or after they started', async () => {
+      const changed = prices();
+      const shop = kit.bus('shop');
+      await shop.start();
+      for (const [key, price] of [
+        ['anvil', 1],
+        ['bell', 2],
+        ['anvil', 3],
+        ['clock', 4],
+        ['clock', null],
+      ] as const) {
+        await shop.publish(changed, price, { key });
+      }
+      const reader = kit.bus('reader');
+      const table = reader.table(changed);
+      expect(() => table.get('anvil')).toThrow('await ready() first');
+      await reader.start();
+      await table.ready();
+      expect(new Map(table)).toEqual(
+        new Map([
+          ['anvil', 3],
+          ['bell', 2],
+        ]),
+      );
+      await shop.publish(changed, 5, { key: 'anvil' });
+      await shop.publish(changed, null, { key: 'bell' });
+      await until('the table is updated', () => table.get('anvil') === 5 && table.get('bell') === undefined, WAIT_MS);
+      expect(table.size).toBe(1);
+    });
+
+    it('may be created on a running bus, and fail when they exceed maxKeys', async () => {
+      const changed = prices();
+      const bus = kit.bus('shop');
+      await bus.start();
+      for (const key of ['a', 'b', 'c']) await bus.publish(changed, 1, { key });
+      const table = bus.table(changed, { maxKeys: 2 });
+      await expect(table.ready()).rejects.toMatchObject({ code: 'OVERLOADED' });
+      expect(() => table.get('a')).toThrow('more than 2 keys');
+      expect(() => bus.table(changed)).toThrow('registered twice');
+    });
+  });
+}

@@ -1,0 +1,72 @@
+import { describe, expect, it } from '@jest/globals';
+import { type Message, Reject, fixed, json, queue, topic } from '@trunkline/bus';
+import type { Kit } from '../kit.js';
+import { until } from '../../until.js';
+
+/** A cluster's first transaction waits for the transaction state topic to be created. */
+const FIRST_MS = 45_000;
+/** With jitter, the actual backoff is at least half of this. */
+const PAUSE_MS = 2_000;
+
+export function describeBusTransactions(kit: Kit): void {
+  describe('transactional handlers', () => {
+    it('publish their sends on success, and none from failed attempts', async () => {
+      const retry = { attempts: 3, backoff: fixed(10) };
+      const Bill = queue(kit.name('bill'), json<number>(), { partitions: 1, retry });
+      const Paid = topic(kit.name('paid'), json<string>(), { partitions: 1 });
+      const seen: string[] = [];
+      let held: Message | undefined;
+      const bus = kit.bus('shop');
+      bus.subscribe(Paid, (text) => void seen.push(text));
+      const handler = bus.work(
+        Bill,
+        async (bill, message) => {
+          await bus.publish(Paid, `${bill}, attempt ${message.attempt}`, { cause: message });
+          if (bill === 1 && message.attempt < 3) throw new Error('not yet');
+          if (bill === 2) throw new Reject('never');
+          if (bill === 3) held = message;
+        },
+        { transactional: true },
+      );
+      await bus.start();
+      for (const bill of [1, 2, 3]) await bus.enqueue(Bill, bill);
+      await until('the last is paid', () => seen.includes('3, attempt 1'), FIRST_MS);
+      expect(seen).toEqual(['1, attempt 3', '3, attempt 1']);
+      expect(handler.health()).toMatchObject({ handled: 2, retried: 2, deadLettered: 1 });
+      await expect(bus.publish(Paid, 'late', { cause: held! })).rejects.toThrow('[MISUSE] the transaction is over');
+      const delayed = bus.enqueue(Bill, 4, { cause: held!, delayMs: 9 });
+      await expect(delayed).rejects.toThrow(`[UNSUPPORTED] ${Bill.name}: a delayed job`);
+      const letters: number[] = [];
+      for await (const { attempts } of bus.deadLetters(`${Bill.name}.workers`).list()) letters.push(attempts);
+      expect(letters).toEqual([1]);
+    });
+
+    it('continue their attempts and backoff in the next process, and repeat nothing that was committed', async () => {
+      const retry = { attempts: 3, backoff: fixed(PAUSE_MS) };
+      const Bill = queue(kit.name('bill'), json<string>(), { partitions: 1, retry });
+      const runs: string[] = [];
+      const failedMs: number[] = [];
+      const sender = kit.bus('shop');
+      await sender.start();
+      for (const bill of ['before', 'bad', 'behind']) await sender.enqueue(Bill, bill);
+      for (const turn of [1, 2, 3]) {
+        const bus = kit.bus('shop');
+        const handle = (bill: string, { attempt }: Message): void => {
+          runs.push(`${bill}, attempt ${attempt}`);
+          if (bill !== 'bad') return;
+          failedMs.push(Date.now());
+          if (turn < 3) handler.pause(); // The next process makes the next attempt.
+          throw new Error('not yet');
+        };
+        const handler = bus.work(Bill, handle, { transactional: true });
+        await bus.start();
+        const isDone = (): boolean => (turn < 3 ? failedMs.length >= turn : runs.includes('behind, attempt 1'));
+        await until(`process ${turn} has done its part`, isDone, FIRST_MS);
+        await bus.drain(FIRST_MS);
+      }
+      const bad = [1, 2, 3].map((attempt) => `bad, attempt ${attempt}`);
+      expect(runs).toEqual(['before, attempt 1', ...bad, 'behind, attempt 1']);
+      expect(failedMs[2]! - failedMs[0]!).toBeGreaterThan(0.9 * PAUSE_MS);
+    });
+  });
+}

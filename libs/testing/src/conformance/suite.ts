@@ -1,0 +1,73 @@
+import { describe, expect, it, jest } from '@jest/globals';
+import { describeAsyncContext } from './bus/async-context.js';
+import { describeBroadcast } from './port/broadcast.js';
+import { describeBusReplies } from './bus/replies.js';
+import { describeBusDeadLetters } from './bus/dead-letters.js';
+import { describeBusDelays } from './bus/delays.js';
+import { describeBusHandling } from './bus/handlers.js';
+import { describeBusOptions } from './bus/options.js';
+import { describeBusPausing } from './bus/pausing.js';
+import { describeBusPubSub } from './bus/pub-sub.js';
+import { describeBusQueues } from './bus/queues.js';
+import { describeBusRates } from './bus/rate-limits.js';
+import { describeBusRequests } from './bus/requests.js';
+import { describeBusStreams } from './bus/streams.js';
+import { describeBusTables } from './bus/tables.js';
+import { describeBusTransactions } from './bus/transactions.js';
+import { describeBusUploads } from './bus/uploads.js';
+import { describeRestarts } from './bus/restarts.js';
+import { describeDuplicates } from './bus/duplicates.js';
+import { describeGroups } from './port/groups.js';
+import { type EngineUnderTest, Kit } from './kit.js';
+import { describeHistory } from './port/history.js';
+import { describePoison } from './bus/poison-messages.js';
+import { describePublishing } from './port/publishing.js';
+import { describeRetries } from './port/retries.js';
+import { describeSlowHandlers } from './bus/slow-handlers.js';
+
+export type { EngineUnderTest, EngineWorld } from './kit.js';
+
+/** Allows for a test on a real cluster, on a busy machine. */
+const TEST_MS = 120_000;
+
+/**
+ * The conformance suite: the behaviour required of every engine, and the bus's patterns on top of it. Each claimed
+ * feature is tested. The bus rejects unclaimed features at start-up.
+ */
+export function describeEngine(name: string, tested: EngineUnderTest): void {
+  describe(`the engine ${name}`, () => {
+    jest.setTimeout(TEST_MS);
+    const kit = new Kit(tested);
+    const claimed = Object.entries(tested.features).flatMap(([feature, has]) => (has ? [feature] : []));
+    it(`claims ${claimed.join(', ')}`, async () => {
+      const { features } = await kit.engine(); // Started, because some features depend on the brokers.
+      expect(features).toEqual(tested.features);
+    });
+    describeAsyncContext(kit);
+    describePublishing(kit);
+    describeGroups(kit);
+    describeRetries(kit);
+    describeBroadcast(kit);
+    if (tested.features.replay) describeHistory(kit);
+    describeBusPubSub(kit);
+    describeBusQueues(kit);
+    describeBusDelays(kit);
+    describeBusRates(kit);
+    if (tested.features.replay) describeBusHandling(kit);
+    if (tested.features.replay) describeBusDeadLetters(kit);
+    if (tested.features.replay) describeBusTables(kit);
+    if (tested.features.partitionedBroadcast) {
+      describeBusPausing(kit);
+      describeBusRequests(kit);
+      describeBusReplies(kit);
+      describeBusStreams(kit);
+      describeBusUploads(kit);
+    }
+    if (tested.features.transactions) describeBusTransactions(kit);
+    describeBusOptions(kit);
+    describeDuplicates(kit);
+    describeSlowHandlers(kit);
+    if (tested.features.replay) describePoison(kit);
+    if (tested.features.replay) describeRestarts(kit);
+  });
+}
