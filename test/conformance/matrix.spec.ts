@@ -5,12 +5,12 @@ import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
-import { readProofs, tableOf } from './matrix.js';
+import { PAGE, readProofs, tableOf } from './matrix.js';
 
 const proofs = readProofs();
 
-it('the README says of the engines what the suite proved', () => {
-  expect(readFileSync('README.md', 'utf8')).toContain(tableOf(proofs));
+it('the capability table matches the results of the suite', () => {
+  expect(readFileSync(PAGE, 'utf8')).toContain(tableOf(proofs));
 });
 
 it.each<readonly [string, { readonly features: EngineFeatures }]>([
@@ -20,22 +20,22 @@ it.each<readonly [string, { readonly features: EngineFeatures }]>([
   ['kafka, on Apache Kafka', kafka({ brokers: ['localhost:9092'] })],
   ['redis, on one server', redis({ url: 'redis://localhost' })],
   ['redis, on a cluster of three masters', redis({ nodes: ['localhost:6379'] })],
-])('%s claims what npm run test:engines proved of it', (name, { features }) => {
+])('%s claims exactly the features that the suite tested', (name, { features }) => {
   const { transactions: _whichTheBrokerDecides, ...own } = features;
   const claimed = Object.entries(own).flatMap(([feature, has]) => (has ? [feature] : []));
   const proved = proofs[name]?.claims.split(', ').filter((feature) => feature !== 'transactions');
   expect(claimed).toEqual(proved);
 });
 
-it('says no of what an engine does not claim, or did not pass', () => {
-  const { memory: whole = { claims: '', passed: '' } } = proofs;
+it('shows "no" for what an engine does not claim or did not pass', () => {
+  const { memory: proof = { claims: '', passed: '' } } = proofs;
   const cellsOf = (claims: string, passed: string): string[] =>
     tableOf({ memory: { claims, passed } })
       .split('\n')
       .slice(3, -1)
       .map((line) => line.split(' | ')[1] ?? '');
-  const said = cellsOf(whole.claims, whole.passed);
-  expect(said.filter((cell) => cell === 'no')).toHaveLength(3); // A crash, several processes, transactions.
-  const less = cellsOf(whole.claims.replace('dedupes, ', ''), whole.passed.replace('requests, ', ''));
+  const cells = cellsOf(proof.claims, proof.passed);
+  expect(cells.filter((cell) => cell === 'no')).toHaveLength(3); // Durability, several processes and transactions.
+  const less = cellsOf(proof.claims.replace('dedupes, ', ''), proof.passed.replace('requests, ', ''));
   expect(less.filter((cell) => cell === 'no')).toHaveLength(5);
 });

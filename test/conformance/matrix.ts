@@ -1,27 +1,27 @@
-// The table of engines in the README, made of what the conformance suite proved. The reporter of the tests imports this
-// file as it is, before anything is built: it imports nothing of ours.
+// Generates the capability table in docs/engines.md from the results of the conformance suite. The test reporter imports
+// this source file before anything is built, so it must not import workspace code.
 import { readFileSync, writeFileSync } from 'node:fs';
 
-/** What a run of the whole suite on one engine showed. */
+/** The result of a complete run of the suite on one engine. */
 export interface Proof {
-  /** Features that the engine claims, and the suite held it to. */
+  /** The features that the engine claims and the suite tested. */
   readonly claims: string;
-  /** Parts of the suite that it passed. */
+  /** The sections of the suite that it passed. */
   readonly passed: string;
 }
 export type Proofs = Readonly<Record<string, Proof>>;
 
 const FILE = 'test/conformance/proved.json';
-const PAGE = 'README.md';
-const BEGIN = '<!-- What the conformance suite proved: npm test and npm run test:engines write it. -->\n\n';
-const END = '\n<!-- Until here. -->';
+export const PAGE = 'docs/engines.md';
+const BEGIN = '<!-- Generated from test/conformance/proved.json by npm test and npm run test:engines. -->\n\n';
+const END = '\n<!-- End of the generated table. -->';
 
 interface Column {
   readonly title: string;
   readonly needs: string;
-  /** Engines by the names that the suite gives them; all of them must have passed. */
+  /** The suite names of the column's engines. All of them must have passed. */
   readonly engines: readonly string[];
-  /** What is to be said instead of a bare yes, by feature. */
+  /** By feature, the text to show instead of "yes". */
   readonly notes?: Readonly<Record<string, string>>;
 }
 
@@ -33,13 +33,13 @@ const COLUMNS: readonly Column[] = [
     engines: ['embedded, on disk'],
     notes: { multiProcess: 'through its port' },
   },
-  { title: '`kafka()` on a Trunkline broker', needs: 'a process', engines: ['kafka, on a Trunkline broker'] },
-  { title: '`kafka()` on Apache Kafka 4', needs: 'a cluster', engines: ['kafka, on Apache Kafka'] },
+  { title: '`kafka()` on a Trunkline broker', needs: 'a broker', engines: ['kafka, on a Trunkline broker'] },
+  { title: '`kafka()` on Apache Kafka 4', needs: 'a broker', engines: ['kafka, on Apache Kafka'] },
   {
     title: '`redis()`',
-    needs: 'a Redis 7 or a cluster',
+    needs: 'Redis 7',
     engines: ['redis, on one server', 'redis, on a cluster of three masters'],
-    notes: { durable: 'as far as its `appendonly` goes' },
+    notes: { durable: 'with `appendonly`' },
   },
 ];
 
@@ -47,56 +47,57 @@ interface Row {
   readonly text: string;
   /** The feature that an engine must claim for it. */
   readonly claim?: string;
-  /** The parts of the suite that prove it. */
-  readonly parts: readonly string[];
+  /** The sections of the suite that prove it. */
+  readonly sections: readonly string[];
 }
 
 const ROWS: readonly Row[] = [
-  { text: 'survives a crash of the process', claim: 'durable', parts: ['groups'] },
-  { text: 'several processes', claim: 'multiProcess', parts: ['groups'] },
-  { text: 'topics: for groups, for everybody', parts: ['publish and subscribe', 'groups', 'broadcast'] },
-  { text: 'queues, delayed jobs', parts: ['work queues', 'delayed jobs'] },
-  { text: 'calls, gathered and streamed replies', parts: ['requests', 'answers', 'streamed replies'] },
-  { text: 'uploads', parts: ['uploads'] },
-  { text: 'order by key with concurrency, bounded retry', claim: 'orderedByKey', parts: ['redelivery and order'] },
-  { text: 'batches, rates, priorities, groups that pause', parts: ['handlers', 'rates', 'a group'] },
-  { text: 'a rate over all processes (`global: true`)', claim: 'globalRates', parts: ['rates'] },
-  { text: 'dead letters, history, tables', claim: 'replay', parts: ['dead letters', 'history', 'a table'] },
-  { text: 'one of several jobs with one id (`dedupeMs`)', claim: 'dedupes', parts: ['work queues'] },
+  { text: 'Messages survive a process crash', claim: 'durable', sections: ['groups'] },
+  { text: 'Several processes', claim: 'multiProcess', sections: ['groups'] },
+  { text: 'Topics, with groups and broadcast', sections: ['publish and subscribe', 'groups', 'broadcast'] },
+  { text: 'Queues and delayed jobs', sections: ['work queues', 'delayed jobs'] },
+  { text: 'Calls, gathered and streamed replies', sections: ['requests', 'replies', 'streamed replies'] },
+  { text: 'Uploads', sections: ['uploads'] },
+  { text: 'Key order with concurrency and retries', claim: 'orderedByKey', sections: ['redelivery and order'] },
+  { text: 'Batches, rate limits, priorities, pausing groups', sections: ['handlers', 'rate limits', 'paused groups'] },
+  { text: 'Rate limits across processes (`global: true`)', claim: 'globalRates', sections: ['rate limits'] },
+  { text: 'Dead letters, history, tables', claim: 'replay', sections: ['dead letters', 'history', 'tables'] },
+  { text: 'Deduplication on send (`dedupeMs`)', claim: 'dedupes', sections: ['work queues'] },
   {
-    text: 'duplicates, slow handlers, poison messages, processes that come and go',
-    parts: ['duplicates', 'slow handlers', 'poison messages', 'processes that come and go'],
+    text: 'Duplicates, slow handlers, poison messages, restarts',
+    sections: ['duplicates', 'slow handlers', 'poison messages', 'starting and stopping processes'],
   },
-  { text: '`transactional` handlers', claim: 'transactions', parts: ['transactional handlers'] },
+  { text: '`transactional` handlers', claim: 'transactions', sections: ['transactional handlers'] },
 ];
 
 export function readProofs(): Proofs {
   return JSON.parse(readFileSync(FILE, 'utf8')) as Proofs;
 }
 
-/** Keeps what was proved, and writes the table anew. */
+/** Stores the results and regenerates the table. */
 export function writeProofs(proofs: Proofs): void {
   const sorted = Object.entries(proofs).toSorted(([left], [right]) => (left < right ? -1 : 1));
   writeFileSync(FILE, `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
   const page = readFileSync(PAGE, 'utf8');
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (begin < 0 || end < begin) throw new Error(`${PAGE}: the lines around the table of engines are gone: ${BEGIN}`);
+  if (begin < 0 || end < begin)
+    throw new Error(`${PAGE}: the markers around the capability table are missing: ${BEGIN}`);
   writeFileSync(PAGE, page.slice(0, begin) + BEGIN + tableOf(proofs) + page.slice(end));
 }
 
-/** In Markdown. A cell says yes when each engine of its column claims it and passed every part that proves it. */
+/** Renders the table. A cell is "yes" if every engine of its column claims the feature and passed its sections. */
 export function tableOf(proofs: Proofs): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`;
   const head = line(['', ...COLUMNS.map(({ title }) => title)]) + `|${'---|'.repeat(COLUMNS.length + 1)}\n`;
-  const needs = line(['needs', ...COLUMNS.map((column) => column.needs)]);
+  const needs = line(['Needs', ...COLUMNS.map((column) => column.needs)]);
   const rows = ROWS.map((row) => line([row.text, ...COLUMNS.map((column) => cell(proofs, row, column))]));
   return head + needs + rows.join('');
 }
 
-function cell(proofs: Proofs, { claim, parts }: Row, { engines, notes = {} }: Column): string {
+function cell(proofs: Proofs, { claim, sections }: Row, { engines, notes = {} }: Column): string {
   const isProved = engines.every((engine) => {
     const { claims = '', passed = '' } = proofs[engine] ?? {};
-    const hasPassed = parts.every((part) => passed.split(', ').includes(part));
+    const hasPassed = sections.every((section) => passed.split(', ').includes(section));
     return hasPassed && (claim === undefined || claims.split(', ').includes(claim));
   });
   return isProved ? (notes[claim ?? ''] ?? 'yes') : 'no';

@@ -4,8 +4,8 @@ const ENGINE = 'the engine ';
 const CLAIMS = 'claims ';
 
 /**
- * Keeps what the conformance suite proved of each engine, for the table in the README. In CI nothing is written, and it is
- * a failure when something that was proved once is not any more; what is new waits for the next run elsewhere.
+ * Records each engine's conformance results for the table in docs/engines.md. In CI it writes nothing, and fails if a
+ * recorded result was lost; new results are recorded by the next run outside CI.
  */
 export default class ProofReporter {
   #error;
@@ -18,30 +18,28 @@ export default class ProofReporter {
     if (process.env.CI) {
       const lost = changed.filter((engine) => isLess(found[engine], known[engine]));
       if (lost.length === 0) return;
-      const said = `${lost.join('; ')}: the suite no longer proves all that test/conformance/proved.json says`;
-      this.#error = new Error(said);
-      process.stdout.write(`${said}; run it without CI in the environment, and commit what it writes\n`);
+      const message = `${lost.join('; ')}: the suite no longer passes everything recorded in test/conformance/proved.json`;
+      this.#error = new Error(message);
+      process.stdout.write(`${message}; run it without CI in the environment, and commit what it writes\n`);
       return;
     }
     writeProofs({ ...known, ...found });
-    process.stdout.write(
-      `${changed.join('; ')}: what was proved is new in test/conformance/proved.json and the README\n`,
-    );
+    process.stdout.write(`${changed.join('; ')}: updated test/conformance/proved.json and docs/engines.md\n`);
   }
 
-  /** jest fails for it, and does not print it. */
+  /** Jest fails the run for this error, but does not print it. */
   getLastError() {
     return this.#error;
   }
 }
 
-/** Of a file that ran the whole suite on an engine, with nothing failed or left out: its name, and what was proved. */
+/** The engine's name and results, if the file ran the whole suite without failed or skipped tests. */
 function proofOf(tests) {
   const engine = tests[0]?.ancestorTitles.find((title) => title.startsWith(ENGINE));
   const claim = tests.find(({ title }) => title.startsWith(CLAIMS));
   if (engine === undefined || claim === undefined || tests.some(({ status }) => status !== 'passed')) return [];
-  const parts = tests.map(({ ancestorTitles }) => ancestorTitles[ancestorTitles.indexOf(engine) + 1]);
-  const passed = [...new Set(parts.filter((part) => part !== undefined))]
+  const sections = tests.map(({ ancestorTitles }) => ancestorTitles[ancestorTitles.indexOf(engine) + 1]);
+  const passed = [...new Set(sections.filter((section) => section !== undefined))]
     .toSorted((left, right) => (left < right ? -1 : 1))
     .join(', ');
   return [[engine.slice(ENGINE.length), { claims: claim.title.slice(CLAIMS.length), passed }]];
@@ -51,7 +49,7 @@ function isSame(proof, known) {
   return proof.claims === known?.claims && proof.passed === known?.passed;
 }
 
-/** Whether something is missing that was known. */
+/** Whether a recorded claim or section is missing. */
 function isLess(proof, known = { claims: '', passed: '' }) {
   const lacks = (now, before) => before.split(', ').some((each) => each !== '' && !now.split(', ').includes(each));
   return lacks(proof.claims, known.claims) || lacks(proof.passed, known.passed);

@@ -1,11 +1,26 @@
-// What the pages of the engines and of claims show beside whole programs.
+// The examples of docs/engines.md and of the engines' READMEs.
 import { Injectable } from '@nestjs/common';
 import { claimCheck, folder, s3 } from 'trunkline/claims';
+import { embedded } from 'trunkline/embedded';
 import { EmbeddedBroker } from 'trunkline/embedded';
-import { MemoryStore, memory } from 'trunkline/memory';
-import { redis, redisDedupeStore } from 'trunkline/redis';
-import { Bus, type Engine, TrunklineModule, Work, json, queue } from 'trunkline';
-import { nodeClock as clock, nodeRandom as random } from 'trunkline/bus';
+import { kafka } from 'trunkline/kafka';
+import { memory } from 'trunkline/memory';
+import { MemoryStore } from 'trunkline/memory';
+import { redis } from 'trunkline/redis';
+import { redisDedupeStore } from 'trunkline/redis';
+import { type Engine, TrunklineModule, Work, json, queue } from 'trunkline';
+
+export function inNest() {
+  TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers: ['localhost:9092'] }) });
+  TrunklineModule.forRoot({ service: 'billing', engine: redis({ url: 'redis://localhost:6379' }) });
+  TrunklineModule.forRoot({ service: 'billing', engine: memory() });
+  TrunklineModule.forRoot({ service: 'billing', engine: embedded({ dataDir: './.trunkline' }) });
+}
+
+export function withListener() {
+  const engine = embedded({ dataDir: './.trunkline', listeners: 'PLAINTEXT://127.0.0.1:9092' });
+  return engine;
+}
 
 export async function onOneBroker() {
   const broker = await EmbeddedBroker.start({ memory: true });
@@ -15,27 +30,35 @@ export async function onOneBroker() {
   return [first, second];
 }
 
-export function inMemory() {
-  const bus = new Bus({ service: 'billing', engine: memory(), clock, random });
+export async function onCluster() {
+  const engine = embedded({ nodes: 3, memory: true });
+  await engine.start();
 
-  const store = new MemoryStore({ partitions: 8 }); // two services of one test share their messages
-  const billing = new Bus({ service: 'billing', engine: memory({ store }), clock, random });
-  const shipping = new Bus({ service: 'shipping', engine: memory({ store }), clock, random });
-  return [bus, billing, shipping];
+  const leader = engine.cluster.leaderOf('orders.placed') ?? 1;
+  await engine.cluster.crash(leader);
+  await engine.cluster.restart(leader);
+  await engine.cluster.waitUntilHealthy();
+}
+
+export function inMemory() {
+  const store = new MemoryStore({ partitions: 8 }); // engines that share a store see each other's messages
+  const billing = memory({ store });
+  const shipping = memory({ store });
+  return [billing, shipping];
 }
 
 export function onRedis(password: string) {
-  TrunklineModule.forRoot({ service: 'billing', engine: redis({ url: 'redis://localhost:6379' }) });
-  redis({ nodes: ['redis-1:6379', 'redis-2:6379'], password }); // a Redis Cluster; it finds the others
+  redis({ url: 'redis://localhost:6379' });
+  redis({ nodes: ['redis-1:6379', 'redis-2:6379'], password }); // a Redis Cluster
   redis({ sentinel: { name: 'mymaster', nodes: ['sentinel-1:26379', 'sentinel-2:26379'] }, password });
 }
 
 const SendEmail = queue('email.send', json<{ to: string }>());
-const handled = redisDedupeStore({ url: 'redis://localhost:6379' }); // connects when it is first asked
+const handled = redisDedupeStore({ url: 'redis://localhost:6379' }); // connects on first use
 
 @Injectable()
 export class Mails {
-  @Work(SendEmail, { idempotent: { ttlMs: 86_400_000, store: handled } }) // once for each id, over all processes
+  @Work(SendEmail, { idempotent: { ttlMs: 86_400_000, store: handled } })
   send(_job: { to: string }) {}
 }
 
