@@ -7,7 +7,7 @@ import { RecordingLogger, until } from '@trunkline/testing';
 
 const range = (from: number, count: number) => Array.from({ length: count }, (_, index) => from + index);
 const sorted = (numbers: Iterable<number>) => [...numbers].toSorted((a, b) => a - b);
-const isCaughtUp = async (bus: Bus) => (await bus.figures().handlers[0]!.lag()) === 0;
+const isCaughtUp = async (bus: Bus) => (await bus.metrics().handlers[0]!.lag()) === 0;
 const pricesTopic = (id: number) => topic(`prices-${id}`, json<number>(), { partitions: 2 });
 
 /** An operator changes topics under running buses. The tests share one broker, so each uses names of its own. */

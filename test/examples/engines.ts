@@ -1,6 +1,5 @@
 // The examples of docs/engines.md and of the engines' READMEs.
 import { Injectable } from '@nestjs/common';
-import { claimCheck, folder, s3 } from 'trunkline/claims';
 import { embedded } from 'trunkline/embedded';
 import { EmbeddedBroker } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
@@ -8,7 +7,7 @@ import { memory } from 'trunkline/memory';
 import { MemoryStore } from 'trunkline/memory';
 import { redis } from 'trunkline/redis';
 import { redisDedupeStore } from 'trunkline/redis';
-import { type Engine, TrunklineModule, Work, json, queue } from 'trunkline';
+import { TrunklineModule, Work, json, queue } from 'trunkline';
 
 export function inNest() {
   TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers: ['localhost:9092'] }) });
@@ -60,16 +59,4 @@ const handled = redisDedupeStore({ url: 'redis://localhost:6379' }); // connects
 export class Mails {
   @Work(SendEmail, { idempotent: { ttlMs: 86_400_000, store: handled } })
   send(_job: { to: string }) {}
-}
-
-export function withClaims(engine: Engine, credentials: { accessKeyId: string; secretAccessKey: string }) {
-  const claims = claimCheck({
-    store: s3({ endpoint: 'https://s3.example.com', region: 'eu-central-1', bucket: 'payloads', credentials }),
-    // or: store: folder('/mnt/payloads')
-    overBytes: 262_144,
-    keepMs: 30 * 86_400_000,
-  });
-
-  TrunklineModule.forRoot({ service: 'scans', engine, claims }); // or new Bus({ …, claims })
-  return folder('/mnt/payloads');
 }

@@ -63,7 +63,10 @@ export function describeBusOptions(kit: Kit): void {
         const bus = kit.bus('shop');
         bus.work(queue(kit.name('jobs'), json<number>()), () => {}, { transactional: true });
         const reason = await rejection(bus.start());
-        expect(reason).toMatchObject({ code: 'UNSUPPORTED', detail: expect.stringContaining('has no transactions') });
+        expect(reason).toMatchObject({
+          code: 'UNSUPPORTED',
+          detail: expect.stringContaining('transactional: true needs transactions'),
+        });
         expect(bus.health()).toMatchObject({ status: 'down' });
       });
     }

@@ -25,7 +25,7 @@ export function describeBusPausing(kit: Kit): void {
       const seen: number[] = [];
       const workers = [1, 2].map(() => work(send, (job) => void seen.push(job)));
       await Promise.all(workers.map(({ bus }) => bus.start()));
-      const admin = kit.bus('boss');
+      const admin = kit.bus('admin');
       await admin.start();
       const group = admin.group(send);
       expect(group.name).toBe(`${send.name}.workers`);
@@ -33,7 +33,7 @@ export function describeBusPausing(kit: Kit): void {
       await until('all are paused', () => workers.every((worker) => state(worker) === 'paused'), WAIT_MS);
       expect(workers[0]?.bus.health()).toMatchObject({
         status: 'up',
-        lanes: [{ reason: 'its group is paused everywhere' }],
+        lanes: [{ reason: 'its group is paused in all processes' }],
       });
       expect(await group.isPaused()).toBe(true);
       await Promise.all([1, 2, 3, 4].map((job) => admin.enqueue(send, job, { key: String(job) })));
@@ -47,11 +47,11 @@ export function describeBusPausing(kit: Kit): void {
 
     it('stay paused for members that start later, without affecting other groups', async () => {
       const [send, other] = [jobs(), jobs()];
-      const before = kit.bus('boss');
+      const before = kit.bus('admin');
       await before.start();
       await before.group(send).pause();
       if (kit.tested.features.durable) await kit.restart();
-      const admin = kit.bus('boss');
+      const admin = kit.bus('admin');
       await admin.start();
       const seen: number[] = [];
       const bus = kit.bus('worker');
@@ -81,7 +81,7 @@ export function describeBusPausing(kit: Kit): void {
         }),
       );
       await Promise.all(workers.map(({ bus }) => bus.start()));
-      const admin = kit.bus('boss');
+      const admin = kit.bus('admin');
       await admin.start();
       await admin.enqueue(send, 1);
       await atLeast(1, started);

@@ -9,7 +9,7 @@ export function describePoison(kit: Kit): void {
     queue(kit.name('jobs'), json<number>(), { partitions: 1, retry: { attempts: 2, backoff: fixed(1) }, ...options });
 
   const lettersOf = async (group: string): Promise<DeadLetter[]> => {
-    const bus = kit.bus('undertaker');
+    const bus = kit.bus('inspector');
     await bus.start();
     const letters: DeadLetter[] = [];
     for await (const letter of bus.deadLetters(group).list()) letters.push(letter);

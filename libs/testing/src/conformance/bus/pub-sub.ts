@@ -129,7 +129,7 @@ export function describeBusPubSub(kit: Kit): void {
   describe('dead letters', () => {
     const collect = (placed: { readonly name: string }, group: string) => {
       const dead: Message[] = [];
-      const bus = kit.bus('undertaker');
+      const bus = kit.bus('inspector');
       bus.subscribe(topic(`${placed.name}.${group}.dead`, bytes()), (_, received) => void dead.push(received));
       return { dead, bus };
     };

@@ -220,13 +220,13 @@ export function describeBusUploads(kit: Kit): void {
       await pass(2_000); // The caller receives the last credit, and then nothing.
       expect(await reply).toMatchObject({
         code: 'TIMED_OUT',
-        detail: expect.stringContaining('neither took a part nor answered within 1000 ms'),
+        detail: expect.stringContaining('neither consumed a part nor replied within 1000 ms'),
       });
       await atLeast(1, aborted);
       clock.run();
       expect(await rejection(client.upload(add(100), '', numbers(0, 10)))).toMatchObject({
         code: 'TIMED_OUT',
-        detail: expect.stringContaining('nobody took it within 100 ms'),
+        detail: expect.stringContaining('no responder accepted the upload within 100 ms'),
       });
     });
 
