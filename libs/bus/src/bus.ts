@@ -299,8 +299,8 @@ export class Bus implements BusApi {
   }
 
   /**
-   * The dead letters of a group: `<queue>.workers`, `<topic>.<service>`, or `<topic>.<service>.<group>` for a
-   * subscriber with a `group` option.
+   * The dead letters of a group. Its name is `<queue>.workers`, `<topic>.<service>`, `<topic>.<service>.<group>`,
+   * `<topic>.<service>.broadcast`, or `<service>.<name>.schedule.workers` for a schedule.
    */
   deadLetters(group: string): DeadLetterBox {
     return new DeadLetterBox(this.#components, group);

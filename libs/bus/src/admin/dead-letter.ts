@@ -21,6 +21,7 @@ export interface DeadLetter {
   readonly attempts: number;
   readonly firstFailedMs: number;
   readonly lastFailedMs: number;
+  /** When it was dead-lettered, in milliseconds since the epoch. */
   readonly diedAtMs: number;
   /** How many times it had been redriven before this failure. */
   readonly redrives: number;

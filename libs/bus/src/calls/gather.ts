@@ -26,6 +26,7 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
   const { replies: wanted = Infinity, signal } = options;
 
   const timeoutMs = checkedTimeout(`gather ${call.name}`, options.timeoutMs ?? call.timeoutMs);
+  if (signal?.aborted === true) throw abortedError(call.name, signal);
   const replies: Rep[] = [];
   const failures: RemoteError[] = [];
   const decoding: Promise<void>[] = [];
@@ -33,23 +34,31 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
     if (headerText(frame.headers, HEADER.frame) === 'error') failures.push(remoteError(call.name, frame));
     else replies.push(await decodePayload(call.reply, frame, deps));
   };
+  let error: TrunklineError | undefined;
   let end = (): void => {};
-  const enough = new Promise<void>((resolve) => (end = resolve));
-  const timer = deps.clock.after(timeoutMs, end);
-  signal?.addEventListener('abort', end, { once: true });
-  const forget = await requests.broadcast(call, value, options, timeoutMs, (frame) => {
+  const ended = new Promise<void>((resolve) => (end = resolve));
+  const fail = (reason: unknown): void => {
+    error ??= TrunklineError.from(reason, 'DECODE_FAILED');
+    end();
+  };
+  const receive = (frame: Delivery): void => {
     if (decoding.length >= wanted) return; // More replies can arrive in the same tick.
-    decoding.push(collect(frame));
+    decoding.push(collect(frame).catch(fail));
     if (decoding.length >= wanted) end();
-  });
+  };
+  const onAbort = (): void => fail(abortedError(call.name, signal));
+  const timer = deps.clock.after(timeoutMs, end);
+  signal?.addEventListener('abort', onAbort, { once: true });
+  let stop: (() => void) | undefined;
   try {
-    await enough;
-    if (signal?.aborted === true) throw abortedError(call.name, signal);
+    stop = await requests.broadcast(call, value, options, timeoutMs, { receive, fail });
+    await ended;
     await Promise.all(decoding);
   } finally {
-    forget();
+    stop?.();
     timer.cancel();
-    signal?.removeEventListener('abort', end);
+    signal?.removeEventListener('abort', onAbort);
   }
+  if (error !== undefined) throw error;
   return { replies, failures };
 }

@@ -30,10 +30,18 @@ export interface CallerDependencies extends Pick<
   readonly inbox: Inbox;
 }
 
+/** Receives the replies to a broadcast request. */
+interface Collector {
+  readonly receive: (frame: Delivery) => void;
+  readonly fail: (error: TrunklineError) => void;
+}
+
 /** The caller's side of calls with one reply. */
 export class Requests {
   readonly #pending = new InFlightMap<string, PendingRequest>();
-  readonly #empty = new IdleWaiter(() => this.#pending.size === 0);
+  /** The pending broadcast requests, with the name of their call. */
+  readonly #collectors = new Map<Collector, string>();
+  readonly #empty = new IdleWaiter(() => this.pending === 0);
   readonly #host: RequestHost = {
     settled: (id) => {
       this.#pending.delete(id);
@@ -53,7 +61,7 @@ export class Requests {
   }
 
   get pending(): number {
-    return this.#pending.size;
+    return this.#pending.size + this.#collectors.size;
   }
 
   /** Throws or rejects: it is not `async`, which saves a promise per request. */
@@ -73,19 +81,26 @@ export class Requests {
     return result as Promise<Rep>;
   }
 
-  /** Sends one request and passes every reply to `receive`. Resolves with a function that stops receiving. */
+  /** Sends one request and passes every reply to `collector`. Resolves with a function that stops receiving. */
   async broadcast<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: ReqIn,
     options: RequestOptions,
     timeoutMs: number,
-    receive: (frame: Delivery) => void,
+    collector: Collector,
   ): Promise<() => void> {
     const { deps } = this;
     const id = deps.uniqueId();
-    await Promise.all([this.deps.inbox.open() ?? DONE, deps.channels.ready(call) ?? DONE]);
-    this.deps.inbox.receive(id, receive);
+    if (this.pending >= deps.limits.maxPendingRequests) throw this.#overloaded(call.name);
+    this.#collectors.set(collector, call.name);
+    const stop = (): void => {
+      deps.inbox.forget(id);
+      this.#collectors.delete(collector);
+      this.#empty.changed();
+    };
     try {
+      await Promise.all([deps.inbox.open() ?? DONE, deps.channels.ready(call) ?? DONE]);
+      deps.inbox.receive(id, collector.receive);
       await this.deps.sendPipeline.run('request', call, value, options, async ({ payload, headers }) => {
         const bytes = await this.deps.encoder.pack(call.request, call.name, payload as ReqIn, headers);
         this.#address(headers, id, timeoutMs);
@@ -94,10 +109,10 @@ export class Requests {
         await deps.batcher.send(message);
       });
     } catch (reason) {
-      this.deps.inbox.forget(id);
+      stop();
       throw reason;
     }
-    return () => this.deps.inbox.forget(id);
+    return stop;
   }
 
   /** Resolves when no request is pending. */
@@ -108,9 +123,15 @@ export class Requests {
   /** Fails every pending request. */
   close(): void {
     this.#monitor.close();
-    for (const pending of this.#pending.values()) {
-      pending.fail(new TrunklineError('CLOSED', `${pending.call}: the bus was closed before the response arrived`));
-    }
+    const closed = (call: string): TrunklineError =>
+      new TrunklineError('CLOSED', `${call}: the bus was closed before the response arrived`);
+    for (const pending of this.#pending.values()) pending.fail(closed(pending.call));
+    for (const [collector, call] of this.#collectors) collector.fail(closed(call));
+  }
+
+  #overloaded(call: string): TrunklineError {
+    const detail = `${call}: ${this.deps.limits.maxPendingRequests} requests are already pending (limits.maxPendingRequests)`;
+    return new TrunklineError('OVERLOADED', detail);
   }
 
   #exchange(
@@ -121,11 +142,7 @@ export class Requests {
     options: RequestOptions,
   ): Promise<Delivery> {
     const { deps } = this;
-    const { maxPendingRequests } = deps.limits;
-    if (this.#pending.size >= maxPendingRequests) {
-      const detail = `${call.name}: ${maxPendingRequests} requests are already pending (limits.maxPendingRequests)`;
-      return Promise.reject(new TrunklineError('OVERLOADED', detail));
-    }
+    if (this.pending >= deps.limits.maxPendingRequests) return Promise.reject(this.#overloaded(call.name));
     const { signal } = options;
     if (signal?.aborted === true) return Promise.reject(abortedError(call.name, signal));
     return new Promise<Delivery>((resolve, reject) => {

@@ -5,17 +5,22 @@ import { TrunklineError } from '../core/error.js';
 /**
  * A store in the memory of this process. It is not shared with other processes and does not survive a restart.
  *
- * It holds at most `keysMax` keys. Past that the oldest are dropped, so a message may be handled twice.
+ * It holds at most `maxKeys` keys. Past that the oldest are dropped, so a message may be handled twice.
  */
 export class MemoryDedupeStore implements DedupeStore {
   readonly #keys = new Map<string, { done: boolean; untilMs: number }>();
 
   constructor(
     readonly clock: Clock,
-    readonly keysMax = 100_000,
+    readonly maxKeys = 100_000,
   ) {
-    if (!(keysMax >= 1))
-      throw new TrunklineError('MISUSE', `MemoryDedupeStore: keysMax must be at least 1, got ${keysMax}`);
+    if (!(maxKeys >= 1))
+      throw new TrunklineError('MISUSE', `MemoryDedupeStore: maxKeys must be at least 1, got ${maxKeys}`);
+  }
+
+  /** @deprecated Use `maxKeys`. */
+  get keysMax(): number {
+    return this.maxKeys;
   }
 
   claim(key: string, ttlMs: number): Claim {
@@ -37,7 +42,7 @@ export class MemoryDedupeStore implements DedupeStore {
   #remember(key: string, entry: { done: boolean; untilMs: number }): void {
     this.#keys.delete(key);
     this.#keys.set(key, entry);
-    if (this.#keys.size <= this.keysMax) return;
+    if (this.#keys.size <= this.maxKeys) return;
     const oldest = this.#keys.keys().next().value;
     if (oldest !== undefined) this.#keys.delete(oldest);
   }

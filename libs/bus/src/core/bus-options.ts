@@ -20,7 +20,7 @@ export interface BusOptions {
   /** Wrap every send, the first one outermost. */
   readonly sendInterceptors?: readonly SendInterceptor[];
   readonly observer?: BusObserver;
-  /** The default retry policy of topic subscribers. Queues have their own. Default: 5 attempts. */
+  /** The default retry policy of topic subscribers. Queues and schedules have their own. Default: 5 attempts. */
   readonly retry?: Partial<RetryPolicy>;
   readonly limits?: LimitOptions;
   /**

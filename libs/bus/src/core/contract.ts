@@ -8,7 +8,7 @@ export interface ChannelOptions {
   readonly partitions?: number;
   /**
    * How long messages are kept. For a queue this applies to finished jobs; waiting jobs are kept indefinitely on Redis,
-   * and for at least a week on a Kafka log. Default: the engine's.
+   * and for at least a week on a Kafka log. Default: the engine's, or one hour for a call.
    */
   readonly retentionMs?: number;
 }
@@ -108,7 +108,7 @@ export interface TopicOptions extends ChannelOptions {
   /** Allows null as a value, which deletes its key. Handlers then receive null too. Default: false. */
   readonly tombstones?: boolean;
   /**
-   * Keeps the latest message of each key indefinitely and allows older ones to be removed, as `bus.table` needs. It
+   * Keeps the latest message of each key indefinitely and allows older ones to be removed, which suits `bus.table`. It
    * overrides `retentionMs`, and applies when the channel is created. Default: false.
    */
   readonly compact?: boolean;

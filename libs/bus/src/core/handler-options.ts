@@ -42,14 +42,14 @@ export interface RateLimit {
 
 /** Options that every handler accepts. */
 export interface HandlerOptions {
-  /** How many messages this handler processes concurrently. Default: `limits.concurrency`. */
+  /** How many messages this handler processes concurrently. Default: `limits.concurrency`; 64 for `respond`, and 1 for batches. */
   readonly concurrency?: number;
   /** Wrap this handler, inside the interceptors of the bus. */
   readonly interceptors?: readonly Interceptor[];
 }
 
 interface ConsumingOptions extends HandlerOptions {
-  /** Which messages run one at a time. Default: `key`. */
+  /** Which messages run one at a time. Default: `key`, or `partition` with `transactional`. */
   readonly order?: DeliveryOrder;
   readonly retry?: Partial<RetryPolicy>;
   /** Messages over the limit wait, without using an attempt. */

@@ -23,7 +23,7 @@ export interface BusLimits {
    * 10,000.
    */
   readonly validationTimeoutMs: number;
-  /** The concurrency of a handler that does not set its own. Default: 16. */
+  /** The default concurrency of subscribers, workers, and stream and upload responders. Default: 16. */
   readonly concurrency: number;
   /** The number of requests of this process that are waiting for a reply. Default: 10,000. */
   readonly maxPendingRequests: number;

@@ -31,7 +31,7 @@ const ERROR_TYPES_MAX = 20;
 
 /** Durations by outcome. They are always recorded, because plain counters cost little more than reading the clock. */
 export class Outcomes {
-  readonly well = new Durations();
+  readonly succeeded = new Durations();
   /** By {@link errorType}. */
   readonly failed = new Map<string, Durations>();
 
@@ -39,8 +39,13 @@ export class Outcomes {
 
   /** Records an operation that ends now. `reason` is its error; `RetryLater` does not count as one. */
   add(startedMs: number, reason?: unknown): void {
-    const durations = reason === undefined || reason instanceof RetryLater ? this.well : this.#failed(reason);
+    const durations = reason === undefined || reason instanceof RetryLater ? this.succeeded : this.#failed(reason);
     durations.add(this.clock.monotonicMs() - startedMs);
+  }
+
+  /** @deprecated Use {@link succeeded}. */
+  get well(): Durations {
+    return this.succeeded;
   }
 
   #failed(reason: unknown): Durations {

@@ -3,7 +3,7 @@ import type { Message } from './message.js';
 
 /** Options that every send accepts. */
 export interface SendOptions {
-  /** Messages with the same key keep their order. */
+  /** Events and jobs with the same key keep their order. For a request, it only selects the partition. */
   readonly key?: string | Uint8Array;
   /** Names consist of `[A-Za-z0-9_.-]`, and must not start with `tl-` or `ce_`. */
   readonly headers?: Readonly<Record<string, string | Uint8Array>>;

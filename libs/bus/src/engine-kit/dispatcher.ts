@@ -84,10 +84,9 @@ export interface AssignedPartition {
  * - Deliveries start in the order in which they were offered, as far as `order` and retries allow.
  * - The position of a partition never passes an unacknowledged message.
  * - A rejected message is redelivered after its delay, with `attempt` incremented. Later messages with its key wait,
- * others
- *   continue, and it does not count against `concurrency` meanwhile.
- * - An owner that is assigned a partition with the previous owner's `progress` repeats nothing that was finished, and
- *   continues with the same attempts and delays.
+ *   others continue, and it does not count against `concurrency` meanwhile.
+ * - An owner that is assigned a partition with the previous owner's `progress` repeats nothing that was finished,
+ *   and continues with the same attempts and delays.
  *
  * A handler is not stopped when its partition is revoked. The `lost` event is emitted, and the handler's result is
  * ignored.

@@ -51,7 +51,7 @@ export async function* readHistory(
         continue;
       }
       if (hasEnded) return;
-      const isAwake = await woken(clock, (awake) => (wake = awake));
+      const isAwake = await waitForWake(clock, (awake) => (wake = awake));
       const { state, reason = 'the engine is unreachable' } = subscription.status();
       if (!isAwake && state === 'failed') throw new TrunklineError('ENGINE_UNAVAILABLE', `${channel}: ${reason}`);
     }
@@ -63,10 +63,10 @@ export async function* readHistory(
 }
 
 /** Resolves with whether `awake` was called before the timeout. */
-function woken(clock: Clock, give: (awake: () => void) => void): Promise<boolean> {
+function waitForWake(clock: Clock, register: (awake: () => void) => void): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = clock.after(UNAVAILABLE_TIMEOUT_MS, () => resolve(false));
-    give(() => {
+    register(() => {
       timer.cancel();
       resolve(true);
     });

@@ -27,7 +27,7 @@ export class PreparedMessages {
    * Builds the message that `publish` or `enqueue` would send, applying interceptors and claims. The bus need not be
    * started.
    */
-  async make<T, In>(
+  async create<T, In>(
     contract: Topic<T, In> | Queue<T, In>,
     value: NoInfer<In>,
     options: PublishOptions | EnqueueOptions = {},
@@ -40,6 +40,15 @@ export class PreparedMessages {
       'MISUSE',
       `${contract.name}: a send interceptor did not call next, so there is no message to prepare`,
     );
+  }
+
+  /** @deprecated Use {@link create}. */
+  make<T, In>(
+    contract: Topic<T, In> | Queue<T, In>,
+    value: NoInfer<In>,
+    options?: PublishOptions | EnqueueOptions,
+  ): Promise<PreparedMessage> {
+    return this.create(contract, value, options);
   }
 
   /**

@@ -15,7 +15,7 @@ import { CreditWindow } from './credit-window.js';
 import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
 
 /** Bounds for the heartbeat interval that a responder announces, which is untrusted. */
-const HEARTBEAT_BOUNDS_MS = { least: 100, most: 60_000 };
+const HEARTBEAT_BOUNDS_MS = { min: 100, max: 60_000 };
 
 export interface StreamCallerDependencies extends CallerDependencies {
   readonly validator: SendValidator | undefined;
@@ -196,7 +196,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     this.events.responded();
     this.#scheduleHeartbeat();
     if (frame.aliveMs !== undefined)
-      this.#checkLiveness(Math.min(Math.max(frame.aliveMs, HEARTBEAT_BOUNDS_MS.least), HEARTBEAT_BOUNDS_MS.most), 0);
+      this.#checkLiveness(Math.min(Math.max(frame.aliveMs, HEARTBEAT_BOUNDS_MS.min), HEARTBEAT_BOUNDS_MS.max), 0);
   }
 
   /**
