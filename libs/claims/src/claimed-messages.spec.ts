@@ -108,6 +108,6 @@ it('reports the missing claims option in a service that has none', async () => {
   await shop.publish(Scanned, large);
   await until('it is dead-lettered', () => handler.health().deadLettered === 1);
   const [letter] = await all(plain.deadLetters('scanned.plain').list());
-  expect(letter?.error.text).toContain('its payload lies in a store, and this bus has none');
-  await expect(plain.publish(Scanned, large)).rejects.toThrow('or give the bus claims (@trunkline/claims)');
+  expect(letter?.error.text).toContain('the payload is in a claim store, but this bus has none');
+  await expect(plain.publish(Scanned, large)).rejects.toThrow('or set the claims option to store large payloads');
 });

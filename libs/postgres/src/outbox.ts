@@ -88,7 +88,7 @@ export class PostgresOutbox {
     value: NoInfer<In>,
     options: EnqueueOptions = {},
   ): Promise<void> {
-    await this.#table.add(sql, await this.#options.bus.prepared.make(contract, value, options));
+    await this.#table.add(sql, await this.#options.bus.prepared.create(contract, value, options));
   }
 
   /** Starts the relay. It sends as soon as the bus is running. */

@@ -155,6 +155,8 @@ describeUnless(whyLeftOut('postgresql'), 'failed PostgreSQL transactions', () =>
       await bus.start();
       await bus.enqueue(Book, 'a');
       await until('the job fails', () => worker.health().retried + worker.health().deadLettered > 0);
+      await until('health is down', () => bus.health().status === 'down');
+      expect(JSON.stringify(bus.health())).toContain('inbox trunkline_inbox is unavailable');
       await admin.query('ALTER ROLE shop LOGIN');
       await until('the job ends', () => worker.health().handled + worker.health().deadLettered === 1);
       expect(await ledger()).toEqual(['a']);

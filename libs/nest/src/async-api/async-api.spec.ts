@@ -86,7 +86,7 @@ describe('errors that a call declares', () => {
     const [before, after] = [[NotSold], []].map((errors) =>
       documentOf([call('price.of', { request: text(), reply: text(), errors })]),
     );
-    expect(breakingChanges(before!, after!)).toEqual(['price.of.inbox: the error NOT_SOLD is gone']);
+    expect(breakingChanges(before!, after!)).toEqual(['price.of.inbox: the error NOT_SOLD was removed']);
     expect(breakingChanges(after!, before!)).toEqual([]);
   });
 });
@@ -119,18 +119,18 @@ describe('a newer document', () => {
 
   it('reports each contract that was removed or changed its kind', () => {
     expect(breakingChanges(documentOf(contracts), documentOf(contracts.slice(1)))).toEqual([
-      'publish.orders.placed: the operation is gone',
-      'orders.placed: the channel is gone',
+      'publish.orders.placed: the operation was removed',
+      'orders.placed: the channel was removed',
     ]);
     expect(breakingChanges(documentOf([job({})]), documentOf([topic('jobs', json())]))).toHaveLength(1);
   });
 
   it('breaks senders when it requires more or accepts less', () => {
     expect(changes(job, object({ a }, 'a'), object({ a, b }, 'a', 'b'))).toEqual([
-      'jobs: payload.b is required now; older messages may not fit',
+      'jobs: payload.b is required now; older messages may be rejected',
     ]);
     expect(changes(job, object({ a }), object({ a: b }))).toEqual([
-      'jobs: payload.a must be integer now; older messages may not fit',
+      'jobs: payload.a must be integer now; older messages may be rejected',
     ]);
     expect(changes(job, { type: 'integer', maximum: 9 }, { type: 'integer', maximum: 5 })).toHaveLength(1);
     expect(changes(job, { type: 'integer', minimum: 1 }, { type: 'integer', minimum: 2 })).toHaveLength(1);
@@ -140,7 +140,7 @@ describe('a newer document', () => {
   });
 
   it('breaks readers when a required property becomes optional or is removed', () => {
-    const removed = 'payload.a is required by older readers; newer messages may not fit';
+    const removed = 'payload.a is required by older readers; newer messages may be rejected';
     expect(changes(response, object({ a }, 'a'), object({ a }))).toEqual([`ask.inbox: ${removed}`]);
     expect(changes(event, object({ a }, 'a'), object({}))).toEqual([`events: ${removed}`]);
     expect(changes(job, object({ a }, 'a'), object({}))).toEqual([]);

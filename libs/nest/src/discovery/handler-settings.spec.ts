@@ -121,7 +121,7 @@ describe('handler settings', () => {
     ],
     [
       { 'email.send': { concurrency: Number('x') } },
-      'concurrency is NaN; give a whole number from 1 to 10000 (at Handlers.send)',
+      'concurrency must be an integer from 1 to 10000, got NaN (at Handlers.send)',
     ],
   ])('%j fail start-up: %s', async (handlers, message) => {
     await expect(start(handlers)).rejects.toThrow(message);

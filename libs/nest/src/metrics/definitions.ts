@@ -131,14 +131,14 @@ function busMetric(
 }
 
 /** Pairs each histogram with its labels. Failures get the additional label `error_type`. */
-function byOutcome(read: ReadTimings, metrics: BusMetrics): readonly (readonly [Labels, Outcomes['well']])[] {
-  return read(metrics).flatMap(([labels, { well, failed }]) => [
-    [labels, well] as const,
+function byOutcome(read: ReadTimings, metrics: BusMetrics): readonly (readonly [Labels, Outcomes['succeeded']])[] {
+  return read(metrics).flatMap(([labels, { succeeded, failed }]) => [
+    [labels, succeeded] as const,
     ...[...failed].map(([type, durations]) => [{ ...labels, error_type: type }, durations] as const),
   ]);
 }
 
-const countOf = ({ counts }: Outcomes['well']): number => counts.reduce((sum, part) => sum + part, 0);
+const countOf = ({ counts }: Outcomes['succeeded']): number => counts.reduce((sum, part) => sum + part, 0);
 
 function counter(name: string, help: string, timings: ReadTimings): MetricDefinition {
   const read: MetricDefinition['read'] = (metrics) =>
@@ -147,7 +147,7 @@ function counter(name: string, help: string, timings: ReadTimings): MetricDefini
 }
 
 function histogram(name: string, help: string, timings: ReadTimings): MetricDefinition {
-  const samples = ([labels, durations]: readonly [Labels, Outcomes['well']]): Sample[] => {
+  const samples = ([labels, durations]: readonly [Labels, Outcomes['succeeded']]): Sample[] => {
     let cumulative = 0;
     const buckets = durations.counts.map((count, index): Sample => {
       cumulative += count;

@@ -49,6 +49,10 @@ export class TrackedEngine implements Engine {
     await this.inner.start(options);
   }
 
+  shutdownStarted(): void {
+    this.inner.shutdownStarted?.();
+  }
+
   async close(): Promise<void> {
     try {
       await this.inner.close();
