@@ -43,6 +43,6 @@ describe('a service that cannot start', () => {
     const brokers = `127.0.0.1:${port}`;
     const said = await lastWords(service, { [`${service.toUpperCase()}_PORT`]: '0', TRUNKLINE_BROKERS: brokers });
     expect(said).toContain('ended with 1');
-    expect(said).toContain(`${service} service: [ENGINE_UNAVAILABLE] no broker of ${brokers} answers`);
+    expect(said).toContain(`${service} service: [ENGINE_UNAVAILABLE] cannot reach any broker at ${brokers}`);
   });
 });

@@ -77,7 +77,7 @@ local function set_position(log, group, seq)
     redis.call('XGROUP', 'CREATE', log, group, up_to(seq), 'MKSTREAM', 'ENTRIESREAD', text(seq))
   end
 end
--- A stream that expires takes its consumer groups with it, so a set keeps their names. Whoever re-creates the stream puts
+-- A stream that expires takes its consumer groups with it, so a set keeps their names. A script that re-creates it puts
 -- them back at its end: every earlier message has expired.
 local function restore_groups(log, names, seq)
   if redis.call('EXISTS', log) == 1 then return end

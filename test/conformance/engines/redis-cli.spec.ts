@@ -112,7 +112,7 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
       expect([code, stderr]).toEqual([1, expect.stringContaining("needs a cluster of Kafka's protocol")]);
     }
     const nobody = await command.run(['queues', '--brokers', `redis://ops:secret@127.0.0.1:${await freePort()}`]);
-    expect(nobody).toMatchObject({ code: 1, stderr: expect.stringContaining('is it running') });
+    expect(nobody).toMatchObject({ code: 1, stderr: expect.stringContaining('check that it is running') });
     expect(nobody.stderr).not.toContain('secret');
     const mixed = await command.run(['queues', '--brokers', `${server.url},127.0.0.1:9092`]);
     expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('names Redis and other brokers') });

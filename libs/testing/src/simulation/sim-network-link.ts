@@ -1,5 +1,5 @@
 import { type Link, type LinkEvents, concatBytes, invariant } from '@trunkline/kernel';
-import type { SimMachine } from './sim-network.js';
+import type { SimMachine } from './sim-machine.js';
 
 /** The network as a link sees it. */
 export interface Wires {

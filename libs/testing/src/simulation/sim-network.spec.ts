@@ -72,7 +72,7 @@ class Side {
     link.open({
       data: (bytes) => void this.pieces.push(Buffer.from(bytes).toString()),
       drained: () => {},
-      closed: (reason) => void this.ends.push(reason === undefined ? 'in order' : reason.message.split(' ')[0]!),
+      closed: (reason) => void this.ends.push(reason === undefined ? 'graceful' : reason.message.split(' ')[0]!),
     });
   }
 
@@ -124,12 +124,12 @@ describe('a simulated network', () => {
     client.send('last words');
     client.link.end();
     await bench.run(100);
-    expect([server.received, server.ends, client.ends]).toEqual(['last words', ['in order'], ['in order']]);
+    expect([server.received, server.ends, client.ends]).toEqual(['last words', ['graceful'], ['graceful']]);
     const other = bench.connect(bench.network.of('client'));
     await bench.run(100);
     other.side!.link.destroy();
     await bench.run(100);
-    expect(other.side!.ends).toEqual(['in order']);
+    expect(other.side!.ends).toEqual(['graceful']);
   });
 
   it('delivers bytes after a block is lifted, and times out connections during it', async () => {
@@ -152,7 +152,7 @@ describe('a simulated network', () => {
     bench.network.cut('client', 100);
     await bench.run(100);
     expect([client.ends, server.ends]).toEqual([['ECONNRESET'], ['ECONNRESET']]);
-    client.send('nobody hears');
+    client.send('lost');
     await bench.run(100);
     expect(server.received).toBe('');
   });

@@ -1,4 +1,5 @@
 import type { Address, Link, Listener, Network, Timer } from '@trunkline/kernel';
+import { SimMachine } from './sim-machine.js';
 import { SimEnd, type Wires } from './sim-network-link.js';
 import type { SimRandom } from './sim-random.js';
 
@@ -12,31 +13,6 @@ export interface SimNetworkOptions {
 
 const LATENCY_US = { usual: 300, slow: 20_000, slowPercent: 2 };
 const SPLIT_PERCENT = 20;
-
-/** A simulated machine. It runs one process at a time. */
-export class SimMachine {
-  /** The incarnation number of its current or last process. */
-  life = 0;
-  isPowered = true;
-  /** While true, connections are refused as if nothing were listening. */
-  refuses = false;
-  /** While true, its process neither sends nor receives. Its connections stay open. */
-  isPaused = false;
-  readonly #killedIncarnations = new Set<number>();
-
-  constructor(readonly name: string) {}
-
-  /** Whether this incarnation exited while the operating system kept running. */
-  diedLoudly(life: number): boolean {
-    return this.#killedIncarnations.has(life);
-  }
-
-  end(wasKilled: boolean): void {
-    if (wasKilled) this.#killedIncarnations.add(this.life);
-    this.life += 1;
-    this.isPowered = wasKilled;
-  }
-}
 
 /**
  * Byte streams between machines in virtual time. Within a connection bytes stay in order, but are split and merged at

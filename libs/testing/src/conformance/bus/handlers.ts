@@ -92,7 +92,7 @@ export function describeBusHandling(kit: Kit): void {
         jobs,
         (job) => {
           attempts.push(job);
-          throw job === 1 ? new NoSuchAddress('nobody lives there') : new Error('busy');
+          throw job === 1 ? new NoSuchAddress('unknown address') : new Error('busy');
         },
         { retry: { attempts: 3, never: [NoSuchAddress] } },
       );
