@@ -28,6 +28,9 @@ export class BatchCollector {
   readonly #size: number;
   readonly #waitMs: number;
   #waiting: PendingItem[] = [];
+  /** Complete batches that have not started yet. */
+  readonly #due: PendingItem[][] = [];
+  #startNext = (): void => {};
   #timer: Timer | undefined;
 
   constructor(
@@ -45,22 +48,40 @@ export class BatchCollector {
     }
     this.#size = size;
     this.#waitMs = waitMs;
+    this.#prepareStart();
   }
 
   /** Settles with this message's outcome in its batch. */
   add(payload: unknown, message: Message): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ payload, message, resolve, reject });
-      if (this.#waiting.length === this.#size) void this.#run();
-      else this.#timer ??= this.clock.after(this.#waitMs, () => void this.#run());
+      if (this.#waiting.length === this.#size) this.#complete();
+      else this.#timer ??= this.clock.after(this.#waitMs, () => this.#complete());
     });
   }
 
-  async #run(): Promise<void> {
+  #complete(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const batch = this.#waiting;
+    this.#due.push(this.#waiting);
     this.#waiting = [];
+    this.#startNext();
+  }
+
+  /**
+   * A promise callback runs in the async context in which it was registered. Each batch starts in one that was registered
+   * before the previous batch ran, so it inherits no context from a message or from another batch.
+   */
+  #prepareStart(): void {
+    void new Promise<void>((resolve) => (this.#startNext = resolve)).then(() => {
+      const batch = this.#due.shift() ?? [];
+      this.#prepareStart();
+      if (this.#due.length > 0) this.#startNext();
+      return this.#run(batch);
+    });
+  }
+
+  async #run(batch: readonly PendingItem[]): Promise<void> {
     try {
       const payloads = batch.map(({ payload }) => payload);
       const messages = batch.map(({ message }) => message);

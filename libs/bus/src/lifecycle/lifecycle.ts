@@ -101,6 +101,7 @@ export class Lifecycle implements HandlerControl {
   }
 
   async stop(deadlineMs: number): Promise<void> {
+    this.#deps.engine.shutdownStarted?.();
     const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
     await Promise.allSettled(handlers.map((consumer) => consumer.close(deadlineMs)));
   }
