@@ -3,7 +3,7 @@ import { silentLogger } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import { Metadata, Produce } from '@trunkline/protocol';
 import { SimRandom } from '@trunkline/testing';
-import { ScriptedHarness, codeOf, turns } from '../test/scripted-harness.js';
+import { ScriptedHarness, codeOf, drainEventLoop } from '../test/scripted-harness.js';
 import { KafkaClient } from './client.js';
 
 let harness: ScriptedHarness;
@@ -24,7 +24,7 @@ afterEach(async () => {
 
 describe('KafkaClient', () => {
   it('connects lazily', async () => {
-    await turns();
+    await drainEventLoop();
     expect(harness.brokers.dialled).toEqual([]);
     await client.connect();
     expect(harness.brokers.dialled).toHaveLength(1);
@@ -50,7 +50,7 @@ describe('KafkaClient', () => {
     harness.broker(1).on(Produce, () => 'silence');
     harness.broker(1).on(Metadata, (body) => harness.brokers.metadata(body));
     const sent = codeOf(client.producer({ idempotent: false } as object).send({ topic: 't', value: null }));
-    await turns();
+    await drainEventLoop();
     await harness.within(2_000, client.close({ timeoutMs: 1_000 }));
     expect(['CLOSED', 'DISCONNECTED', 'TIMED_OUT']).toContain(await harness.within(10_000, sent));
   });

@@ -38,8 +38,8 @@ describe('client options', () => {
     ['bootstrap', 'http://a:1'],
   ] as const)
     it(`reject ${name} = ${String(value).slice(0, 20)} and state what is allowed`, () => {
-      const refused = (): unknown => clientConfig({ bootstrap: 'a:1', [name]: value });
-      expect(refused).toThrow(new RegExp(`^\\[MISUSE\\] ${name} must be .*, got `));
+      const create = (): unknown => clientConfig({ bootstrap: 'a:1', [name]: value });
+      expect(create).toThrow(new RegExp(`^\\[MISUSE\\] ${name} must be .*, got `));
     });
 });
 

@@ -121,7 +121,7 @@ export class FetchScript {
       })),
     }));
     const full = { throttleTimeMs: 0, errorCode: 0, sessionId: session, responses, ...body };
-    this.#log(`> ${connection} returns ${describeAnswer(full)}`);
+    this.#log(`> ${connection} returns ${describeResponse(full)}`);
     // Round-trip through the codec, like a real response.
     const bytes = encodeBody(Fetch.response, version, full);
     const decoded = decodeBody(Fetch.response, version, concat(bytes));
@@ -206,12 +206,12 @@ export class FetchScript {
       const changed = body.topics.flatMap(({ topic, partitions }) =>
         partitions.map(({ partition, fetchOffset }) => `${topic}/${partition}@${fetchOffset}`),
       );
-      const gone = (body.forgottenTopicsData ?? []).flatMap(({ topic, partitions }) =>
+      const forgotten = (body.forgottenTopicsData ?? []).flatMap(({ topic, partitions }) =>
         partitions.map((p) => `${topic}/${p}`),
       );
       const connection = fetch.connection.replace('fetch-1.', '');
       const session = `session ${sessionId}:${sessionEpoch}`;
-      const forget = gone.length > 0 ? ` forget ${gone.join(' ')}` : '';
+      const forget = forgotten.length > 0 ? ` forget ${forgotten.join(' ')}` : '';
       this.#log(`  ${connection} ${session} wait ${fetch.waitMs}: ${changed.join(' ') || 'unchanged'}${forget}`);
     }
     for (const { nodeId, positions } of validations) {
@@ -230,7 +230,7 @@ export class FetchScript {
   }
 }
 
-function describeAnswer(body: FetchBody): string {
+function describeResponse(body: FetchBody): string {
   if ((body.errorCode ?? 0) !== 0) return nameOfCode(body.errorCode ?? 0);
   const text = body.responses.flatMap(({ topic = '', partitions }) =>
     partitions.map((partition) => `${topic}/${partition.partitionIndex}${describePartition(partition)}`),

@@ -12,7 +12,7 @@ export const OFFSET_MAX = 2n ** 63n - 1n;
 /** The step size of virtual time. */
 const STEP_MS = 20;
 /** Longer than any retry backoff. */
-const PAUSES_MS = 2_000;
+const BACKOFFS_MS = 2_000;
 
 /** A client on scripted brokers in virtual time, with one topic `t` led by broker 1. */
 export class HostileHarness {
@@ -64,10 +64,10 @@ export class HostileHarness {
 
   /** Advances virtual time. */
   async run(ms: number): Promise<void> {
-    await turns();
+    await drainEventLoop();
     for (let passedMs = 0; passedMs < ms; passedMs += STEP_MS) {
       this.clock.advance(STEP_MS);
-      await turns();
+      await drainEventLoop();
     }
   }
 
@@ -85,10 +85,10 @@ export class HostileHarness {
         isSettled = true;
       },
     );
-    await turns();
+    await drainEventLoop();
     for (let passedMs = 0; passedMs < limitMs && !isSettled; passedMs += STEP_MS) {
       this.clock.advance(STEP_MS);
-      await turns();
+      await drainEventLoop();
     }
     return isSettled ? outcome! : 'hangs';
   }
@@ -96,7 +96,7 @@ export class HostileHarness {
   /** Closes the client and, once running backoffs have ended, counts leaked timers and connections. */
   async leaks(): Promise<{ readonly timers: number; readonly connections: number }> {
     await this.outcome(this.client.close());
-    await this.run(PAUSES_MS);
+    await this.run(BACKOFFS_MS);
     const connections = this.brokers.brokers.reduce((sum, { open }) => sum + open, 0);
     return { timers: this.clock.pending, connections };
   }
@@ -105,6 +105,6 @@ export class HostileHarness {
 export const NO_LEAKS = { timers: 0, connections: 0 };
 
 /** Runs all work that needs no time. An endless loop is cut off and shows up in the request count. */
-export async function turns(count = 12): Promise<void> {
-  for (let turn = 0; turn < count; turn++) await new Promise((resolve) => setImmediate(resolve));
+export async function drainEventLoop(count = 12): Promise<void> {
+  for (let tick = 0; tick < count; tick++) await new Promise((resolve) => setImmediate(resolve));
 }

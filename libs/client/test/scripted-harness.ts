@@ -46,10 +46,10 @@ export class ScriptedHarness {
   async within<T>(limitMs: number, promise: Promise<T>): Promise<T> {
     let settled = false;
     void promise.catch(() => {}).finally(() => (settled = true));
-    await turns();
+    await drainEventLoop();
     for (let passedMs = 0; !settled && passedMs < limitMs; passedMs += STEP_MS) {
       this.clock.advance(STEP_MS);
-      await turns();
+      await drainEventLoop();
     }
     if (!settled) throw new Error(`not settled within ${limitMs} ms`);
     return await promise;
@@ -62,15 +62,15 @@ export class ScriptedHarness {
   /** Closes every client and asserts that no timer or connection is left. */
   async end(): Promise<void> {
     await this.closeClients();
-    await turns();
+    await drainEventLoop();
     expect(this.clock.pending).toBe(0);
     for (const broker of this.brokers.brokers) expect(broker.open).toBe(0);
   }
 }
 
 /** Runs all work that needs no time. */
-export async function turns(): Promise<void> {
-  for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+export async function drainEventLoop(): Promise<void> {
+  for (let tick = 0; tick < 10; tick++) await new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Returns the code with which a promise rejects. */

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
 import { Heartbeat, Metadata } from '@trunkline/protocol';
 import { ScriptedCluster } from '@trunkline/testing';
-import { ANYONE, HEARTBEAT, codeOf, node, OK, ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { ANYONE, HEARTBEAT, codeOf, node, OK, ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 
 let harness: ScriptedHarness;
 
@@ -50,7 +50,7 @@ describe('bootstrapping', () => {
     const cluster = harness.connect({ bootstrap: '10.0.0.1:9092' });
     await cluster.refresh();
     await harness.within(1_000, cluster.refresh());
-    await turns();
+    await drainEventLoop();
     expect([harness.broker(1).open, harness.broker(2).open]).toEqual([0, 1]);
   });
 
@@ -63,7 +63,7 @@ describe('bootstrapping', () => {
     harness.broker(2).isDown = true;
     harness.broker(2).hangUp();
     harness.brokers.named = [1];
-    await turns();
+    await drainEventLoop();
     await harness.within(5_000, cluster.refresh());
     expect([...cluster.image.brokers.keys()]).toEqual([1]);
   });
@@ -131,7 +131,7 @@ describe('a hostile broker', () => {
     const cluster = harness.start();
     await cluster.ask(ANYONE, Heartbeat, HEARTBEAT);
     harness.broker(1).say(Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0));
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).open).toBe(0);
   });
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Uuid } from '@trunkline/kernel';
 import { ApiVersions, FindCoordinator, Heartbeat, Metadata } from '@trunkline/protocol';
-import { HEARTBEAT, OK, codeOf, node, ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { HEARTBEAT, OK, codeOf, node, ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 
 let harness: ScriptedHarness;
 
@@ -63,15 +63,15 @@ describe('metadata', () => {
     const cluster = harness.start(1, { metadataMaxAgeMs: 10_000 });
     harness.brokers.topics = [{ name: 'a', topicId, leaders: [{ leader: 1, epoch: 1 }] }];
     const watched = cluster.watch(['a']);
-    await turns();
+    await drainEventLoop();
     const before = harness.broker(1).count(Metadata);
     harness.clock.advance(10_000);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).count(Metadata)).toBe(before + 1);
     watched.release();
     watched.release();
     harness.clock.advance(60_000);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).count(Metadata)).toBe(before + 1);
   });
 
@@ -107,7 +107,7 @@ describe('metadata', () => {
     for (let round = 0; round < 8; round++) {
       cluster.doubt('missing', 0);
       harness.clock.advance(2_000);
-      await turns();
+      await drainEventLoop();
     }
     cluster.doubt('missing', 0);
     harness.brokers.topics = [{ name: 'a', topicId, leaders: [{ leader: 1, epoch: 1 }] }];
@@ -118,11 +118,11 @@ describe('metadata', () => {
   it('backs off separately for each missing topic', async () => {
     const cluster = harness.start();
     const missing = cluster.watch(['missing']);
-    await turns();
+    await drainEventLoop();
     for (const advanceMs of [100, 200, 400, 800, 1_000]) {
       cluster.doubt('missing', 0);
       harness.clock.advance(advanceMs);
-      await turns();
+      await drainEventLoop();
     }
     cluster.doubt('missing', 0); // Its next lookup is due in a second.
     expect(await harness.within(20, cluster.topic('a'))).toBeUndefined();
@@ -225,7 +225,7 @@ describe('coordinators', () => {
     await cluster.coordinator('group', 'g');
     await cluster.ask(node(2), Heartbeat, HEARTBEAT);
     harness.broker(2).hangUp();
-    await turns();
+    await drainEventLoop();
     await harness.within(1_000, cluster.coordinator('group', 'g'));
     expect(harness.broker(1).count(FindCoordinator) + harness.broker(2).count(FindCoordinator)).toBe(2);
   });

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
 import { ApiVersions, CreateTopics, Heartbeat, ListGroups, Metadata, Produce } from '@trunkline/protocol';
-import { ANYONE, HEARTBEAT, codeOf, node, OK, ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { ANYONE, HEARTBEAT, codeOf, node, OK, ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 import type { KafkaError } from '../error.js';
 
 const ALL_KNOWN = {
@@ -92,10 +92,10 @@ describe('requests', () => {
     await cluster.refresh();
     harness.broker(1).isDown = true;
     harness.broker(1).hangUp();
-    await turns();
+    await drainEventLoop();
     const pending = cluster.ask(node(1), Heartbeat, HEARTBEAT);
     harness.clock.advance(500);
-    await turns();
+    await drainEventLoop();
     harness.broker(1).isDown = false;
     expect(await codeOf(harness.within(5_000, pending))).toBe('no error');
     expect(harness.broker(1).count(Heartbeat)).toBe(1);
@@ -106,7 +106,7 @@ describe('requests', () => {
     await cluster.refresh();
     harness.broker(2).isDown = true;
     harness.broker(2).hangUp();
-    await turns();
+    await drainEventLoop();
     const pending = cluster.ask(node(2), Heartbeat, HEARTBEAT, { timeoutMs: 2_000 });
     await expect(harness.within(3_000, pending)).rejects.toThrow(
       /UNREACHABLE.*broker 2 at 10\.0\.0\.2:9092.*ECONNREFUSED/,
@@ -118,7 +118,7 @@ describe('requests', () => {
     await cluster.refresh();
     harness.broker(2).isDown = true;
     harness.broker(2).hangUp();
-    await turns();
+    await drainEventLoop();
     const pending = cluster.ask(node(2), Heartbeat, HEARTBEAT);
     harness.brokers.named = [1];
     expect(await codeOf(harness.within(3_000, pending))).toBe('UNREACHABLE');
@@ -130,7 +130,7 @@ describe('requests', () => {
     const connected = harness.brokers.brokers.find(({ open }) => open > 0)!;
     connected.isDown = true;
     connected.hangUp();
-    await turns();
+    await drainEventLoop();
     expect(await codeOf(harness.within(1_000, cluster.ask(ANYONE, Heartbeat, HEARTBEAT)))).toBe('no error');
   });
 
@@ -148,7 +148,7 @@ describe('requests', () => {
         return 'silence';
       });
     for (const broker of harness.brokers.brokers) broker.hangUp();
-    await turns();
+    await drainEventLoop();
     expect(await codeOf(harness.within(10_000, cluster.features()))).toBe('no error');
     expect(await cluster.versionOf(undefined, Heartbeat)).toBe(4);
     expect(left).toBeGreaterThan(0);
@@ -165,7 +165,7 @@ describe('requests', () => {
     const cluster = harness.start();
     await cluster.ask(ANYONE, Heartbeat, HEARTBEAT);
     harness.broker(1).hangUp();
-    await turns();
+    await drainEventLoop();
     expect(await codeOf(harness.within(1_000, cluster.ask(ANYONE, Heartbeat, HEARTBEAT)))).toBe('no error');
     expect(harness.broker(1).connections).toBe(2);
   });
@@ -251,10 +251,10 @@ describe('requests', () => {
     };
     send(9);
     send(1);
-    await turns();
+    await drainEventLoop();
     await harness.closeClients();
     send(1);
-    await turns();
+    await drainEventLoop();
     expect(ends).toEqual(['later UNREACHABLE', 'later completed', 'later CLOSED']);
   });
 
@@ -264,7 +264,7 @@ describe('requests', () => {
     const ends: unknown[] = [];
     const body = { transactionalId: null, acks: 0, timeoutMs: 1_000, topicData: [] };
     cluster.send(1, Produce, body, { noAnswer: true }, (error, response) => void ends.push(error, response));
-    await turns();
+    await drainEventLoop();
     expect(ends).toEqual([undefined, undefined]);
     expect(await codeOf(cluster.ask(node(1), Heartbeat, HEARTBEAT))).toBe('no error');
     expect(harness.broker(1).count(Produce)).toBe(1);
@@ -278,7 +278,7 @@ describe('requests', () => {
       codeOf(cluster.refresh()),
       codeOf(cluster.topic('t')),
     ];
-    await turns();
+    await drainEventLoop();
     cluster.close();
     expect(await Promise.all(codes)).toEqual(['CLOSED', 'CLOSED', 'CLOSED']);
     expect(await codeOf(cluster.ask(ANYONE, Heartbeat, HEARTBEAT))).toBe('CLOSED');

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Heartbeat, ListGroups, SaslAuthenticate, SaslHandshake } from '@trunkline/protocol';
-import { ANYONE, HEARTBEAT, codeOf, node, OK, ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { ANYONE, HEARTBEAT, codeOf, node, OK, ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 
 let harness: ScriptedHarness;
 
@@ -66,7 +66,7 @@ describe('SASL', () => {
     });
     harness.broker(1).on(ListGroups, () => ({ errorCode: 0, groups: [] }));
     harness.clock.advance(9_600);
-    await turns();
+    await drainEventLoop();
     expect(
       harness
         .broker(1)
@@ -86,7 +86,7 @@ describe('SASL', () => {
       return OK;
     });
     expect((await cluster.ask(node(1), Heartbeat, HEARTBEAT)).body).toMatchObject(OK);
-    await turns();
+    await drainEventLoop();
     expect(broker.heard.map(({ api }) => api).slice(-3)).toEqual(['Heartbeat', 'SaslHandshake', 'SaslAuthenticate']);
     expect([broker.connections, broker.open]).toEqual([1, 1]);
   });
@@ -99,7 +99,7 @@ describe('SASL', () => {
       .broker(1)
       .on(SaslAuthenticate, () => ({ errorCode: 58, errorMessage: 'gone', authBytes: new Uint8Array(0) }));
     harness.clock.advance(9_600);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).open).toBe(0);
   });
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Heartbeat, Metadata } from '@trunkline/protocol';
-import { ANYONE, HEARTBEAT, OK, codeOf, node, ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { ANYONE, HEARTBEAT, OK, codeOf, node, ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 
 let harness: ScriptedHarness;
 
@@ -24,7 +24,7 @@ describe('a throttling broker (KIP-219)', () => {
     await cluster.ask(node(1), Heartbeat, HEARTBEAT);
     const waiting = ['a', 'b'].map((memberId) => cluster.ask(node(1), Heartbeat, { ...HEARTBEAT, memberId }));
     harness.clock.advance(499);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).count(Heartbeat)).toBe(1);
     harness.clock.advance(1);
     await Promise.all(waiting);
@@ -80,10 +80,10 @@ describe('a throttling broker (KIP-219)', () => {
     throttleOnce(1, 5_000);
     await cluster.ask(node(1), Heartbeat, HEARTBEAT);
     harness.broker(1).hangUp();
-    await turns();
+    await drainEventLoop();
     const again = cluster.ask(node(1), Heartbeat, HEARTBEAT);
     harness.clock.advance(4_900);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).count(Heartbeat)).toBe(1);
     expect(await codeOf(harness.within(1_000, again))).toBe('no error');
   });
@@ -99,10 +99,10 @@ describe('an idle connection', () => {
     const cluster = harness.start(1, { connectionsMaxIdleMs: 10_000, observer });
     await cluster.ask(node(-1), Heartbeat, HEARTBEAT, { lane: 'seldom' });
     harness.clock.advance(9_999);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).open).toBe(1);
     harness.clock.advance(1);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).open).toBe(0);
     await cluster.ask(node(-1), Heartbeat, HEARTBEAT, { lane: 'seldom' });
     expect(log).toEqual([
@@ -116,7 +116,7 @@ describe('an idle connection', () => {
     const cluster = harness.start(1, { connectionsMaxIdleMs: 10_000 });
     await cluster.ask(node(-1), Heartbeat, HEARTBEAT);
     harness.clock.advance(30_000);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).open).toBe(0);
     expect(harness.broker(1).count(Metadata)).toBe(0);
     expect(harness.clock.pending).toBe(0);
@@ -127,7 +127,7 @@ describe('an idle connection', () => {
     for (let at = 0; at < 5; at++) {
       await cluster.ask(node(-1), Heartbeat, HEARTBEAT);
       harness.clock.advance(9_000);
-      await turns();
+      await drainEventLoop();
     }
     expect(harness.broker(1).connections).toBe(1);
   });
@@ -136,9 +136,9 @@ describe('an idle connection', () => {
     const cluster = harness.start(1, { connectionsMaxIdleMs: 1_000 });
     harness.broker(1).on(Heartbeat, () => 'silence');
     const parked = codeOf(cluster.ask(node(-1), Heartbeat, HEARTBEAT, { timeoutMs: 25_000 }));
-    await turns();
+    await drainEventLoop();
     harness.clock.advance(24_000);
-    await turns();
+    await drainEventLoop();
     expect(harness.broker(1).open).toBe(1);
     harness.clock.advance(1_000);
     expect(await parked).toBe('TIMED_OUT');

@@ -235,7 +235,7 @@ describe('a throttled connection', () => {
 });
 
 describe('a connection to a hostile broker', () => {
-  const violations: readonly [what: string, bytes: () => Uint8Array, says: RegExp][] = [
+  const violations: readonly [what: string, bytes: () => Uint8Array, expected: RegExp][] = [
     ['a wrong correlation id', () => response(7), /correlation id 0, got correlation id 7/],
     ['a negative correlation id', () => response(-1), /got correlation id -1/],
     ['a negative size', () => Uint8Array.of(255, 255, 255, 255), /a response of -1 bytes was announced/],

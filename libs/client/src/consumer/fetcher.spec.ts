@@ -3,7 +3,7 @@ import { type Uuid, concatBytes } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import { Fetch, ListOffsets, Metadata, OffsetForLeaderEpoch, type ResponseOf, errorCode } from '@trunkline/protocol';
 import { batchAt } from '../../test/fetch-script.js';
-import { ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 import type { KafkaCluster } from '../cluster/kafka-cluster.js';
 import type { ClientOptions } from '../config.js';
 import { KafkaError } from '../error.js';
@@ -78,10 +78,10 @@ class FetcherHarness {
   }
 
   async run(ms = 100): Promise<void> {
-    await turns();
+    await drainEventLoop();
     for (let passedMs = 0; passedMs < ms; passedMs += 20) {
       this.harness.clock.advance(20);
-      await turns();
+      await drainEventLoop();
     }
   }
 

@@ -68,8 +68,8 @@ describe('GroupMember on a Trunkline broker', () => {
 
   it('rejects a commit in an onRevoked that exceeded its timeout, with the reason', async () => {
     const groupId = 'overrun';
-    let goOn: () => void = () => {};
-    const gone = new Promise<void>((resolve) => (goOn = resolve));
+    let resume: () => void = () => {};
+    const resumed = new Promise<void>((resolve) => (resume = resolve));
     let taken: readonly TopicPartition[] = [];
     let rejection: unknown;
     const options = { groupId, topics: ['mail'], heartbeatMs: 50, revokeTimeoutMs: 100 };
@@ -77,7 +77,7 @@ describe('GroupMember on a Trunkline broker', () => {
       onAssigned: () => {},
       onRevoked: async (partitions) => {
         taken = partitions;
-        await gone;
+        await resumed;
         const offsets = partitions.map((partition) => ({ ...partition, offset: 77 }));
         rejection = await member.commit(offsets).then(
           () => 'committed',
@@ -92,7 +92,7 @@ describe('GroupMember on a Trunkline broker', () => {
       'the other member has the revoked partition',
       () => second.owned.size === 1 && member.assigned.length === 1,
     );
-    goOn();
+    resume();
     await until('the late commit has ended', () => rejection !== undefined);
     expect(rejection).toMatchObject({
       code: 'ILLEGAL_GENERATION',

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Metadata } from '@trunkline/protocol';
-import { ScriptedHarness, turns } from '../../test/scripted-harness.js';
+import { ScriptedHarness, drainEventLoop } from '../../test/scripted-harness.js';
 import type { KafkaCluster } from '../cluster/kafka-cluster.js';
 import { GroupTopics } from './group-topics.js';
 import { groupSettings } from './group-options.js';
@@ -21,7 +21,7 @@ async function open(rack?: string): Promise<GroupTopics> {
 
 async function refresh(): Promise<void> {
   await harness.within(2_000, cluster.refresh(['a']));
-  await turns();
+  await drainEventLoop();
 }
 
 beforeEach(() => {

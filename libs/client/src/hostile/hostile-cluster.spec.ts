@@ -10,7 +10,7 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import { concatBytes } from '@trunkline/kernel';
-import { HostileHarness, NO_LEAKS, turns } from '../../test/hostile-harness.js';
+import { HostileHarness, NO_LEAKS, drainEventLoop } from '../../test/hostile-harness.js';
 
 const OK = { throttleTimeMs: 0, errorCode: 0 };
 const HEARTBEAT = { groupId: 'g', generationId: 1, memberId: 'm' };
@@ -24,24 +24,24 @@ afterEach(async () => {
   expect(await harness.leaks()).toEqual(NO_LEAKS);
 });
 
-function beat(heartbeat: Uint8Array) {
+function heartbeatWith(heartbeat: Uint8Array) {
   harness.broker().on(Heartbeat, () => heartbeat);
   return harness.client.cluster.ask(NODE, Heartbeat, HEARTBEAT, { timeoutMs: 2_000 });
 }
 
 describe('a hostile broker: frames', () => {
-  const answer = (correlationId: number): Uint8Array => concatBytes(encodeResponse(Heartbeat, 4, correlationId, OK));
+  const response = (correlationId: number): Uint8Array => concatBytes(encodeResponse(Heartbeat, 4, correlationId, OK));
 
   it.each([
     ['a negative size', Uint8Array.of(255, 255, 255, 255), 'PROTOCOL_VIOLATION'],
     ['a size without a correlation id', Uint8Array.of(0, 0, 0, 3, 0, 0, 0), 'PROTOCOL_VIOLATION'],
     ['a size above the limit', Uint8Array.of(0x7f, 0, 0, 0), 'PROTOCOL_VIOLATION'],
-    ['a truncated response', answer(0).subarray(0, 7), 'TIMED_OUT'],
+    ['a truncated response', response(0).subarray(0, 7), 'TIMED_OUT'],
     ['nothing', new Uint8Array(0), 'TIMED_OUT'],
   ])('%s ends the request in time', async (_what, bytes, code) => {
     harness = new HostileHarness();
     await harness.client.connect();
-    expect(await harness.outcome(beat(bytes), 3_000)).toBe(code);
+    expect(await harness.outcome(heartbeatWith(bytes), 3_000)).toBe(code);
   });
 
   it('a response trickling in at one byte per second fails at the deadline', async () => {
@@ -71,7 +71,7 @@ describe('a hostile broker: frames', () => {
     });
     const { cluster } = harness.client;
     expect(await harness.outcome(cluster.ask(NODE, Heartbeat, HEARTBEAT), 3_000)).toMatchObject({ nodeId: 1 });
-    await turns();
+    await drainEventLoop();
     expect(await harness.outcome(cluster.ask(NODE, Heartbeat, HEARTBEAT), 3_000)).toMatchObject({ nodeId: 1 });
     expect(harness.broker().connections).toBe(2);
   });

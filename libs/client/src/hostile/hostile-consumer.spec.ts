@@ -41,7 +41,10 @@ function batchAt(baseOffset: number, values: readonly string[] = ['a'], gzip = f
   return bytes;
 }
 
-function answer(respond: PartitionResult, over: Partial<ResponseOf<typeof Fetch>> = {}): ResponseOf<typeof Fetch> {
+function fetchResponse(
+  respond: PartitionResult,
+  over: Partial<ResponseOf<typeof Fetch>> = {},
+): ResponseOf<typeof Fetch> {
   const partition = {
     partitionIndex: 0,
     errorCode: 0,
@@ -99,13 +102,13 @@ async function tenSeconds(reader: Consumer): Promise<string[]> {
 
 describe('a hostile broker: fetch responses', () => {
   it('that are immediate and empty cause no busy loop', async () => {
-    const reader = await read(() => answer({}));
+    const reader = await read(() => fetchResponse({}));
     expect(await tenSeconds(reader)).toEqual([]);
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
   });
 
   it('that omit the partition cause no busy loop', async () => {
-    const reader = await read(() => answer({}, { responses: [] }));
+    const reader = await read(() => fetchResponse({}, { responses: [] }));
     expect(await tenSeconds(reader)).toEqual([]);
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
   });
@@ -119,14 +122,14 @@ describe('a hostile broker: fetch responses', () => {
     ['OFFSET_NOT_AVAILABLE'],
     ['UNKNOWN_SERVER_ERROR'],
   ] as const)('that always report %s are retried with backoff', async (code) => {
-    const reader = await read(() => answer({ errorCode: errorCode(code) }));
+    const reader = await read(() => fetchResponse({ errorCode: errorCode(code) }));
     await tenSeconds(reader);
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
     expect(harness.heard.length).toBeLessThan(3 * FETCHES_MAX);
   });
 
   it('with an unknown error code fail or are retried with backoff', async () => {
-    const reader = await read(() => answer({ errorCode: 31_999 }));
+    const reader = await read(() => fetchResponse({ errorCode: 31_999 }));
     await tenSeconds(reader);
     expect(harness.heard.length).toBeLessThan(3 * FETCHES_MAX);
   });
@@ -134,7 +137,7 @@ describe('a hostile broker: fetch responses', () => {
   it.each(['FETCH_SESSION_ID_NOT_FOUND', 'INVALID_FETCH_SESSION_EPOCH', 'FETCH_SESSION_TOPIC_ID_ERROR'] as const)(
     'that always report %s are retried with backoff',
     async (code) => {
-      const reader = await read(() => answer({}, { errorCode: errorCode(code), responses: [] }));
+      const reader = await read(() => fetchResponse({}, { errorCode: errorCode(code), responses: [] }));
       await tenSeconds(reader);
       expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
     },
@@ -142,7 +145,10 @@ describe('a hostile broker: fetch responses', () => {
 
   it('that keep naming a leader with a later epoch are retried with backoff', async () => {
     const reader = await read((_request, time) =>
-      answer({ errorCode: errorCode('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 1, leaderEpoch: time + 2 } }),
+      fetchResponse({
+        errorCode: errorCode('NOT_LEADER_OR_FOLLOWER'),
+        currentLeader: { leaderId: 1, leaderEpoch: time + 2 },
+      }),
     );
     await tenSeconds(reader);
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
@@ -150,7 +156,7 @@ describe('a hostile broker: fetch responses', () => {
 
   it('that name a nonexistent leader are retried with backoff', async () => {
     const reader = await read((_request, time) =>
-      answer(
+      fetchResponse(
         { errorCode: errorCode('NOT_LEADER_OR_FOLLOWER'), currentLeader: { leaderId: 77, leaderEpoch: time + 2 } },
         { nodeEndpoints: [{ nodeId: 77, host: 'nowhere', port: 1, rack: null }] },
       ),
@@ -161,19 +167,19 @@ describe('a hostile broker: fetch responses', () => {
   });
 
   it('that name a nonexistent preferred replica are retried with backoff', async () => {
-    const reader = await read(() => answer({ preferredReadReplica: 55 }), { clientRack: 'r' });
+    const reader = await read(() => fetchResponse({ preferredReadReplica: 55 }), { clientRack: 'r' });
     await tenSeconds(reader);
     expect(harness.heard.length).toBeLessThan(3 * FETCHES_MAX);
   });
 
   it('with only records below the position fail and deliver nothing', async () => {
-    const reader = await read(() => answer({ records: batchAt(0) }));
+    const reader = await read(() => fetchResponse({ records: batchAt(0) }));
     expect(await tenSeconds(reader)).toEqual(['PROTOCOL_VIOLATION']);
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
   });
 
   it('that repeat the same records deliver them once', async () => {
-    const reader = await read(() => answer({ records: batchAt(5, ['once']) }));
+    const reader = await read(() => fetchResponse({ records: batchAt(5, ['once']) }));
     expect(await tenSeconds(reader)).toEqual(['once', 'PROTOCOL_VIOLATION']);
   });
 
@@ -183,7 +189,7 @@ describe('a hostile broker: fetch responses', () => {
     ['a negative length', (bytes: Uint8Array) => bytes.fill(0xff, 8, 12), 'CORRUPT_MESSAGE'],
     ['a length beyond the response', (bytes: Uint8Array) => bytes.fill(0x7f, 8, 12), 'PROTOCOL_VIOLATION'],
   ])('with %s fail with an error', async (_what, broken, code) => {
-    const reader = await read(() => answer({ records: broken(batchAt(5)) }));
+    const reader = await read(() => fetchResponse({ records: broken(batchAt(5)) }));
     expect(await tenSeconds(reader)).toEqual([code]);
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
   });
@@ -191,21 +197,21 @@ describe('a hostile broker: fetch responses', () => {
   it('with a batch that claims 2^31 - 1 records fail with an error', async () => {
     const bogus = batchAt(5);
     new DataView(bogus.buffer, bogus.byteOffset).setInt32(57, 2_147_483_647);
-    const reader = await read(() => answer({ records: bogus }), { checkCrcs: false });
+    const reader = await read(() => fetchResponse({ records: bogus }), { checkCrcs: false });
     expect(await tenSeconds(reader)).toContain('CORRUPT_MESSAGE');
     expect(harness.count(Fetch)).toBeLessThan(FETCHES_MAX);
   });
 
   it('with a decompression bomb fail at the limit', async () => {
     const bomb = batchAt(5, ['x'.repeat(4_000_000)], true);
-    const reader = await read(() => answer({ records: bomb }), { maxDecompressedBytes: 100_000 });
+    const reader = await read(() => fetchResponse({ records: bomb }), { maxDecompressedBytes: 100_000 });
     expect((await tenSeconds(reader))[0]).toBe('MESSAGE_TOO_LARGE');
   });
 
   it('with impossible offsets fail with an error', async () => {
     const far = batchAt(5);
     new DataView(far.buffer, far.byteOffset).setBigInt64(0, OFFSET_MAX - 3n);
-    const reader = await read(() => answer({ records: far }));
+    const reader = await read(() => fetchResponse({ records: far }));
     expect(await tenSeconds(reader)).toEqual(['CORRUPT_MESSAGE']);
   });
 
@@ -214,14 +220,14 @@ describe('a hostile broker: fetch responses', () => {
     const reader = await read((_request, time) => {
       const mark = marks[time % 3]!;
       const respond = { highWatermark: mark, lastStableOffset: mark, logStartOffset: mark };
-      return answer({ ...respond, records: time < 3 ? batchAt(5 + time, [`${time}`]) : new Uint8Array(0) });
+      return fetchResponse({ ...respond, records: time < 3 ? batchAt(5 + time, [`${time}`]) : new Uint8Array(0) });
     });
     expect(await tenSeconds(reader)).toEqual(['0', '1', '2']);
   });
 
   it('with unrequested partitions are ignored', async () => {
     const reader = await read(({ topics }) => {
-      const requests = answer({});
+      const requests = fetchResponse({});
       const [response] = requests.responses;
       const others = [1, 2_147_483_647, -1].map((partitionIndex) => ({ ...response!.partitions[0]!, partitionIndex }));
       return { ...requests, responses: topics.length === 0 ? [] : [{ ...response!, partitions: others }] };
@@ -232,7 +238,7 @@ describe('a hostile broker: fetch responses', () => {
 
   it('with a throttle time of years delay fetching by one minute', async () => {
     const reader = await read((_request, time) =>
-      answer(
+      fetchResponse(
         { records: time < 2 ? batchAt(5 + time, [`${time}`]) : new Uint8Array(0) },
         { throttleTimeMs: 2 ** 31 - 1 },
       ),
@@ -261,14 +267,18 @@ describe('a hostile broker: positions', () => {
     ['NOT_LEADER_OR_FOLLOWER', offsets(0n, 'NOT_LEADER_OR_FOLLOWER')],
     ['a response without the partition', { throttleTimeMs: 0, topics: [] }],
   ])('that are out of range, with %s from ListOffsets, cause no busy loop or hang', async (_what, respond) => {
-    const reader = await read(() => answer({ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }), { reset: 'earliest' });
+    const reader = await read(() => fetchResponse({ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }), {
+      reset: 'earliest',
+    });
     harness.broker().on(ListOffsets, () => respond);
     await tenSeconds(reader);
     expect(harness.heard.length).toBeLessThan(3 * FETCHES_MAX);
   });
 
   it('that stay out of range although within the reported bounds are reset with backoff', async () => {
-    const reader = await read(() => answer({ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }), { reset: 'earliest' });
+    const reader = await read(() => fetchResponse({ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }), {
+      reset: 'earliest',
+    });
     harness.broker().on(ListOffsets, () => offsets(0n));
     await tenSeconds(reader);
     expect(harness.heard.length).toBeLessThan(6 * FETCHES_MAX);
@@ -278,7 +288,7 @@ describe('a hostile broker: positions', () => {
     'validated with an end offset of %s cause no busy loop or hang',
     async (endOffset) => {
       harness = new HostileHarness();
-      harness.broker().on(Fetch, () => answer({ errorCode: errorCode('FENCED_LEADER_EPOCH') }));
+      harness.broker().on(Fetch, () => fetchResponse({ errorCode: errorCode('FENCED_LEADER_EPOCH') }));
       harness.broker().on(ListOffsets, () => offsets(100n));
       harness.broker().on(OffsetForLeaderEpoch, () => ({
         throttleTimeMs: 0,

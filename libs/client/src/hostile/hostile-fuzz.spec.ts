@@ -184,7 +184,7 @@ function hostile(list: readonly Mutation[], every: number): HostileHarness {
 }
 
 /** Polls for five seconds, whatever happens. */
-async function reading(harness: HostileHarness, poll: (waitMs: number) => Promise<unknown>): Promise<unknown> {
+async function pollFor(harness: HostileHarness, poll: (waitMs: number) => Promise<unknown>): Promise<unknown> {
   const untilMs = harness.clock.monotonicMs() + FIVE_SECONDS;
   for (let polls = 0; polls < 30 && harness.clock.monotonicMs() < untilMs; polls++) {
     const outcome = await poll(500).catch((reason: unknown) => reason);
@@ -214,11 +214,11 @@ async function survives(list: readonly Mutation[], every: number, checkCrcs: boo
     harness.outcome(
       consumer
         .assign([{ topic: 't', partition: 0, offset: 0 }])
-        .then(() => reading(harness, (ms) => consumer.poll(ms))),
+        .then(() => pollFor(harness, (ms) => consumer.poll(ms))),
       90_000,
     ),
     harness.outcome(
-      reading(harness, (ms) => share.poll(ms)),
+      pollFor(harness, (ms) => share.poll(ms)),
       30_000,
     ),
     harness.run(FIVE_SECONDS),

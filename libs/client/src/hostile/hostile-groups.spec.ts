@@ -163,7 +163,7 @@ describe('a hostile broker: classic groups', () => {
 });
 
 describe('a hostile broker: groups of KIP-848', () => {
-  const beat = (
+  const heartbeatResponse = (
     over: Partial<ResponseOf<typeof ConsumerGroupHeartbeat>>,
   ): ResponseOf<typeof ConsumerGroupHeartbeat> => ({
     ...code('NONE'),
@@ -179,21 +179,24 @@ describe('a hostile broker: groups of KIP-848', () => {
   });
 
   it.each([
-    ['a zero interval', beat({ heartbeatIntervalMs: 0, assignment: topicPartitions([0]) })],
-    ['a negative interval', beat({ heartbeatIntervalMs: -7, assignment: topicPartitions([0]) })],
-    ['a negative epoch', beat({ memberEpoch: -5, assignment: topicPartitions([0]) })],
-    ['partitions that do not exist', beat({ assignment: topicPartitions([-1, 77, 2_147_483_647]) })],
-    ['an unknown topic', beat({ assignment: topicPartitions([0], 'AAAAAAAAAAAAAAAAAAAAZQ' as typeof TOPIC_ID) })],
+    ['a zero interval', heartbeatResponse({ heartbeatIntervalMs: 0, assignment: topicPartitions([0]) })],
+    ['a negative interval', heartbeatResponse({ heartbeatIntervalMs: -7, assignment: topicPartitions([0]) })],
+    ['a negative epoch', heartbeatResponse({ memberEpoch: -5, assignment: topicPartitions([0]) })],
+    ['partitions that do not exist', heartbeatResponse({ assignment: topicPartitions([-1, 77, 2_147_483_647]) })],
+    [
+      'an unknown topic',
+      heartbeatResponse({ assignment: topicPartitions([0], 'AAAAAAAAAAAAAAAAAAAAZQ' as typeof TOPIC_ID) }),
+    ],
     [
       'the same partition a thousand times',
-      beat({ assignment: topicPartitions(Array.from({ length: 1_000 }, () => 0)) }),
+      heartbeatResponse({ assignment: topicPartitions(Array.from({ length: 1_000 }, () => 0)) }),
     ],
-    ['FENCED_MEMBER_EPOCH', beat(code('FENCED_MEMBER_EPOCH'))],
-    ['UNKNOWN_MEMBER_ID', beat(code('UNKNOWN_MEMBER_ID'))],
-    ['NOT_COORDINATOR', beat(code('NOT_COORDINATOR'))],
-    ['UNRELEASED_INSTANCE_ID', beat(code('UNRELEASED_INSTANCE_ID'))],
-    ['UNKNOWN_SERVER_ERROR', beat(code('UNKNOWN_SERVER_ERROR'))],
-    ['an unknown error code', beat({ errorCode: 31_999 })],
+    ['FENCED_MEMBER_EPOCH', heartbeatResponse(code('FENCED_MEMBER_EPOCH'))],
+    ['UNKNOWN_MEMBER_ID', heartbeatResponse(code('UNKNOWN_MEMBER_ID'))],
+    ['NOT_COORDINATOR', heartbeatResponse(code('NOT_COORDINATOR'))],
+    ['UNRELEASED_INSTANCE_ID', heartbeatResponse(code('UNRELEASED_INSTANCE_ID'))],
+    ['UNKNOWN_SERVER_ERROR', heartbeatResponse(code('UNKNOWN_SERVER_ERROR'))],
+    ['an unknown error code', heartbeatResponse({ errorCode: 31_999 })],
   ])('that responds to every heartbeat with %s causes no busy loop', async (_what, respond) => {
     let requests = 0;
     await live(

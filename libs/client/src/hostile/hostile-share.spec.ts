@@ -31,7 +31,9 @@ afterEach(async () => {
 
 const code = (name: ErrorName) => ({ throttleTimeMs: 0, errorCode: errorCode(name), errorMessage: null });
 
-function beat(over: Partial<ResponseOf<typeof ShareGroupHeartbeat>> = {}): ResponseOf<typeof ShareGroupHeartbeat> {
+function heartbeatResponse(
+  over: Partial<ResponseOf<typeof ShareGroupHeartbeat>> = {},
+): ResponseOf<typeof ShareGroupHeartbeat> {
   const assignment = { topicPartitions: [{ topicId: TOPIC_ID, partitions: [0] }] };
   return { ...code('NONE'), memberId: null, memberEpoch: 1, heartbeatIntervalMs: 5_000, assignment, ...over };
 }
@@ -70,7 +72,9 @@ async function start(
   harness
     .broker()
     .on(ShareGroupHeartbeat, ({ memberEpoch }) =>
-      time++ > BUSY_LOOP_LIMIT ? 'silence' : beat(memberEpoch === -1 ? { memberEpoch: -1, assignment: null } : {}),
+      time++ > BUSY_LOOP_LIMIT
+        ? 'silence'
+        : heartbeatResponse(memberEpoch === -1 ? { memberEpoch: -1, assignment: null } : {}),
     );
   await harness.client.connect();
   consumer = new ShareConsumer(harness.client.cluster, { groupId: 'g', requestTimeoutMs: 1_000, ...options });
@@ -92,24 +96,24 @@ async function tenSeconds(): Promise<(number | string)[]> {
 
 describe('a hostile broker: share groups', () => {
   it.each([
-    ['a zero interval', beat({ heartbeatIntervalMs: 0 })],
-    ['a negative interval', beat({ heartbeatIntervalMs: -1 })],
-    ['a negative epoch', beat({ memberEpoch: -7 })],
-    ['no partitions', beat({ assignment: { topicPartitions: [] } })],
+    ['a zero interval', heartbeatResponse({ heartbeatIntervalMs: 0 })],
+    ['a negative interval', heartbeatResponse({ heartbeatIntervalMs: -1 })],
+    ['a negative epoch', heartbeatResponse({ memberEpoch: -7 })],
+    ['no partitions', heartbeatResponse({ assignment: { topicPartitions: [] } })],
     [
       'an unknown topic',
-      beat({
+      heartbeatResponse({
         assignment: { topicPartitions: [{ topicId: 'AAAAAAAAAAAAAAAAAAAAZQ' as typeof TOPIC_ID, partitions: [0] }] },
       }),
     ],
     [
       'partitions that do not exist',
-      beat({ assignment: { topicPartitions: [{ topicId: TOPIC_ID, partitions: [-1, 7, 2 ** 31 - 1] }] } }),
+      heartbeatResponse({ assignment: { topicPartitions: [{ topicId: TOPIC_ID, partitions: [-1, 7, 2 ** 31 - 1] }] } }),
     ],
-    ['FENCED_MEMBER_EPOCH', beat(code('FENCED_MEMBER_EPOCH'))],
-    ['UNKNOWN_MEMBER_ID', beat(code('UNKNOWN_MEMBER_ID'))],
-    ['NOT_COORDINATOR', beat(code('NOT_COORDINATOR'))],
-    ['COORDINATOR_LOAD_IN_PROGRESS', beat(code('COORDINATOR_LOAD_IN_PROGRESS'))],
+    ['FENCED_MEMBER_EPOCH', heartbeatResponse(code('FENCED_MEMBER_EPOCH'))],
+    ['UNKNOWN_MEMBER_ID', heartbeatResponse(code('UNKNOWN_MEMBER_ID'))],
+    ['NOT_COORDINATOR', heartbeatResponse(code('NOT_COORDINATOR'))],
+    ['COORDINATOR_LOAD_IN_PROGRESS', heartbeatResponse(code('COORDINATOR_LOAD_IN_PROGRESS'))],
   ])('that responds to every heartbeat with %s causes no busy loop', async (_what, respond) => {
     await start();
     let time = 0;
@@ -120,7 +124,7 @@ describe('a hostile broker: share groups', () => {
 
   it('that rejects the group fails every poll', async () => {
     await start();
-    harness.broker().on(ShareGroupHeartbeat, () => beat(code('GROUP_AUTHORIZATION_FAILED')));
+    harness.broker().on(ShareGroupHeartbeat, () => heartbeatResponse(code('GROUP_AUTHORIZATION_FAILED')));
     expect(await harness.outcome(consumer.poll(1_000))).toBe('GROUP_AUTHORIZATION_FAILED');
     expect(await harness.outcome(consumer.poll(1_000))).toBe('GROUP_AUTHORIZATION_FAILED');
     expect(harness.count(ShareGroupHeartbeat)).toBe(1);

@@ -11,7 +11,7 @@ const plain: BatchContext = {
   logStartOffset: -1,
 };
 
-type Row = readonly [name: ErrorName, verdict: ErrorAction, context?: Partial<BatchContext>];
+type Row = readonly [name: ErrorName, action: ErrorAction, context?: Partial<BatchContext>];
 
 const ROWS: readonly Row[] = [
   ['NONE', 'written'],

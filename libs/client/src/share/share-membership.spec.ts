@@ -19,7 +19,7 @@ class Script {
   nowMs = 0;
 
   /** Advances to the member's wake-up time and logs its request. */
-  beat(): this {
+  heartbeat(): this {
     const atMs = this.member.wakeAtMs;
     if (atMs === Infinity) this.lines.push('waits');
     else {
@@ -61,7 +61,7 @@ function subscribed(): Script {
 
 describe('a member of a share group', () => {
   it('joins with epoch 0 and its topics, then sends only its epoch', () => {
-    const script = subscribed().beat().respond(1, [0]).beat().respond(1).beat();
+    const script = subscribed().heartbeat().respond(1, [0]).heartbeat().respond(1).heartbeat();
     expect(script.lines.join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      < epoch 1: assigned
@@ -73,7 +73,7 @@ describe('a member of a share group', () => {
 
   it('sends early heartbeats with backoff while it has no partitions', () => {
     const script = subscribed();
-    for (let beat = 0; beat < 8; beat++) script.beat().respond(1);
+    for (let heartbeat = 0; heartbeat < 8; heartbeat++) script.heartbeat().respond(1);
     expect(script.lines.filter((line) => line.includes('>')).join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      100 > epoch 1 as before
@@ -87,9 +87,9 @@ describe('a member of a share group', () => {
   });
 
   it('sends a subscription changed during a request immediately after it', () => {
-    const script = subscribed().beat();
+    const script = subscribed().heartbeat();
     script.member.subscribe(['t', 'u'], 0);
-    script.respond(1, [0]).beat().respond(2, [0, 1]).beat();
+    script.respond(1, [0]).heartbeat().respond(2, [0, 1]).heartbeat();
     expect(script.lines.join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      < epoch 1: assigned
@@ -100,15 +100,15 @@ describe('a member of a share group', () => {
   });
 
   it.each(['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID'] as const)('rejoins immediately after %s', (error) => {
-    const script = subscribed().beat().respond(4, [0]).beat().respond(-1, undefined, error);
+    const script = subscribed().heartbeat().respond(4, [0]).heartbeat().respond(-1, undefined, error);
     expect(script.member.assignment.size).toBe(0);
-    script.beat();
+    script.heartbeat();
     expect(script.lines.at(-1)).toBe('5000 > epoch 0 t rack r1');
   });
 
   it('backs off if every join is fenced', () => {
-    const script = subscribed().beat().respond(4, [0]);
-    for (let time = 0; time < 6; time++) script.beat().respond(-1, undefined, 'FENCED_MEMBER_EPOCH');
+    const script = subscribed().heartbeat().respond(4, [0]);
+    for (let time = 0; time < 6; time++) script.heartbeat().respond(-1, undefined, 'FENCED_MEMBER_EPOCH');
     expect(script.lines.filter((line) => line.includes('>')).join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
      5000 > epoch 4 as before
@@ -121,7 +121,16 @@ describe('a member of a share group', () => {
   });
 
   it('keeps its epoch and partitions across lost responses, with backoff', () => {
-    const script = subscribed().beat().respond(3, [0]).beat().fail().beat().fail().beat().respond(3).beat();
+    const script = subscribed()
+      .heartbeat()
+      .respond(3, [0])
+      .heartbeat()
+      .fail()
+      .heartbeat()
+      .fail()
+      .heartbeat()
+      .respond(3)
+      .heartbeat();
     expect(script.member.assignment.get(TOPIC)).toEqual([0]);
     expect(script.lines.join('\n')).toMatchInlineSnapshot(`
      "0 > epoch 0 t rack r1
@@ -137,35 +146,35 @@ describe('a member of a share group', () => {
   });
 
   it('reports a permanent error and stops until it subscribes again', () => {
-    const script = subscribed().beat().respond(0, undefined, 'GROUP_AUTHORIZATION_FAILED').beat();
+    const script = subscribed().heartbeat().respond(0, undefined, 'GROUP_AUTHORIZATION_FAILED').heartbeat();
     expect(script.lines.slice(-2)).toEqual(['< GROUP_AUTHORIZATION_FAILED: failed', 'waits']);
     expect(script.member.error?.code).toBe('GROUP_AUTHORIZATION_FAILED');
     script.member.subscribe(['t'], script.nowMs);
     expect(script.member.error).toBeUndefined();
-    script.beat();
+    script.heartbeat();
     expect(script.lines.at(-1)).toBe('0 > epoch 0 t rack r1');
   });
 
   it('leaves with epoch -1', () => {
-    const script = subscribed().beat().respond(2, [0]);
+    const script = subscribed().heartbeat().respond(2, [0]);
     expect(script.member.leave(100)).toBe(true);
-    script.beat().respond(-1).beat();
+    script.heartbeat().respond(-1).heartbeat();
     expect(script.lines.slice(-3)).toEqual(['100 > epoch -1 as before', '< epoch -1: left', 'waits']);
     expect(script.member.isMember).toBe(false);
   });
 
   it('leaves after the join response if asked to leave earlier', () => {
-    const script = subscribed().beat();
+    const script = subscribed().heartbeat();
     script.member.leave(0);
-    script.respond(1, [0]).beat().respond(-1).beat();
+    script.respond(1, [0]).heartbeat().respond(-1).heartbeat();
     expect(script.lines.slice(1)).toEqual(['< epoch 1: none', '0 > epoch -1 as before', '< epoch -1: left', 'waits']);
   });
 
   it('has left whatever the outcome of its last heartbeat', () => {
     for (const end of [(script: Script) => script.fail(), (script: Script) => script.respond(7, [0])]) {
-      const script = subscribed().beat().respond(2, [0]);
+      const script = subscribed().heartbeat().respond(2, [0]);
       script.member.leave(0);
-      end(script.beat()).beat();
+      end(script.heartbeat()).heartbeat();
       expect(script.lines.at(-1)).toBe('waits');
       expect(script.member.isMember).toBe(false);
     }

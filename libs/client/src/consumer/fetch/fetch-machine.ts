@@ -362,8 +362,8 @@ export class FetchMachine {
     const leaderEpoch = onBounds?.leaderEpoch ?? state.leaderEpoch;
     if (leaderEpoch < state.leaderEpoch && leaderEpoch >= 0) return; // Stale metadata from a lagging broker.
     const isNewEpoch = leaderEpoch !== state.leaderEpoch;
-    const isGone = state.preferred >= 0 && !image.brokers.has(state.preferred);
-    if (leader === state.leader && !isNewEpoch && !isGone) return;
+    const isPreferredRemoved = state.preferred >= 0 && !image.brokers.has(state.preferred);
+    if (leader === state.leader && !isNewEpoch && !isPreferredRemoved) return;
     state.preferred = -1;
     // A new leader is tried immediately, but only a few times in a row.
     if ((leader !== state.leader || isNewEpoch) && leader >= 0 && ++state.leaderHops <= MAX_LEADER_HOPS)

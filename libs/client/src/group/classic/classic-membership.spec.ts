@@ -93,9 +93,9 @@ describe('a member of a classic group', () => {
 
   it('sends heartbeats on a timer, independently of its handlers', () => {
     const script = new Script().member();
-    for (let beat = 1; beat <= 100; beat++) {
+    for (let heartbeat = 1; heartbeat <= 100; heartbeat++) {
       expect(script.wake()).toEqual(['send heartbeat']);
-      expect(script.nowMs).toBe(3_000 * beat);
+      expect(script.nowMs).toBe(3_000 * heartbeat);
       expect(script.respond({ api: 'heartbeat' })).toEqual([]);
     }
     expect(script.machine.state).toBe('stable');

@@ -186,7 +186,7 @@ describe('a member of the consumer protocol (KIP-848)', () => {
     const script = new Script();
     script.start();
     const delays: number[] = [];
-    for (let beats = 0; beats < 10; beats++) {
+    for (let heartbeat = 0; heartbeat < 10; heartbeat++) {
       script.replied(1);
       delays.push(script.machine.wakeAtMs - script.nowMs);
       script.wake();
