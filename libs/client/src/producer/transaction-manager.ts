@@ -230,8 +230,8 @@ export class TransactionManager {
       body: {
         ...identity,
         memberId: member.memberId ?? '',
-        generationId: member.generationId ?? -1,
-        groupInstanceId: member.groupInstanceId ?? null,
+        generationId: member.generationId ?? member.generation ?? -1,
+        groupInstanceId: member.groupInstanceId ?? member.instanceId ?? null,
         topics: offsetTopics(offsets),
       },
       codeOf: (response) => mostSignificant(offsetCodes(response)),

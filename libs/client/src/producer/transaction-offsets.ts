@@ -18,6 +18,10 @@ export type TransactionGroup =
       /** The generation, or the member epoch with KIP-848. */
       readonly generationId?: number;
       readonly groupInstanceId?: string | null;
+      /** Used if `generationId` is omitted, so that a consumer's `groupMetadata` can be passed as it is. */
+      readonly generation?: number;
+      /** Used if `groupInstanceId` is omitted. */
+      readonly instanceId?: string | null;
     };
 
 type Topics = Encodable<(typeof TxnOffsetCommit)['request']>['topics'];
