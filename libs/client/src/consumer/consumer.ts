@@ -132,7 +132,10 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     return records;
   }
 
-  /** Yields records until the consumer is closed. Leaving the loop does not close the consumer. */
+  /**
+   * Yields records until the consumer is closed. Leaving the loop, even by an exception, marks the current record as
+   * processed and does not close the consumer.
+   */
   [Symbol.asyncIterator](): AsyncIterator<FetchedRecord, undefined, void> {
     return {
       next: () => this.#next(),
