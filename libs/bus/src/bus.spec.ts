@@ -20,7 +20,8 @@ class RecordingEngine extends MemoryEngine {
 
   override async publish(messages: readonly OutgoingMessage[]): Promise<void> {
     this.batches.push(messages);
-    if (messages.some((message) => this.shouldReject(message))) throw new TrunklineError('ENGINE_UNAVAILABLE', 'injected failure');
+    if (messages.some((message) => this.shouldReject(message)))
+      throw new TrunklineError('ENGINE_UNAVAILABLE', 'injected failure');
     await super.publish(messages);
   }
 
@@ -99,7 +100,9 @@ describe('a bus rejects at start-up', () => {
     expect(() => ordered.subscribe(Placed, () => {}, { order: 'key' })).toThrow(
       "[UNSUPPORTED] subscribe orders.placed: order: 'key' needs the orderedByKey feature, which the memory engine lacks",
     );
-    expect(() => createBus(lacking('replay')).subscribe(Placed, () => {}, { from: 'earliest' })).toThrow('needs the replay feature');
+    expect(() => createBus(lacking('replay')).subscribe(Placed, () => {}, { from: 'earliest' })).toThrow(
+      'needs the replay feature',
+    );
     const withoutInbox = createBus(lacking('partitionedBroadcast'));
     withoutInbox.respondStream(Rows, () => []);
     await expect(withoutInbox.start()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
@@ -120,8 +123,12 @@ describe('a bus rejects at start-up', () => {
       'subscribe orders.placed: concurrency must be an integer from 1 to 10000, got 0',
     );
     expect(() => shop.subscribe(Placed, () => {}, { group: 'no good' })).toThrow('group "shop.no good"');
-    expect(() => shop.subscribe(Placed, () => {}, { retry: { attempts: 0 } })).toThrow('retry.attempts must be an integer from 1 to 100, got 0');
-    expect(() => shop.subscribe(Placed, () => {}, { idempotent: { ttlMs: 0 } })).toThrow('idempotent.ttlMs must be at least 1, got 0');
+    expect(() => shop.subscribe(Placed, () => {}, { retry: { attempts: 0 } })).toThrow(
+      'retry.attempts must be an integer from 1 to 100, got 0',
+    );
+    expect(() => shop.subscribe(Placed, () => {}, { idempotent: { ttlMs: 0 } })).toThrow(
+      'idempotent.ttlMs must be at least 1, got 0',
+    );
     expect(() => createBus(new MemoryEngine(), { limits: { concurrency: -1 } })).toThrow(
       'limits.concurrency must be an integer from 1 to 10000, got -1',
     );
@@ -152,7 +159,9 @@ describe("the engine's native client", () => {
   it('is rejected if the engine has none, or one of another class', async () => {
     const [without, other] = [createBus(new MemoryEngine()), createBus(new WithClient())];
     await Promise.all([without.start(), other.start()]);
-    expect(() => without.native()).toThrow('[UNSUPPORTED] native: the memory engine has no underlying client; only the kafka');
+    expect(() => without.native()).toThrow(
+      '[UNSUPPORTED] native: the memory engine has no underlying client; only the kafka',
+    );
     expect(() => other.native(Map)).toThrow('[MISUSE] native: the client of the memory engine is not a Map; see');
     await Promise.all([without.close(), other.close()]);
   });
@@ -272,7 +281,9 @@ describe('a bus', () => {
   });
 
   it('rejects requests and streams over its limits', async () => {
-    const shop = createBus(new MemoryEngine(), { limits: { maxPendingRequests: 2, maxOpenStreams: 1, ...WAIT_FOR_RESPONDERS } });
+    const shop = createBus(new MemoryEngine(), {
+      limits: { maxPendingRequests: 2, maxOpenStreams: 1, ...WAIT_FOR_RESPONDERS },
+    });
     await shop.start();
     const pending = [shop.request(Ask, 'a'), shop.request(Ask, 'b')].map((each) =>
       each.catch((reason: unknown) => reason),
@@ -355,7 +366,10 @@ describe('a bus', () => {
       },
       {
         interceptors: [
-          (next) => async (exchange) => (seen.push('handler interceptor'), await next({ ...exchange, payload: 'changed' })),
+          (next) => async (exchange) => (
+            seen.push('handler interceptor'),
+            await next({ ...exchange, payload: 'changed' })
+          ),
         ],
       },
     );

@@ -95,7 +95,7 @@ describe('a large message', () => {
   }
 
   it('is kept complete and can be redriven, although it exceeds the send limit of the worker', async () => {
-    const engine = new MemoryEngine({ store: harness.store, clock: harness.clock, messageBytesMax: 1_000 });
+    const engine = new MemoryEngine({ store: harness.store, clock: harness.clock, maxMessageBytes: 1_000 });
     const bus = await failLargeJob({ engine, limits: { maxPendingSendBytes: 2_000 } });
     expect(await bus.deadLetters('jobs.workers').redrive()).toMatchObject({ redriven: 1 });
     await harness.pass(1_000); // The send buffer is full until the redrive is acknowledged, so the first write is retried.

@@ -48,7 +48,9 @@ describe('contracts', () => {
     );
     expect(() => queue('q', codec, { retry: { attempts: Infinity } })).toThrow('MISUSE');
     expect(() => exponential(1_000, 10)).toThrow('0 <= firstMs <= maxMs');
-    expect(() => call('c', { request: codec, reply: codec, timeoutMs: 0 })).toThrow('call c: timeoutMs must be from 1 to 86400000 (one day), got 0');
+    expect(() => call('c', { request: codec, reply: codec, timeoutMs: 0 })).toThrow(
+      'call c: timeoutMs must be from 1 to 86400000 (one day), got 0',
+    );
     expect(() => topic('t', codec, { partitions: 0 })).toThrow('partitions must be an integer from 1 to 10000, got 0');
     expect(() => topic('t', codec, { retentionMs: 1.5 })).toThrow('retentionMs must be a positive integer, got 1.5');
   });

@@ -22,7 +22,9 @@ describe('limits', () => {
     expect(() => resolveLimits({ maxPendingRequests: 0 }, engine)).toThrow(
       'limits.maxPendingRequests must be an integer from 1 to 1000000, got 0',
     );
-    expect(() => resolveLimits({ concurrency: Number.NaN }, engine)).toThrow('limits.concurrency must be an integer from 1 to 10000, got NaN');
+    expect(() => resolveLimits({ concurrency: Number.NaN }, engine)).toThrow(
+      'limits.concurrency must be an integer from 1 to 10000, got NaN',
+    );
     const unknown = { concurency: 1 };
     expect(() => resolveLimits(unknown as object, engine)).toThrow('unknown option limits.concurency');
   });

@@ -10,7 +10,8 @@ let harness: BusWorld;
 beforeEach(() => void (harness = new BusWorld()));
 afterEach(() => harness.close());
 
-const validating = (options: Partial<BusOptions> = {}): Bus => harness.bus('shop', { validateOnSend: true, ...options });
+const validating = (options: Partial<BusOptions> = {}): Bus =>
+  harness.bus('shop', { validateOnSend: true, ...options });
 const invalid = (channel: string) => ({
   code: 'INVALID_PAYLOAD',
   message: expect.stringContaining(`${channel}: n: `),

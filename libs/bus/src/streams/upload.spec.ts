@@ -71,7 +71,13 @@ describe('the caller of an upload', () => {
     });
     await send(request, id, credit('first', 2), credit('second', 9));
     await until('two parts have arrived', () => received().length === 3);
-    await send(request, id, credit('first', 1), { 'tl-stream-id': 'second', value: 'ignored reply' }, credit('first', 3));
+    await send(
+      request,
+      id,
+      credit('first', 1),
+      { 'tl-stream-id': 'second', value: 'ignored reply' },
+      credit('first', 3),
+    );
     await until('the third part has arrived', () => received().some((each) => each.includes('three')));
     await send(request, id, credit('first', 4));
     await until('the end frame has arrived', () => received().some((each) => each.startsWith('end')));
@@ -119,7 +125,9 @@ describe('the responder of an upload', () => {
     const first = await until('the first credit has arrived', () => frames[0]);
     expect(headerText(first.headers, 'tl-credit')).toBe('32');
     await send(first, headerText(first.headers, 'tl-stream-id') ?? '', ...fields);
-    await until('the reply has arrived', () => frames.some(({ headers: of }) => headerText(of, 'tl-frame') !== 'credit'));
+    await until('the reply has arrived', () =>
+      frames.some(({ headers: of }) => headerText(of, 'tl-frame') !== 'credit'),
+    );
     return { seen, errors };
   };
   const part = (sequence: number) => ({

@@ -75,7 +75,9 @@ describe('a delayed job', () => {
     );
     await expect(bus.enqueue(Remind, 'x', { delayMs: 1e12 })).rejects.toThrow('366 days');
     await expect(bus.enqueue(Remind, 'x', { at: new Date(NaN) })).rejects.toThrow('at is Invalid Date');
-    await expect(bus.enqueue(Remind, 'x', { delayMs: 1, at: new Date() })).rejects.toThrow('delayMs and at cannot be combined');
+    await expect(bus.enqueue(Remind, 'x', { delayMs: 1, at: new Date() })).rejects.toThrow(
+      'delayMs and at cannot be combined',
+    );
     await harness.close();
   });
 
