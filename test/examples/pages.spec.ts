@@ -1,47 +1,48 @@
-import 'reflect-metadata';
-import { readFileSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
-import { Test } from '@nestjs/testing';
-import { expect, it } from '@jest/globals';
-import { memory } from 'trunkline/memory';
-import { TrunklineModule } from 'trunkline';
-import { Books } from './fragments.js';
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { describe, expect, it } from '@jest/globals';
+import { anchorsOf, brokenLinks, uncompiledCode } from './markdown.js';
 
-/** Without indentation: what stands in a class or a function here stands alone on a page. */
-const flat = (path: string): string =>
-  readFileSync(join(process.cwd(), path), 'utf8').replaceAll(/^[ \t]+|[ \t]+$/gm, '');
+const read = (path: string): string => readFileSync(path, 'utf8');
 
-const examples = readdirSync('test/examples').filter((name) => !name.startsWith('pages.'));
-const compiled = [...examples.map((name) => `test/examples/${name}`), 'test/conformance/cluster-nest.spec.ts'].map(
-  flat,
-);
-
-/** The pieces of each block of TypeScript, which blank lines part. What stands under **Before** is for other libraries. */
-function blocksOf(page: string): string[][] {
-  const blocks = [...flat(page).matchAll(/(\*\*Before\*\*\n\n)?```ts\n(.*?)\n```/gs)];
-  return blocks.flatMap(([, before, code = '']) => (before === undefined ? [code.split(/\n{2,}/)] : []));
+/** Tracked pages, and new ones that Git does not ignore. */
+function findPages(): string[] {
+  const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard', '*.md'];
+  return execFileSync('git', args, { encoding: 'utf8' }).split('\0').filter(existsSync);
 }
 
-/** What the file that has most of a block lacks of it. */
-function missing(pieces: readonly string[]): string[] {
-  const lacks = compiled.map((file) => pieces.filter((piece) => !file.includes(piece)));
-  return lacks.toSorted((left, right) => left.length - right.length)[0] ?? [];
-}
+// test/types/compile.spec.ts compiles these files.
+const examples = readdirSync('test/examples', { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.ts') && name !== 'pages.spec.ts')
+  .map((name) => read(`test/examples/${name}`));
 
-const pages = ['bus', 'claims', 'engine-embedded', 'engine-kafka', 'engine-memory', 'engine-redis', 'nest', 'postgres'];
+describe.each(findPages())('%s', (page) => {
+  it('shows only TypeScript that a file under test/examples contains', () => {
+    expect(uncompiledCode(read(page), examples)).toEqual([]);
+  });
 
-it.each(['README.md', 'libs/nest/MIGRATING.md', ...pages.map((lib) => `libs/${lib}/README.md`)])(
-  '%s shows nothing but code that is compiled here',
-  (page) => {
-    const blocks = blocksOf(page);
-    expect(blocks.length).toBeGreaterThan(0);
-    expect(blocks.flatMap(missing)).toEqual([]);
-  },
-);
+  it('links only to files and headings that exist', () => {
+    expect(brokenLinks(page, read(page))).toEqual([]);
+  });
+});
 
-it('an application with a transactional handler does not start on an engine without transactions', async () => {
-  const imports = [TrunklineModule.forRoot({ service: 'books', engine: memory() })];
-  const app = await Test.createTestingModule({ imports, providers: [Books] }).compile();
-  await expect(app.init()).rejects.toThrow('the engine memory, or its broker, has no transactions');
-  await app.close();
+describe('the page checks', () => {
+  it('report code that no single example contains, except under **Before**', () => {
+    const block = '```ts\none();\n\n  two();\n```\n';
+    expect(uncompiledCode(block, ['two();\nother();\n  one();'])).toEqual([]);
+    expect(uncompiledCode(block, ['one();', 'two();'])).toEqual(['two();']);
+    expect(uncompiledCode(`**Before**\n\n${block}`, [''])).toEqual([]);
+  });
+
+  it('report a missing file or heading, and ignore code and URLs', () => {
+    const valid = '# Title\n[a](#title) [b](queues.md#batches) [c](../libs) [d](https://example.com) `[e](code)`\n';
+    const broken = '[f](missing.md) [g](queues.md#missing) [h](#missing)\n\n[i]: undefined.md';
+    const targets = ['missing.md', 'queues.md#missing', '#missing', 'undefined.md'];
+    expect(brokenLinks('docs/page.md', valid + broken)).toEqual(targets);
+  });
+
+  it('derive anchors as GitHub does', () => {
+    const page = "# Nest's `a.b()`, [too](x.md)\n## Same\n## Same\n```sh\n# comment\n```";
+    expect(anchorsOf(page)).toEqual(['nests-ab-too', 'same', 'same-1']);
+  });
 });

@@ -13,17 +13,17 @@ export class Shop {
   readonly sent: string[] = [];
   constructor(private readonly bus: Bus) {}
 
-  @Subscribe(OrderPlaced) // each service gets each event once
+  @Subscribe(OrderPlaced) // every subscribing service receives each event, at least once
   async confirm(order: { id: string; email: string }) {
     await this.bus.enqueue(SendEmail, { to: order.email }, { key: order.email });
   }
 
-  @Work(SendEmail, { concurrency: 20 }) // one worker does each job; retries, then dead letters
+  @Work(SendEmail, { concurrency: 20 }) // one worker runs each job; failures are retried, then dead-lettered
   send(job: { to: string }) {
     this.sent.push(job.to);
   }
 
-  @Respond(PriceOf) // one answer for each question
+  @Respond(PriceOf) // one responder replies to each request
   price(product: string) {
     return product.length;
   }

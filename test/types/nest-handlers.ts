@@ -1,14 +1,14 @@
-// Checked by `npm run types`: handlers of the wrong type do not compile. Nothing here runs.
-import { type Message, Payload, Respond, Subscribe, type UploadMessage, Work } from '@trunkline/nest';
-import { call, json, queue, topic } from '@trunkline/nest';
+// Handlers of the wrong type must not compile. compile.spec.ts checks this file; nothing in it runs.
+import { type Message, Payload, Respond, Subscribe, type UploadMessage, Work } from 'trunkline';
+import { call, json, queue, topic } from 'trunkline';
 
 const Placed = topic('placed', json<{ id: number }>());
 const Job = queue('job', json<{ to: string }>());
-const Ask = call('ask', { request: json<string>(), reply: json<number>() });
+const Count = call('count', { request: json<string>(), reply: json<number>() });
 const Rows = call.stream('rows', { request: json<string>(), item: json<number>() });
 const Import = call.upload('import', { request: json<string>(), part: json<number>(), reply: json<number>() });
 
-export class Fits {
+export class ValidHandlers {
   @Subscribe(Placed)
   placed(_event: { id: number }, _message: Message): void {}
 
@@ -21,13 +21,13 @@ export class Fits {
   @Work(Job, { batch: { size: 10 } })
   async jobs(_jobs: { to: string }[], _messages: Message[]): Promise<void> {}
 
-  @Respond(Ask)
-  ask(question: string): number {
-    return question.length;
+  @Respond(Count)
+  ask(request: string): number {
+    return request.length;
   }
 
   @Respond(Rows)
-  async *rows(_question: string): AsyncGenerator<number> {
+  async *rows(_request: string): AsyncGenerator<number> {
     yield 1;
   }
 
@@ -39,16 +39,16 @@ export class Fits {
   }
 }
 
-export class DoesNotFit {
+export class InvalidHandlers {
   // @ts-expect-error: the event is an object
   @Subscribe(Placed)
   placed(_event: number): void {}
 
-  // @ts-expect-error: the job has another field
+  // @ts-expect-error: the job has different fields
   @Work(Job)
   job(_job: { from: string }): void {}
 
-  // @ts-expect-error: a batch is a list
+  // @ts-expect-error: a batch is an array
   @Work(Job, { batch: { size: 10 } })
   batch(_job: { to: string }): void {}
 
@@ -58,21 +58,21 @@ export class DoesNotFit {
     return 1;
   }
 
-  // @ts-expect-error: the answer is a number
-  @Respond(Ask)
-  ask(_question: string): string {
+  // @ts-expect-error: the reply is a number
+  @Respond(Count)
+  ask(_request: string): string {
     return '';
   }
 
-  // @ts-expect-error: the question is a text
-  @Respond(Ask)
-  question(_question: number): number {
+  // @ts-expect-error: the request is a string
+  @Respond(Count)
+  request(_request: number): number {
     return 1;
   }
 
-  // @ts-expect-error: a streamed call needs a generator
+  // @ts-expect-error: a streaming call needs a generator
   @Respond(Rows)
-  rows(_question: string): number {
+  rows(_request: string): number {
     return 1;
   }
 
@@ -82,7 +82,7 @@ export class DoesNotFit {
     return 1;
   }
 
-  // @ts-expect-error: a queue is not subscribed to
+  // @ts-expect-error: @Subscribe needs a topic, not a queue
   @Subscribe(Job)
   queue(_job: { to: string }): void {}
 }

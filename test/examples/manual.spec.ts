@@ -1,0 +1,148 @@
+// Runs the examples of the manual's core pages, and checks the results that the pages describe.
+import 'reflect-metadata';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import type { Provider } from '@nestjs/common';
+import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
+import { Test } from '@nestjs/testing';
+import { Bus, TrunklineModule } from 'trunkline';
+import { embedded } from 'trunkline/embedded';
+import { createTestBus } from 'trunkline/testing';
+import { until } from '@trunkline/testing';
+import * as calls from './calls.js';
+import { startWithoutNest } from './concepts.js';
+import { RetryingWorker, redriveRejected } from './failures.js';
+import { AppModule } from './getting-started/app.module.js';
+import { Mailer } from './mailer.js';
+import * as queues from './queues.js';
+import * as topics from './topics.js';
+
+const DAY_MS = 86_400_000;
+const email = (to: string) => ({ to, subject: 'Hello' });
+
+let close: (() => Promise<void>) | undefined;
+afterEach(() => close?.());
+
+async function start(...providers: Provider[]) {
+  const test = await createTestBus({ startAt: new Date('2030-01-01T12:00:00Z') });
+  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }) })];
+  const app = await test.override(Test.createTestingModule({ imports, providers: [Mailer, ...providers] })).compile();
+  close = () => app.close();
+  await app.init();
+  const recipients = () => app.get(Mailer).sent.map(({ to }) => to);
+  return { app, test, bus: app.get(Bus), recipients };
+}
+
+it('getting started: an order leads to a receipt, and a call returns the price', async () => {
+  const lines: unknown[] = [];
+  const test = await createTestBus({ engine: embedded({ memory: true }) });
+  const module = await test.override(Test.createTestingModule({ imports: [AppModule] })).compile();
+  const app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
+  app.useLogger({ log: (line) => lines.push(line), warn: () => {}, error: () => {} });
+  close = () => app.close();
+  await app.init();
+  await app.inject({ method: 'POST', url: '/orders', payload: { id: '1', email: 'ada@example.com' } });
+  await test.idle();
+  expect(lines).toContain('Receipt sent to ada@example.com');
+  expect((await app.inject({ url: '/prices/anvil' })).body).toBe('25');
+});
+
+it('concepts: the bus runs without Nest', async () => {
+  const recipients: string[] = [];
+  close = await startWithoutNest((to) => void recipients.push(to));
+  await until('the job has run', () => recipients.length > 0);
+  expect(recipients).toEqual(['ada@example.com']);
+});
+
+describe('topics', () => {
+  it('delivers an event to both groups and the broadcast subscriber, and keeps it in the history', async () => {
+    const { app, test, bus } = await start(topics.Warehouse);
+    const warehouse = app.get(topics.Warehouse);
+    warehouse.cache.add('1');
+    await topics.placeOrder(bus, { id: '1' });
+    await test.idle();
+    expect(test.sent(topics.StockReserved)).toMatchObject([{ payload: { id: '1' } }]);
+    expect([warehouse.counted, warehouse.cache.size]).toEqual([['1'], 0]);
+    expect(await topics.readHistory(bus, new Date(0))).toEqual([[0, '1']]);
+  });
+
+  it('loads a table without its deleted keys', async () => {
+    const { bus } = await start();
+    expect(await topics.readTable(bus)).toEqual({ price: 25, size: 1 });
+  });
+
+  it('fails start-up for a transactional handler on an engine without transactions', async () => {
+    await expect(start(topics.Accounting)).rejects.toThrow('transactional: true needs transactions');
+  });
+});
+
+describe('queues', () => {
+  it('runs an urgent job first, and only one of two duplicates', async () => {
+    const { test, bus, recipients } = await start(queues.EmailWorker);
+    queues.pauseLocally(bus);
+    await queues.enqueueWelcome(bus, email('ada@example.com'));
+    await queues.enqueueWelcome(bus, email('ada@example.com'));
+    await queues.enqueueUrgent(bus, email('urgent@example.com'));
+    await test.idle();
+    expect(recipients()).toEqual([]);
+    bus.handler('work email.send')?.resume();
+    await test.idle();
+    expect(recipients()).toEqual(['urgent@example.com', 'ada@example.com']);
+  });
+
+  it('runs delayed jobs and the schedule when they are due', async () => {
+    const { app, test, bus } = await start(queues.EmailWorker);
+    const inDays = (days: number) => new Date(test.time.nowMs() + days * DAY_MS);
+    await queues.enqueueDelayed(bus, email('ada@example.com'), inDays(1), inDays(7));
+    await test.time.advance(DAY_MS + 2_000);
+    const subjects = app.get(Mailer).sent.map(({ subject }) => subject);
+    expect(subjects).toEqual(['Hello', 'Report for 2030-01-02T02:00:00.000Z', 'Hello']);
+  });
+
+  it('limits the rate of each key', async () => {
+    const { test, bus, recipients } = await start(queues.ThrottledWorker);
+    for (let count = 0; count < 11; count++) await queues.enqueue(bus, email('ada@example.com'));
+    await queues.enqueue(bus, email('bob@example.com'));
+    await test.time.advance(500);
+    expect(recipients()).toHaveLength(11);
+    expect(recipients()).toContain('bob@example.com');
+  });
+
+  it('retries only the failed jobs of a batch', async () => {
+    const { test, bus, recipients } = await start(queues.BatchWorker);
+    for (const to of ['ada@example.com', 'unknown@example.com']) await queues.enqueue(bus, email(to));
+    await test.time.advance(300_000);
+    expect(recipients()).toEqual(['ada@example.com']);
+    expect(await test.deadLetters(queues.SendEmail)).toMatchObject([{ attempts: 8 }]);
+  });
+});
+
+describe('calls', () => {
+  it('returns a reply, a declared error, and the replies of a broadcast', async () => {
+    const { test, bus } = await start(calls.Responders, calls.Database);
+    expect(await calls.requestPrice(bus, new AbortController().signal)).toBe(5);
+    expect(await calls.overdraw(bus)).toBe(20);
+    const gathered = calls.gatherVersions(bus);
+    await test.time.advance(1_000);
+    expect(await gathered).toEqual({ replies: ['1.0.0'], failures: [] });
+  });
+
+  it('stores a complete upload and nothing of an interrupted one', async () => {
+    const { bus } = await start(calls.Responders, calls.Database);
+    expect(await calls.importOrders(bus, [{ id: '1' }, { id: '2' }])).toBe(2);
+    function* interrupted() {
+      yield { id: '3' };
+      throw new Error('the file is truncated');
+    }
+    await expect(calls.importOrders(bus, interrupted())).rejects.toThrow('the file is truncated');
+    expect(await calls.listOrders(bus)).toEqual(['1', '2']);
+  });
+});
+
+it('failures: permanent errors are dead-lettered without a retry, and can be redriven', async () => {
+  const { test, bus } = await start(RetryingWorker);
+  for (const to of ['invalid', 'unknown@example.com']) {
+    await queues.enqueue(bus, email(to));
+    await test.idle();
+  }
+  expect(await redriveRejected(bus)).toEqual({ report: ['invalid address (1)', 'unknown mailbox (1)'], redriven: 1 });
+});

@@ -1,0 +1,65 @@
+// The examples of docs/topics.md.
+import { Injectable } from '@nestjs/common';
+import { Bus, type Message, Subscribe, json, topic } from 'trunkline';
+
+interface Order {
+  readonly id: string;
+}
+export const OrderPlaced = topic('orders.placed', json<Order>(), { partitions: 8 });
+export const StockReserved = topic('stock.reserved', json<Order>());
+export const OrderBooked = topic('orders.booked', json<Order>());
+export const Prices = topic('prices', json<number>(), { compact: true, tombstones: true });
+
+@Injectable()
+export class Warehouse {
+  readonly counted: string[] = [];
+  readonly cache = new Set<string>();
+  constructor(private readonly bus: Bus) {}
+
+  @Subscribe(OrderPlaced)
+  async onOrder(order: Order, message: Message) {
+    await this.bus.publish(StockReserved, order, { key: order.id, cause: message });
+  }
+
+  @Subscribe(OrderPlaced, { group: 'analytics', from: 'latest' })
+  count(order: Order) {
+    this.counted.push(order.id);
+  }
+
+  @Subscribe(OrderPlaced, { broadcast: true })
+  invalidate(order: Order) {
+    this.cache.delete(order.id);
+  }
+}
+
+@Injectable()
+export class Accounting {
+  constructor(private readonly bus: Bus) {}
+
+  @Subscribe(OrderPlaced, { transactional: true })
+  async book(order: Order, message: Message) {
+    await this.bus.publish(OrderBooked, order, { cause: message }); // commits together with the acknowledgement
+  }
+}
+
+export async function placeOrder(bus: Bus, order: Order) {
+  await bus.publish(OrderPlaced, order, { key: order.id, headers: { tenant: 'acme' } });
+}
+
+export async function readHistory(bus: Bus, yesterday: Date) {
+  const rows: [number, string][] = [];
+  for await (const { payload, message } of bus.history(OrderPlaced, { since: yesterday })) {
+    rows.push([message.offset, payload.id]);
+  }
+  return rows;
+}
+
+export async function readTable(bus: Bus) {
+  await bus.publish(Prices, 25, { key: 'anvil' });
+  await bus.publish(Prices, null, { key: 'rocket' }); // a tombstone deletes the key
+
+  const prices = bus.table(Prices);
+  await prices.ready();
+  const price = prices.get('anvil');
+  return { price, size: prices.size };
+}

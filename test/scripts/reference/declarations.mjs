@@ -1,0 +1,41 @@
+// Reads interfaces and constant tables, with their TSDoc, from the source of the bus and the Nest module.
+import { readFileSync, readdirSync } from 'node:fs';
+import ts from 'typescript';
+
+const sources = ['libs/bus/src', 'libs/nest/src']
+  .flatMap((folder) => readdirSync(folder, { recursive: true }).map((name) => `${folder}/${name}`))
+  .filter((path) => path.endsWith('.ts') && !path.endsWith('.spec.ts'))
+  .map((path) => ({ path, text: readFileSync(path, 'utf8') }));
+
+/** The members of the interface or constant object `name`, without the deprecated ones. */
+export function membersOf(name) {
+  const pattern = new RegExp(`^(export )?(interface|const) ${name}\\b`, 'm');
+  const found = sources.filter(({ text }) => pattern.test(text));
+  if (found.length !== 1) throw new Error(`expected one declaration of ${name}, found ${found.length}`);
+  const file = ts.createSourceFile(found[0].path, found[0].text, ts.ScriptTarget.Latest, true);
+  const declaration = findNode(file, (node) => isDeclaration(node) && node.name.getText() === name);
+  const members = declaration.members ?? findNode(declaration, ts.isObjectLiteralExpression).properties;
+  return members
+    .map((member) => ({
+      name: member.name.getText(),
+      isOptional: member.questionToken !== undefined,
+      value: member.initializer?.getText(),
+      doc: docOf(member),
+    }))
+    .filter(({ doc }) => !doc.includes('@deprecated'));
+}
+
+const isDeclaration = (node) => ts.isInterfaceDeclaration(node) || ts.isVariableDeclaration(node);
+
+function findNode(node, matches) {
+  return matches(node) ? node : ts.forEachChild(node, (child) => findNode(child, matches));
+}
+
+/** The TSDoc as one line of Markdown; empty if there is none. */
+function docOf(member) {
+  return (member.jsDoc?.at(-1).getText() ?? '')
+    .replaceAll(/^\/\*\*|\*\/$|^\s*\* ?(?!\/)/gm, '')
+    .replaceAll(/\{@link (\S+)\}/g, '`$1`')
+    .replaceAll(/\s+/g, ' ')
+    .trim();
+}

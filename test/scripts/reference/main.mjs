@@ -1,0 +1,27 @@
+// Fills in the generated tables of docs/reference from the source. With --check, fails if a page is out of date.
+// A table stands between `<!-- generated: KIND ARGUMENTS -->` and `<!-- end -->`; tables.mjs defines the kinds.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { TABLES } from './tables.mjs';
+
+const PAGES = ['options', 'errors', 'headers-and-names'].map((name) => `docs/reference/${name}.md`);
+const REGION = /(<!-- generated: (\w+)(.*?) -->\n).*?(<!-- end -->)/gs;
+
+function render([head, ...rows]) {
+  const line = (cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |\n`;
+  return `${line(head)}|${'---|'.repeat(head.length)}\n${rows.map(line).join('')}`;
+}
+
+for (const path of PAGES) {
+  const page = readFileSync(path, 'utf8');
+  const current = page.replaceAll(REGION, (_, start, kind, args, end) => {
+    if (!Object.hasOwn(TABLES, kind)) throw new Error(`${path}: unknown kind of table "${kind}"`);
+    return `${start}\n${render(TABLES[kind](args.split(' ').filter(Boolean)))}\n${end}`;
+  });
+  if (current === page) continue;
+  if (process.argv.includes('--check')) {
+    console.error(`${path} is out of date; run: npm run docs:reference`);
+    process.exitCode = 1;
+  } else {
+    writeFileSync(path, current);
+  }
+}

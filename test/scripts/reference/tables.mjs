@@ -1,0 +1,56 @@
+// The kinds of generated tables. Each returns its rows, with the heading first.
+import { membersOf } from './declarations.mjs';
+import { DESCRIPTIONS } from './descriptions.mjs';
+
+const code = (text) => `\`${text}\``;
+
+function describe(owner, { name, doc }) {
+  const description = DESCRIPTIONS[owner]?.[name] ?? doc;
+  if (description === '') throw new Error(`${owner}.${name} needs a TSDoc comment for the reference`);
+  return description;
+}
+
+/** Splits a description at "Default:". */
+function splitDefault(description) {
+  const [, text, value] = /^(.*?) ?(?:Default: (.*?)\.?)?$/.exec(description);
+  return { text, value: value ?? '' };
+}
+
+/** Each argument is `[SCOPE:][PREFIX.]INTERFACE`. A scope fills the column "For", and a prefix nests the options. */
+function options(args) {
+  const hasScopes = args.some((arg) => arg.includes(':'));
+  const rows = args.flatMap((arg) => {
+    const [, scope, prefix = '', owner] = /^(?:(.+):)?(.+\.)?(\w+)$/.exec(arg);
+    const scopes = hasScopes ? [scope?.split(',').map(code).join(', ') ?? 'All'] : [];
+    return membersOf(owner)
+      .filter(({ name }) => DESCRIPTIONS[owner]?.[name] !== null)
+      .map((member) => {
+        const { text, value } = splitDefault(describe(owner, member));
+        return [code(prefix + member.name), ...scopes, text, value || (member.isOptional ? '' : 'Required')];
+      });
+  });
+  return [['Option', ...(hasScopes ? ['For'] : []), 'Description', 'Default'], ...rows];
+}
+
+function limits() {
+  const maximums = new Map(membersOf('UPPER_BOUNDS').map(({ name, value }) => [name, value.replaceAll('_', ',')]));
+  const rows = membersOf('BusLimits').map((member) => {
+    const { text, value } = splitDefault(describe('BusLimits', member));
+    return [code(member.name), text, value, maximums.get(member.name)];
+  });
+  return [['Limit', 'Description', 'Default', 'Maximum'], ...rows];
+}
+
+function errors() {
+  const rows = membersOf('ERROR_CODES').map((member) => {
+    return [code(member.name), describe('ERROR_CODES', member), /retriable: true/.test(member.value) ? 'Yes' : 'No'];
+  });
+  return [['Code', 'Meaning', 'Retriable'], ...rows];
+}
+
+function headers() {
+  const rows = membersOf('HEADER').map((member) => [code(member.value.slice(1, -1)), describe('HEADER', member)]);
+  return [['Header', 'Contents'], ...rows];
+}
+
+export const TABLES = { options, limits, errors, headers };
