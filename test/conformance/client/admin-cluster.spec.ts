@@ -6,8 +6,8 @@ import { apacheKafka, itSinceFour, kafkaBrokers } from './brokers.js';
 
 const SOME_UUID = '_WNvW5yCQju7sVk4NrvR7A' as Uuid;
 
-describeAdmin('the cluster', (world, tested) => {
-  it('is described with id, controller and brokers', async () => {
+describeAdmin('cluster administration', (world, tested) => {
+  it('describes the cluster id, the controller and the brokers', async () => {
     const { clusterId, controllerId, brokers, authorizedOperations } = await world().admin.cluster.describe();
     expect(clusterId).toEqual(expect.any(String));
     expect(brokers.map(({ nodeId }) => nodeId)).toContain(controllerId);
@@ -15,24 +15,24 @@ describeAdmin('the cluster', (world, tested) => {
     expect(authorizedOperations).toBeUndefined();
   });
 
-  it('tells what one may do with it, when asked', async () => {
+  it('returns the authorized operations on request', async () => {
     const { authorizedOperations } = await world().admin.cluster.describe({ includeAuthorizedOperations: true });
     expect(authorizedOperations).toEqual(expect.arrayContaining(['create', 'alter', 'describe']));
   });
 
-  itSinceFour(tested, 'tells fenced brokers too, when asked', async () => {
+  itSinceFour(tested, 'includes fenced brokers on request', async () => {
     const { brokers } = await world().admin.cluster.describe({ includeFencedBrokers: true });
     expect(brokers.some(({ isFenced }) => !isFenced)).toBe(true);
   });
 
-  it('has features that are in force within what is supported', async () => {
+  it('reports finalized feature levels that are within the supported ranges', async () => {
     const { finalized, supported, finalizedEpoch } = await world().admin.cluster.describeFeatures();
     expect(finalizedEpoch).toBeGreaterThan(0);
     expect(finalized.has('metadata.version')).toBe(true);
     for (const [name, { max }] of finalized) expect(max).toBeLessThanOrEqual(supported.get(name)!.max);
   });
 
-  it('tells what its directories hold', async () => {
+  it('describes the replicas in each log directory', async () => {
     const { admin } = world();
     const topic = await world().topic({ partitions: 2 });
     await world().send(topic, ['a'.repeat(1_000)]);
@@ -44,7 +44,7 @@ describeAdmin('the cluster', (world, tested) => {
     expect(own.every(({ isFuture, offsetLag }) => !isFuture && offsetLag === 0)).toBe(true);
   });
 
-  it('tells of its directories only what is asked for', async () => {
+  it('describes only the requested partitions of a log directory', async () => {
     const topic = await world().topic({ partitions: 2 });
     const partitions = [{ topic, partition: 1 }];
     const described = async () =>
@@ -60,19 +60,19 @@ describeAdmin('the cluster', (world, tested) => {
     });
   });
 
-  it('has no directories at a broker that is none', async () => {
+  it('fails with UNREACHABLE when describing the log directories of an unknown broker', async () => {
     const call = world().admin.cluster.describeLogDirs([4711], { timeoutMs: 400 });
     expect(await codeOf(call)).toBe('UNREACHABLE');
   });
 
-  it('answers for the brokers that are there when one is none', async () => {
+  it('returns results for the existing brokers when one requested broker is unknown', async () => {
     const { nodeId } = (await world().admin.cluster.describe()).brokers[0]!;
     const dirs = await world().admin.cluster.describeLogDirs([nodeId, 4711], { timeoutMs: 3_000 });
     expect(dirs.get(nodeId)?.ok).toBe(true);
     expect(dirs.get(4711)?.error?.code).toBe('UNREACHABLE');
   });
 
-  it('has an admin that ends its calls when it closes', async () => {
+  it('rejects pending and later calls when the admin client closes', async () => {
     const admin = world().another();
     const call = codeOf(admin.cluster.describeLogDirs([4711]));
     await admin.close();
@@ -80,7 +80,7 @@ describeAdmin('the cluster', (world, tested) => {
     expect(await codeOf(admin.topics.list())).toBe('CLOSED');
   });
 
-  it('has calls that end by their signal', async () => {
+  it('aborts a call through its signal', async () => {
     const stop = new AbortController();
     const call = codeOf(world().admin.cluster.describeLogDirs([4711], { signal: stop.signal }));
     stop.abort();
@@ -89,7 +89,7 @@ describeAdmin('the cluster', (world, tested) => {
 });
 
 describeAdmin(
-  'a cluster without a quorum to speak of',
+  'a cluster that lacks some admin APIs',
   (world, tested) => {
     const missing = [
       'DescribeQuorum',
@@ -98,7 +98,7 @@ describeAdmin(
       'DescribeAcls',
       'ListTransactions',
     ];
-    it(`of ${tested.name} names the API that is missing`, async () => {
+    it(`names the API that ${tested.name} does not support`, async () => {
       const { cluster, acls, transactions } = world().admin;
       const calls = [
         () => cluster.describeQuorum(),
@@ -120,16 +120,16 @@ describeAdmin(
 const kraft = kafkaBrokers().filter((tested) => tested === apacheKafka);
 
 describeAdmin(
-  'the placement',
+  'quorum, features and replica placement',
   (world, tested) => {
-    it('knows the quorum', async () => {
+    it('describes the quorum', async () => {
       const { leaderId, voters, nodes, highWatermark } = await world().admin.cluster.describeQuorum();
       expect(voters.map(({ nodeId }) => nodeId)).toEqual([leaderId]);
       expect(nodes[0]!.listeners[0]).toMatchObject({ name: 'CONTROLLER', host: '127.0.0.1' });
       expect(highWatermark).toBeGreaterThan(0);
     });
 
-    itSinceFour(tested, 'checks features without changing them', async () => {
+    itSinceFour(tested, 'validates a feature update without applying it', async () => {
       const { cluster } = world().admin;
       const level = (await cluster.describeFeatures()).finalized.get('group.version')!.max;
       const checked = await cluster.updateFeatures([{ feature: 'group.version', level: 0, kind: 'safe_downgrade' }], {
@@ -139,41 +139,41 @@ describeAdmin(
       expect((await cluster.describeFeatures()).finalized.get('group.version')!.max).toBe(level);
     });
 
-    it('refuses a feature that is none', async () => {
+    it('rejects an unknown feature', async () => {
       const refused = await world().admin.cluster.updateFeatures([{ feature: 'no.such.version', level: 1 }]);
       expect(refused.get('no.such.version')?.error?.code).toMatch(/INVALID_UPDATE_VERSION|INVALID_REQUEST/);
     });
 
-    it('refuses a level that is not supported', async () => {
+    it('rejects an unsupported feature level', async () => {
       const refused = await world().admin.cluster.updateFeatures([{ feature: 'group.version', level: 99 }]);
       expect(refused.get('group.version')?.error?.code).toBe('INVALID_UPDATE_VERSION');
     });
 
-    it('needs no election where the preferred leads', async () => {
+    it('reports ELECTION_NOT_NEEDED when the preferred replica already leads', async () => {
       const topic = await world().topic({ partitions: 1 });
       const elected = await world().admin.cluster.electLeaders('preferred', [{ topic, partition: 0 }]);
       expect(elected.get({ topic, partition: 0 })?.error?.code).toBe('ELECTION_NOT_NEEDED');
     });
 
-    it('has no election of a partition that is none', async () => {
+    it('rejects an election for an unknown partition', async () => {
       const key = { topic: 'admin-no-such-topic', partition: 0 };
       const elected = await world().admin.cluster.electLeaders('unclean', [key]);
       expect(elected.get(key)?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     });
 
-    it('elects all that need it', async () => {
+    it('runs a preferred election for all partitions that need one', async () => {
       const elected = await world().admin.cluster.electLeaders('preferred');
       expect(elected.failures).toEqual([]);
     });
 
-    it('takes a move to where the partition is', async () => {
+    it('accepts a reassignment to the current replicas', async () => {
       const topic = await world().topic({ partitions: 1 });
       const [key, { nodeId }] = [{ topic, partition: 0 }, (await world().admin.cluster.describe()).brokers[0]!];
       (await world().admin.cluster.alterReassignments([{ ...key, replicas: [nodeId] }])).check();
       expect((await world().admin.cluster.listReassignments([key])).size).toBe(0);
     });
 
-    it('refuses a move to a broker that is none, and takes the others', async () => {
+    it('rejects a reassignment to an unknown broker and accepts the other reassignments', async () => {
       const topic = await world().topic({ partitions: 2 });
       const { nodeId } = (await world().admin.cluster.describe()).brokers[0]!;
       const moved = await world().admin.cluster.alterReassignments([
@@ -184,7 +184,7 @@ describeAdmin(
       expect(moved.get({ topic, partition: 1 })?.ok).toBe(true);
     });
 
-    itSinceFour(tested, 'refuses another number of replicas when that is forbidden', async () => {
+    itSinceFour(tested, 'rejects a change of the replication factor when the caller forbids it', async () => {
       const key = { topic: await world().topic({ partitions: 1 }), partition: 0 };
       const moved = await world().admin.cluster.alterReassignments([{ ...key, replicas: [1, 2] }], {
         allowReplicationFactorChange: false,
@@ -192,17 +192,17 @@ describeAdmin(
       expect(moved.get(key)?.error?.code).toMatch(/INVALID_REPLICATION_FACTOR|INVALID_REPLICA_ASSIGNMENT/);
     });
 
-    it('calls off no move that is none', async () => {
+    it('rejects cancelling a reassignment that is not in progress', async () => {
       const key = { topic: await world().topic({ partitions: 1 }), partition: 0 };
       const calledOff = await world().admin.cluster.alterReassignments([{ ...key, replicas: null }]);
       expect(calledOff.get(key)?.error?.code).toBe('NO_REASSIGNMENT_IN_PROGRESS');
     });
 
-    it('lists the moves that go on', async () => {
+    it('lists the reassignments in progress', async () => {
       expect((await world().admin.cluster.listReassignments()).failures).toEqual([]);
     });
 
-    it('has no directory that is none', async () => {
+    it('rejects a replica move to an unknown log directory', async () => {
       const topic = await world().topic({ partitions: 1 });
       const { nodeId } = (await world().admin.cluster.describe()).brokers[0]!;
       const replica = { topic, partition: 0, nodeId };
@@ -210,7 +210,7 @@ describeAdmin(
       expect(moved.get(replica)?.error?.code).toBe('LOG_DIR_NOT_FOUND');
     });
 
-    it('moves a replica to the directory where it is', async () => {
+    it('accepts a replica move to its current log directory', async () => {
       const topic = await world().topic({ partitions: 1 });
       const described = await world().admin.cluster.describeLogDirs();
       const nodeId = described.keys()[0]!;
@@ -219,23 +219,23 @@ describeAdmin(
       (await world().admin.cluster.alterReplicaLogDirs([{ ...replica, path }])).check();
     });
 
-    it('forgets no broker that is none', async () => {
+    it('rejects unregistering an unknown broker', async () => {
       expect(await codeOf(world().admin.cluster.unregisterBroker(4711))).toBe('BROKER_ID_NOT_REGISTERED');
     });
 
-    it('takes no voter away that is none', async () => {
+    it('rejects removing an unknown voter', async () => {
       const voter = { nodeId: 4711, directoryId: SOME_UUID };
       expect(await codeOf(world().admin.cluster.removeRaftVoter(voter))).toBe('VOTER_NOT_FOUND');
     });
 
-    it('adds no voter that is one', async () => {
+    it('rejects adding an existing voter', async () => {
       const { nodeId, directoryId } = (await world().admin.cluster.describeQuorum()).voters[0]!;
       const listeners = [{ name: 'CONTROLLER', host: '127.0.0.1', port: 1 }];
       const call = world().admin.cluster.addRaftVoter({ nodeId, directoryId: directoryId!, listeners });
       expect(await codeOf(call)).toBe('DUPLICATE_VOTER');
     });
 
-    it('adds no voter of another cluster', async () => {
+    it('rejects adding a voter with a different cluster id', async () => {
       const voter = { nodeId: 9, directoryId: SOME_UUID, clusterId: 'another', listeners: [] };
       expect(await codeOf(world().admin.cluster.addRaftVoter(voter))).toBe('INCONSISTENT_CLUSTER_ID');
     });

@@ -7,8 +7,8 @@ import { kafkaBrokers, kafkaBrokersWith } from './brokers.js';
 import { GroupWorld, shared } from './groups-kit.js';
 import { ShareWorld, take } from './share-kit.js';
 
-describeAdmin('offsets of groups', (world) => {
-  it('are set for a group that was not there', async () => {
+describeAdmin('group offsets', (world) => {
+  it('sets offsets for a group that does not exist yet', async () => {
     const { groups } = world().admin;
     const [topic, group] = [await world().topic({ partitions: 2 }), world().name('group')];
     const set = await groups.alterOffsets(group, [
@@ -22,7 +22,7 @@ describeAdmin('offsets of groups', (world) => {
     await groups.delete([group]);
   });
 
-  it('are refused for a topic that is none, and set for the others', async () => {
+  it('rejects the offset of an unknown topic and sets the others', async () => {
     const { groups } = world().admin;
     const [topic, group] = [await world().topic({ partitions: 1 }), world().name('group')];
     const set = await groups.alterOffsets(group, [
@@ -34,26 +34,26 @@ describeAdmin('offsets of groups', (world) => {
     await groups.delete([group]);
   });
 
-  it('are refused with too much text beside them', async () => {
+  it('rejects an offset whose metadata is too large', async () => {
     const [topic, group] = [await world().topic({ partitions: 1 }), world().name('group')];
     const offset = { topic, partition: 0, offset: 5, metadata: 'x'.repeat(5_000) };
     const set = await world().admin.groups.alterOffsets(group, [offset]);
     expect(set.get({ topic, partition: 0 })?.error?.code).toBe('OFFSET_METADATA_TOO_LARGE');
   });
 
-  it('are not set below 0', async () => {
+  it('rejects a negative offset', async () => {
     const call = world().admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: -1 }]);
     expect(await codeOf(call)).toBe('MISUSE');
   });
 
-  it('are undefined where there is none', async () => {
+  it('returns undefined for a partition without a committed offset', async () => {
     const [topic, group] = [await world().topic({ partitions: 1 }), world().name('group')];
     const key = { topic, partition: 0 };
     const listed = await world().admin.groups.listOffsets([{ groupId: group, partitions: [key] }]);
     expect(listed.value(group).get(key)).toEqual({ ok: true, value: undefined });
   });
 
-  it('of many groups come with one call', async () => {
+  it('lists the offsets of many groups in one call', async () => {
     const { groups } = world().admin;
     const topic = await world().topic({ partitions: 1 });
     const names = Array.from({ length: 12 }, () => world().name('group'));
@@ -65,7 +65,7 @@ describeAdmin('offsets of groups', (world) => {
     (await groups.delete(names)).check();
   });
 
-  it('are forgotten one by one', async () => {
+  it('deletes the offsets of individual partitions', async () => {
     const { groups } = world().admin;
     const [topic, group] = [await world().topic({ partitions: 2 }), world().name('group')];
     const [first, second] = [
@@ -84,7 +84,7 @@ describeAdmin('offsets of groups', (world) => {
     await groups.delete([group]);
   });
 
-  it('of a group that is none cannot be forgotten', async () => {
+  it('rejects deleting the offsets of an unknown group', async () => {
     const key = { topic: 'admin-no-such-topic', partition: 0 };
     const deleted = await world().admin.groups.deleteOffsets('admin-no-such-group', [key]);
     expect(deleted.get(key)?.error?.code).toBe('GROUP_ID_NOT_FOUND');
@@ -92,7 +92,7 @@ describeAdmin('offsets of groups', (world) => {
 });
 
 for (const tested of kafkaBrokers()) {
-  describe(`groups of ${tested.name}`, () => {
+  describe(`groups on ${tested.name}`, () => {
     let groups: GroupWorld;
     let admin: Admin;
     let topic: string;
@@ -113,12 +113,12 @@ for (const tested of kafkaBrokers()) {
       await groups?.close();
     });
 
-    it('are listed over all brokers, with state and type', async () => {
+    it('lists the groups of all brokers with their state and type', async () => {
       const listed = (await admin.groups.list()).find(({ groupId }) => groupId === group);
       expect(listed).toEqual({ groupId: group, protocolType: 'consumer', state: 'Stable', type: 'classic' });
     });
 
-    it('are listed by their brokers', async () => {
+    it('lists groups by broker', async () => {
       const listed = await admin.groups.listByBroker();
       expect(
         listed
@@ -129,19 +129,19 @@ for (const tested of kafkaBrokers()) {
       expect(listed.keys()).toEqual([...groups.client.cluster.image.brokers.keys()]);
     });
 
-    it('are listed by state', async () => {
+    it('filters the list by state', async () => {
       const inState = async (state: 'Stable' | 'Empty') =>
         (await admin.groups.list({ states: [state] })).some(({ groupId }) => groupId === group);
       expect([await inState('Stable'), await inState('Empty')]).toEqual([true, false]);
     });
 
-    it('are listed by type', async () => {
+    it('filters the list by type', async () => {
       const ofType = async (type: 'classic' | 'consumer') =>
         (await admin.groups.list({ types: [type] })).some(({ groupId }) => groupId === group);
       expect([await ofType('classic'), await ofType('consumer')]).toEqual([true, false]);
     });
 
-    it('are described with members and what those own', async () => {
+    it('describes the members and their assignments', async () => {
       const described = (await admin.groups.describeClassic([group])).value(group);
       expect(described).toMatchObject({ type: 'classic', state: 'Stable', protocol: 'cooperative-sticky' });
       expect(new Set(described.members.map(({ groupInstanceId }) => groupInstanceId))).toEqual(
@@ -151,31 +151,31 @@ for (const tested of kafkaBrokers()) {
       expect(new Set(owned)).toEqual(new Set([0, 1, 2, 3]));
     });
 
-    it('are found whatever their type, and those that are none are said to be so', async () => {
+    it('describes a group of any type and reports an unknown group as not found', async () => {
       const described = await admin.groups.describe([group, 'admin-no-such-group']);
       expect(described.value(group).type).toBe('classic');
       expect(described.get('admin-no-such-group')?.error?.code).toBe('GROUP_ID_NOT_FOUND');
     });
 
-    it('tell what one may do with them, when asked', async () => {
+    it('returns the authorized operations on request', async () => {
       const described = await admin.groups.describeClassic([group], { includeAuthorizedOperations: true });
       expect(described.value(group).authorizedOperations).toEqual(expect.arrayContaining(['read', 'describe']));
     });
 
-    it('with members keep their offsets', async () => {
+    it('rejects altering the offsets of a group that has members', async () => {
       const key = { topic, partition: 0 };
       const set = await admin.groups.alterOffsets(group, [{ ...key, offset: 1 }]);
       expect(set.get(key)?.error?.code).toBe('UNKNOWN_MEMBER_ID');
       expect(set.get(key)?.error?.advice).toBe('end the members of the group, or commit as one of them');
     });
 
-    it('keep offsets of topics that a member reads', async () => {
+    it('rejects deleting the offsets of a subscribed topic', async () => {
       const key = { topic, partition: 0 };
       const deleted = await admin.groups.deleteOffsets(group, [key]);
       expect(deleted.get(key)?.error?.code).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
     });
 
-    it('with members are not deleted, others of the call are', async () => {
+    it('rejects deleting a group that has members and deletes the other groups in the call', async () => {
       const other = `${group}-empty`;
       (await admin.groups.alterOffsets(other, [{ topic, partition: 0, offset: 1 }])).check();
       const deleted = await admin.groups.delete([group, other, 'admin-no-such-group']);
@@ -184,24 +184,24 @@ for (const tested of kafkaBrokers()) {
       expect(deleted.get('admin-no-such-group')?.error?.code).toBe('GROUP_ID_NOT_FOUND');
     });
 
-    it('do not lose members that they do not have', async () => {
+    it('rejects removing unknown members', async () => {
       const removed = await admin.groups.removeMembers(group, [{ memberId: 'nobody' }, { groupInstanceId: 'nothing' }]);
       expect(removed.get({ memberId: 'nobody' })?.error?.code).toBe('UNKNOWN_MEMBER_ID');
       expect(removed.get({ groupInstanceId: 'nothing' })?.error?.code).toBe('UNKNOWN_MEMBER_ID');
     });
 
-    it('lose a static member that is removed', async () => {
+    it('removes a static member', async () => {
       (await admin.groups.removeMembers(group, [{ groupInstanceId: 'fixed' }], { reason: 'a test' })).check();
       const memberIds = async () =>
         (await admin.groups.describeClassic([group])).value(group).members.map(({ memberId }) => memberId);
       const before = await memberIds();
       await until(
-        'the static member is another or gone',
+        'the static member has rejoined or is removed',
         async () => (await memberIds()).length <= 2 && before.length <= 2,
       );
     });
 
-    it('lose all members at once', async () => {
+    it('removes all members in one call', async () => {
       const own = `${group}-all`;
       const probe = groups.member({ groupId: own, topics: [topic] });
       await shared([probe], { [topic]: 4 });
@@ -213,7 +213,7 @@ for (const tested of kafkaBrokers()) {
 }
 
 for (const newer of kafkaBrokersWith('shareGroups'))
-  describe(`newer groups of ${newer.name}`, () => {
+  describe(`consumer, share and streams groups on ${newer.name}`, () => {
     let groups: GroupWorld;
     let share: ShareWorld;
     let admin: Admin;
@@ -229,7 +229,7 @@ for (const newer of kafkaBrokersWith('shareGroups'))
       await groups?.close();
     });
 
-    it('of consumers are described with epochs and assignments', async () => {
+    it('describes a consumer group with its epochs and assignments', async () => {
       const [topic, group] = [await groups.topic(2), groups.name('admin')];
       const probe = groups.member({ groupId: group, topics: [topic], protocol: 'consumer' });
       await shared([probe], { [topic]: 2 });
@@ -244,13 +244,13 @@ for (const newer of kafkaBrokersWith('shareGroups'))
       ]);
     });
 
-    it('of consumers are none of the share groups', async () => {
+    it('does not describe a consumer group as a share group', async () => {
       const [topic, group] = [await groups.topic(1), groups.name('admin')];
       await shared([groups.member({ groupId: group, topics: [topic], protocol: 'consumer' })], { [topic]: 1 });
       expect((await admin.groups.describeShare([group])).get(group)?.error?.code).toBe('GROUP_ID_NOT_FOUND');
     });
 
-    it('that share are described with members', async () => {
+    it('describes a share group with its members', async () => {
       const [topic, group] = [await share.topic(), await share.group()];
       const consumer = share.consumer([topic], { groupId: group });
       await until('the member has its partition', async () => {
@@ -261,21 +261,21 @@ for (const newer of kafkaBrokersWith('shareGroups'))
       expect((await admin.groups.describe([group])).value(group)).toMatchObject({ type: 'share', state: 'Stable' });
     });
 
-    it('that share tell how far they are', async () => {
+    it('reports the lag of a share group', async () => {
       const [topic, group] = [await share.topic(), await share.group()];
       await share.produce(topic, ['a', 'b', 'c']);
       const consumer = share.consumer([topic], { groupId: group });
       expect((await take(consumer, 3)).length).toBe(3);
-      await consumer.poll(100); // Says that they were handled.
+      await consumer.poll(100); // The next poll acknowledges the records.
       await consumer.close();
       const key = { topic, partition: 0 };
-      await until('all is acknowledged', async () => {
+      await until('all records are acknowledged', async () => {
         const offsets = (await admin.shareGroups.describeOffsets([{ groupId: group }])).value(group);
         return offsets.get(key)?.value?.lag === 0;
       });
     });
 
-    it('that share are set back, and forget where they were', async () => {
+    it('alters and deletes the offsets of a share group', async () => {
       const [topic, group] = [await share.topic(), share.name('set')];
       await share.produce(topic, ['a', 'b', 'c']);
       const key = { topic, partition: 0 };
@@ -288,10 +288,10 @@ for (const newer of kafkaBrokersWith('shareGroups'))
       await admin.groups.delete([group]);
     });
 
-    it('that share keep their offsets while they have members', async () => {
+    it('rejects altering the offsets of a share group that has members', async () => {
       const [topic, group] = [await share.topic(), await share.group()];
       const consumer = share.consumer([topic], { groupId: group });
-      await until('there is a member', async () => {
+      await until('the group has a member', async () => {
         await consumer.poll(100);
         return ((await admin.groups.describeShare([group])).get(group)?.value?.members.length ?? 0) > 0;
       });
@@ -300,13 +300,13 @@ for (const newer of kafkaBrokersWith('shareGroups'))
       expect(set.get(key)?.error?.code).toBe('NON_EMPTY_GROUP');
     });
 
-    it('that share have no offsets of topics that are none', async () => {
+    it('rejects share group offsets for an unknown topic', async () => {
       const key = { topic: 'admin-no-such-topic', partition: 0 };
       const set = await admin.shareGroups.alterOffsets(share.name('none'), [{ ...key, startOffset: 0 }]);
       expect(set.get(key)?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     });
 
-    it('of streams are none that are not there', async () => {
+    it('reports an unknown streams group as not found', async () => {
       const described = await admin.groups.describeStreams(['admin-no-such-group']);
       expect(described.get('admin-no-such-group')?.error?.code).toBe('GROUP_ID_NOT_FOUND');
     });

@@ -12,7 +12,7 @@ import { until } from '@trunkline/testing';
 import { isDeepStrictEqual } from 'node:util';
 import { type RunningBroker, type TestedBroker, kafkaBrokers, nodePorts } from './brokers.js';
 
-/** An admin of a running broker, and what was made for its specs: topics, producers and clients that are gone when it closes. */
+/** An admin client for a running broker. `close()` removes the topics, producers and clients that the specs created. */
 export class AdminWorld {
   readonly admin: Admin;
   readonly #topics: string[] = [];
@@ -28,7 +28,7 @@ export class AdminWorld {
     this.admin = this.another({}, this.client(sasl));
   }
 
-  /** A name that nobody else uses. */
+  /** Returns a unique name. */
   name(about: string): string {
     this.#names += 1;
     return `admin-${about}-${process.pid}-${Date.now()}-${this.#names}`;
@@ -59,7 +59,7 @@ export class AdminWorld {
     return producer;
   }
 
-  /** Sends these values into partition 0, a batch each. */
+  /** Sends each value to partition 0 in its own batch. */
   async send(topic: string, values: readonly string[], timestampsMs: readonly number[] = []): Promise<void> {
     const producer = this.producer();
     for (const [index, value] of values.entries()) {
@@ -78,7 +78,10 @@ export class AdminWorld {
   }
 }
 
-/** Waits for a new topic: Apache Kafka answers when its controller knows it; brokers know it later, then make replicas. */
+/**
+ * Waits until a new topic is usable. Apache Kafka responds as soon as its controller knows the topic; the brokers learn
+ * of it later and then create the replicas.
+ */
 export async function usable(admin: Admin, topic: string): Promise<void> {
   await until(`${topic} is usable`, async () => {
     const { partitions } = (await admin.topics.describe([topic])).value(topic);
@@ -89,14 +92,14 @@ export async function usable(admin: Admin, topic: string): Promise<void> {
   });
 }
 
-/** The same behaviours for each broker. */
+/** Runs the same specs against each broker. */
 export function describeAdmin(
   about: string,
   behaviours: (world: () => AdminWorld, tested: TestedBroker) => void,
   brokers: readonly TestedBroker[] = kafkaBrokers(),
 ): void {
   for (const tested of brokers) {
-    describe(`${about} of ${tested.name}`, () => {
+    describe(`${about} on ${tested.name}`, () => {
       let world: AdminWorld;
       beforeAll(async () => {
         world = new AdminWorld(await tested.start(), tested);
@@ -107,11 +110,11 @@ export function describeAdmin(
   }
 }
 
-/** Waits until what is read is so: brokers show a change a moment after they answered it. */
+/** Waits until `read` returns `expected`. A broker exposes a change shortly after it has acknowledged it. */
 export async function eventually<T>(read: () => Promise<T>, expected: T): Promise<void> {
   let last: T | undefined;
   await until(
-    `it is ${JSON.stringify(expected)}`,
+    `the value is ${JSON.stringify(expected)}`,
     async () => isDeepStrictEqual((last = await read()), expected),
     10_000,
   ).catch(() => expect(last).toEqual(expected));

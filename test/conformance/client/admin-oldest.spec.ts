@@ -5,7 +5,7 @@ import { until } from '@trunkline/testing';
 import { usable } from './admin-kit.js';
 import { type RunningBroker, itSinceFour, kafkaBrokers, nodePorts } from './brokers.js';
 
-/** The same cluster, asked in the oldest versions that brokers still know and the caller accepts. */
+/** Wraps a cluster so that each request uses the oldest version that both the brokers and the caller accept. */
 function inOldestVersions(cluster: Cluster): Cluster {
   const ask = <A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options: AskOptions = {}) => {
     const versionMax = Math.max(options.versionMin ?? 0, advertisedVersions(api)?.[0] ?? 0);
@@ -21,7 +21,7 @@ function inOldestVersions(cluster: Cluster): Cluster {
 }
 
 for (const tested of kafkaBrokers()) {
-  describe(`an admin of ${tested.name} that speaks the oldest versions`, () => {
+  describe(`an admin client that uses the oldest API versions on ${tested.name}`, () => {
     const topic = `admin-oldest-${process.pid}-${Date.now()}`;
     const key = { topic, partition: 0 };
     let running: RunningBroker;
@@ -42,7 +42,7 @@ for (const tested of kafkaBrokers()) {
       await running.close();
     });
 
-    it('lists topics, without their ids', async () => {
+    it('lists topics without their ids', async () => {
       const listed = (await admin.topics.list()).find(({ name }) => name === topic);
       expect(listed).toEqual({ name: topic, topicId: undefined, isInternal: false, partitions: 2 });
     });
@@ -52,22 +52,22 @@ for (const tested of kafkaBrokers()) {
       expect((await admin.topics.deleteRecords([{ ...key, before: 'all' }])).value(key).logStartOffset).toBe(0);
     });
 
-    it('reads and changes configs', async () => {
+    it('describes and alters configs', async () => {
       const resource = { type: 'topic', name: topic } as const;
       (await admin.configs.alter([{ ...resource, set: { 'retention.ms': '70000' } }])).check();
-      await until('it is changed', async () => {
+      await until('the config has changed', async () => {
         const configs = (await admin.configs.describe([resource])).value(resource);
         return configs.get('retention.ms')?.value === '70000';
       });
       (await admin.configs.replace([{ ...resource, configs: {} }])).check();
     });
 
-    it('finds offsets', async () => {
+    it('lists offsets', async () => {
       const found = await admin.offsets.list([{ ...key, at: 'latest' }]);
       expect(found.value(key)).toEqual({ offset: 0, timestampMs: undefined, leaderEpoch: undefined });
     });
 
-    it('sets, lists and deletes offsets of groups one by one', async () => {
+    it('sets, lists and deletes group offsets, one group per request', async () => {
       const groups = [`${topic}-a`, `${topic}-b`];
       for (const group of groups) (await admin.groups.alterOffsets(group, [{ ...key, offset: 0 }])).check();
       const listed = await admin.groups.listOffsets(groups.map((groupId) => ({ groupId })));
@@ -80,19 +80,19 @@ for (const tested of kafkaBrokers()) {
       (await admin.groups.delete(groups)).check();
     });
 
-    it('describes the cluster and its directories', async () => {
+    it('describes the cluster and its log directories', async () => {
       expect((await admin.cluster.describe()).brokers.length).toBe(1);
       const dirs = (await admin.cluster.describeLogDirs()).values().flat();
       expect(dirs[0]).toMatchObject({ error: undefined, totalBytes: undefined });
       expect(dirs.flatMap(({ replicas }) => replicas).some((replica) => replica.topic === topic)).toBe(true);
     });
 
-    it('describes features, which no older version tells', async () => {
+    it('describes features, although the oldest versions do not carry them', async () => {
       expect((await admin.cluster.describeFeatures()).finalized.size).toBeGreaterThan(0);
     });
 
     if (tested.has.transactions) {
-      it('describes the quorum, elects and reassigns', async () => {
+      it('describes the quorum, elects leaders and reassigns partitions', async () => {
         const { leaderId, nodes } = await admin.cluster.describeQuorum();
         expect([leaderId, nodes]).toEqual([expect.any(Number), []]);
         const elected = await admin.cluster.electLeaders('preferred', [key]);
@@ -100,19 +100,19 @@ for (const tested of kafkaBrokers()) {
         (await admin.cluster.alterReassignments([{ ...key, replicas: [leaderId!] }])).check();
       });
 
-      it('lists and fences transactions', async () => {
+      it('lists transactions and fences producers', async () => {
         const fenced = await admin.transactions.fenceProducers([topic]);
         expect(fenced.value(topic).producerEpoch).toBeGreaterThanOrEqual(0);
         expect((await admin.transactions.list()).some(({ transactionalId }) => transactionalId === topic)).toBe(true);
       });
 
-      itSinceFour(tested, 'takes a newer version where only that can say it', async () => {
+      itSinceFour(tested, 'uses a newer version when the request needs one', async () => {
         expect(await admin.transactions.list({ idPattern: 'admin-no-such.*' })).toEqual([]);
         const { topicId } = (await client.admin().topics.describe([topic])).value(topic);
         expect((await admin.topics.describeById([topicId!])).value(topicId!).name).toBe(topic);
       });
 
-      it('changes quotas and features', async () => {
+      it('alters quotas and features', async () => {
         const entity = { user: topic };
         (await admin.clientQuotas.alter([{ entity, set: { consumer_byte_rate: 5 } }])).check();
         (await admin.clientQuotas.alter([{ entity, remove: ['consumer_byte_rate'] }])).check();

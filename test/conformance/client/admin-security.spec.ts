@@ -15,7 +15,7 @@ describeAdmin(
       return outcome?.ok === true ? outcome.value : outcome?.error.code;
     };
 
-    it('are set, told and taken away', async () => {
+    it('sets, describes and removes a credential', async () => {
       const { scram } = world().admin;
       const user = world().name('user');
       (await scram.alter({ set: [{ user, mechanism: 'SCRAM-SHA-256', password: 'hush', iterations: 8_192 }] })).check();
@@ -24,7 +24,7 @@ describeAdmin(
       await eventually(() => of(user), 'RESOURCE_NOT_FOUND' as const);
     });
 
-    it('of many users are set with one call', async () => {
+    it('sets the credentials of many users in one call', async () => {
       const { scram } = world().admin;
       const users = [world().name('user'), world().name('user')];
       const set = users.map((user) => ({ user, mechanism: 'SCRAM-SHA-512' as const, password: 'hush' }));
@@ -34,7 +34,7 @@ describeAdmin(
       (await scram.alter({ remove: set })).check();
     });
 
-    it('of all users are told when none is named', async () => {
+    it('describes all users when none is named', async () => {
       const user = world().name('user');
       const { scram } = world().admin;
       (await scram.alter({ set: [{ user, mechanism: 'SCRAM-SHA-256', password: 'hush' }] })).check();
@@ -42,7 +42,7 @@ describeAdmin(
       (await scram.alter({ remove: [{ user, mechanism: 'SCRAM-SHA-256' }] })).check();
     });
 
-    it('of a user that is none cannot be taken away, others are set', async () => {
+    it('rejects removing the credential of an unknown user and sets the others', async () => {
       const { scram } = world().admin;
       const user = world().name('user');
       const altered = await scram.alter({
@@ -54,7 +54,7 @@ describeAdmin(
       (await scram.alter({ remove: [{ user, mechanism: 'SCRAM-SHA-256' }] })).check();
     });
 
-    it('of one user are not changed twice in a call', async () => {
+    it('rejects two changes for the same user in one call', async () => {
       const user = world().name('user');
       const altered = await world().admin.scram.alter({
         set: [
@@ -65,14 +65,14 @@ describeAdmin(
       expect(altered.get(user)?.error?.code).toBe('DUPLICATE_RESOURCE');
     });
 
-    it('are not made with too few iterations, or without a password', async () => {
+    it('rejects too few iterations and an empty password', async () => {
       const { scram } = world().admin;
       const weak = { user: 'u', mechanism: 'SCRAM-SHA-256' as const, password: 'hush', iterations: 1_000 };
       expect(await codeOf(scram.alter({ set: [weak] }))).toBe('MISUSE');
       expect(await codeOf(scram.alter({ set: [{ ...weak, iterations: 4_096, password: '' }] }))).toBe('MISUSE');
     });
 
-    it('are not made by a client without hashes', async () => {
+    it('rejects setting a credential when the client has no hash functions', async () => {
       const { hashes: _hashes, ...without } = nodePorts();
       const client = new KafkaClient({ bootstrap: world().running.bootstrap }, without);
       const admin = world().another({}, client);
@@ -90,7 +90,7 @@ describeAdmin(
   (world) => {
     const entity = (): QuotaEntity => ({ user: world().name('user'), 'client-id': 'mail' });
 
-    it('are set, told and taken away', async () => {
+    it('sets, describes and removes quotas', async () => {
       const { clientQuotas } = world().admin;
       const whom = entity();
       const told = async () =>
@@ -104,7 +104,7 @@ describeAdmin(
       await eventually(told, []);
     });
 
-    it('of the default of a type are told apart from those of a name', async () => {
+    it('distinguishes the default entity of a type from a named one', async () => {
       const { clientQuotas } = world().admin;
       const whom = { user: world().name('user'), 'client-id': null };
       (await clientQuotas.alter([{ entity: whom, set: { consumer_byte_rate: 5 } }])).check();
@@ -114,7 +114,7 @@ describeAdmin(
       (await clientQuotas.alter([{ entity: whom, remove: ['consumer_byte_rate'] }])).check();
     });
 
-    it('are told strictly when that is wanted', async () => {
+    it('matches entities exactly with the strict option', async () => {
       const { clientQuotas } = world().admin;
       const whom = entity();
       (await clientQuotas.alter([{ entity: whom, set: { consumer_byte_rate: 5 } }])).check();
@@ -124,14 +124,14 @@ describeAdmin(
       (await clientQuotas.alter([{ entity: whom, remove: ['consumer_byte_rate'] }])).check();
     });
 
-    it('are only checked when that is wanted', async () => {
+    it('changes nothing with validateOnly', async () => {
       const { clientQuotas } = world().admin;
       const whom = entity();
       (await clientQuotas.alter([{ entity: whom, set: { consumer_byte_rate: 5 } }], { validateOnly: true })).check();
       expect(await clientQuotas.describe(whom)).toEqual([]);
     });
 
-    it('that are none are refused, others are set', async () => {
+    it('rejects an unknown quota and sets the others', async () => {
       const { clientQuotas } = world().admin;
       const [good, bad] = [entity(), entity()];
       const altered = await clientQuotas.alter([
@@ -143,14 +143,14 @@ describeAdmin(
       (await clientQuotas.alter([{ entity: good, remove: ['consumer_byte_rate'] }])).check();
     });
 
-    it('without an authorizer there are no acls', async () => {
+    it('rejects ACL calls when the broker has no authorizer', async () => {
       const { acls } = world().admin;
       expect(await codeOf(acls.describe())).toBe('SECURITY_DISABLED');
       const outcomes = await acls.create([binding('nobody')]);
       expect(outcomes.failures[0]?.[1].code).toBe('SECURITY_DISABLED');
     });
 
-    it('delegation tokens are not for clients that nobody knows', async () => {
+    it('rejects a delegation token request from an unauthenticated client', async () => {
       expect(await codeOf(world().admin.delegationTokens.create())).toBe('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED');
     });
   },
@@ -173,7 +173,7 @@ function binding(user: string, over: Partial<AclBinding> = {}): AclBinding {
 const JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required';
 
 for (const tested of apache)
-  describe(`a secured ${tested.name}`, () => {
+  describe(`${tested.name} with SASL and an authorizer`, () => {
     let world: AdminWorld;
     let admin: Admin;
     let alice: Admin;
@@ -219,7 +219,7 @@ for (const tested of apache)
       return world.another({}, client);
     }
 
-    it('takes acls, tells them and deletes them', async () => {
+    it('creates, describes and deletes ACLs', async () => {
       const [read, write] = [binding('u1'), binding('u1', { operation: 'write', patternType: 'prefixed' })];
       (await admin.acls.create([read, write])).check();
       const told = async () => (await admin.acls.describe({ principal: 'User:u1' })).length;
@@ -232,7 +232,7 @@ for (const tested of apache)
       await eventually(told, 0);
     });
 
-    it('tells acls that hold for a name, whatever their pattern', async () => {
+    it('describes the ACLs that match a resource name, whatever their pattern type', async () => {
       const prefixed = binding('u2', { resourceName: 'ord', patternType: 'prefixed' });
       (await admin.acls.create([prefixed])).check();
       const match = {
@@ -246,7 +246,7 @@ for (const tested of apache)
       await admin.acls.delete([{ principal: 'User:u2' }]);
     });
 
-    it('refuses an acl that cannot be, and takes the others', async () => {
+    it('rejects an invalid ACL and creates the others', async () => {
       const [good, bad] = [binding('u3'), binding('u3', { principal: 'no principal' })];
       const created = await admin.acls.create([good, bad]);
       expect(created.get(good)?.ok).toBe(true);
@@ -254,16 +254,16 @@ for (const tested of apache)
       await admin.acls.delete([{ principal: 'User:u3' }]);
     });
 
-    it('is not asked for an acl of any operation', async () => {
+    it('rejects an ACL whose operation is "any"', async () => {
       expect(await codeOf(admin.acls.create([binding('u4', { operation: 'any' })]))).toBe('MISUSE');
     });
 
-    it('finds nothing to delete where nothing matches', async () => {
+    it('deletes nothing when the filter matches no ACL', async () => {
       const filter = { principal: 'User:nobody' };
       expect((await admin.acls.delete([filter])).value(filter).size).toBe(0);
     });
 
-    it('refuses who may not, item by item', async () => {
+    it('reports an authorization error for each item that the user may not access', async () => {
       const bob = adminOf('bob', 'hush');
       const name = world.name('bob');
       expect((await bob.topics.create([{ name }])).get(name)?.error?.code).toMatch(/AUTHORIZATION_FAILED/);
@@ -275,7 +275,7 @@ for (const tested of apache)
       expect((await bob.topics.list()).map((listed) => listed.name)).not.toContain(topic);
     });
 
-    it('lets who may as soon as an acl says so', async () => {
+    it('grants access once an ACL allows it', async () => {
       const bob = adminOf('bob', 'hush');
       const topic = await world.topic({ partitions: 1 });
       (await admin.acls.create([binding('bob', { resourceName: topic, operation: 'describe' })])).check();
@@ -283,7 +283,7 @@ for (const tested of apache)
       await admin.acls.delete([{ principal: 'User:bob' }]);
     });
 
-    it('makes, tells, renews and ends delegation tokens', async () => {
+    it('creates, describes, renews and expires delegation tokens', async () => {
       const { delegationTokens } = alice;
       const token = await delegationTokens.create({
         renewers: [{ type: 'User', name: 'bob' }],
@@ -299,7 +299,7 @@ for (const tested of apache)
       await eventually(async () => (await delegationTokens.describe()).length, 0);
     });
 
-    it('lets a client in by a delegation token', async () => {
+    it('authenticates a client with a delegation token', async () => {
       const token = await alice.delegationTokens.create();
       const hmac = Buffer.from(token.hmac).toString('base64');
       const byToken = adminOf(token.tokenId, hmac, true);
@@ -307,7 +307,7 @@ for (const tested of apache)
       await alice.delegationTokens.expire(token.hmac);
     });
 
-    it('renews no delegation token that is none', async () => {
+    it('rejects renewing or expiring an unknown delegation token', async () => {
       expect(await codeOf(alice.delegationTokens.renew(new Uint8Array(32)))).toBe('DELEGATION_TOKEN_NOT_FOUND');
       expect(await codeOf(alice.delegationTokens.expire(new Uint8Array(32)))).toBe('DELEGATION_TOKEN_NOT_FOUND');
     });

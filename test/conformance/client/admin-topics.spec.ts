@@ -4,7 +4,7 @@ import { describeAdmin, eventually } from './admin-kit.js';
 import { codeOf } from './client-kit.js';
 
 describeAdmin('topics', (world) => {
-  it('are made with partitions, replicas and configs', async () => {
+  it('creates a topic with partitions, replicas and configs', async () => {
     const { admin } = world();
     const name = world().name('made');
     const made = await admin.topics.create([
@@ -16,13 +16,13 @@ describeAdmin('topics', (world) => {
     (await admin.topics.delete([name])).check();
   });
 
-  it("take the broker's defaults", async () => {
+  it("uses the broker's defaults", async () => {
     const name = await world().topic();
     const { partitions } = (await world().admin.topics.describe([name])).value(name);
     expect(partitions.length).toBeGreaterThan(0);
   });
 
-  it('are placed where they are told to be', async () => {
+  it('follows explicit replica assignments', async () => {
     const { admin } = world();
     const { nodeId } = (await admin.cluster.describe()).brokers[0]!;
     const name = await world().topic({ assignments: [[nodeId], [nodeId]] });
@@ -30,7 +30,7 @@ describeAdmin('topics', (world) => {
     expect(partitions.map(({ replicas }) => replicas)).toEqual([[nodeId], [nodeId]]);
   });
 
-  it('are only checked when that is wanted', async () => {
+  it('creates nothing with validateOnly', async () => {
     const { admin } = world();
     const name = world().name('checked');
     const checked = await admin.topics.create([{ name, partitions: 2 }], { validateOnly: true });
@@ -38,7 +38,7 @@ describeAdmin('topics', (world) => {
     expect((await admin.topics.list()).some((topic) => topic.name === name)).toBe(false);
   });
 
-  it('are refused when they are there, and the others are made', async () => {
+  it('rejects an existing topic and creates the others', async () => {
     const { admin } = world();
     const there = await world().topic();
     const other = world().name('other');
@@ -48,35 +48,35 @@ describeAdmin('topics', (world) => {
     (await admin.topics.delete([other])).check();
   });
 
-  it('are refused with a name that is none', async () => {
+  it('rejects an invalid name', async () => {
     const made = await world().admin.topics.create([{ name: 'with blanks' }]);
     expect(made.get('with blanks')?.error?.code).toBe('INVALID_TOPIC_EXCEPTION');
   });
 
-  it('are refused with more replicas than brokers', async () => {
+  it('rejects more replicas than there are brokers', async () => {
     const name = world().name('replicas');
     const made = await world().admin.topics.create([{ name, partitions: 1, replicationFactor: 7 }]);
     expect(made.get(name)?.error?.code).toBe('INVALID_REPLICATION_FACTOR');
   });
 
-  it('are refused with no partitions', async () => {
+  it('rejects zero partitions', async () => {
     const name = world().name('none');
     const made = await world().admin.topics.create([{ name, partitions: 0 }]);
     expect(made.get(name)?.error?.code).toBe('INVALID_PARTITIONS');
   });
 
-  it('are refused with a config that there is not', async () => {
+  it('rejects an unknown config', async () => {
     const name = world().name('config');
     const made = await world().admin.topics.create([{ name, configs: { 'retention.years': '1' } }]);
     expect(made.get(name)?.error?.code).toBe('INVALID_CONFIG');
   });
 
-  it('are not asked for with both partitions and places', async () => {
+  it('rejects a topic with both a partition count and assignments', async () => {
     const call = world().admin.topics.create([{ name: world().name('both'), partitions: 1, assignments: [[1]] }]);
     expect(await codeOf(call)).toBe('MISUSE');
   });
 
-  it('are not asked for twice in one call', async () => {
+  it('rejects the same topic twice in one call', async () => {
     const name = world().name('twice');
     expect(
       await codeOf(
@@ -87,7 +87,7 @@ describeAdmin('topics', (world) => {
     ).toBe('MISUSE');
   });
 
-  it('are listed with their ids', async () => {
+  it('lists topics with their ids', async () => {
     const name = await world().topic({ partitions: 2 });
     const { topicId } = (await world().admin.topics.describe([name])).value(name);
     const listed = (await world().admin.topics.list()).find((topic) => topic.name === name);
@@ -95,16 +95,16 @@ describeAdmin('topics', (world) => {
     expect(listed).toEqual({ name, topicId, isInternal: false, partitions: 2 });
   });
 
-  it("are listed without the broker's own unless those are wanted", async () => {
+  it('lists internal topics only on request', async () => {
     const { admin } = world();
-    await admin.groups.describe([world().name('no-group')]); // Makes the topic of offsets.
+    await admin.groups.describe([world().name('no-group')]); // Creates the offsets topic.
     const own = async (includeInternal: boolean): Promise<boolean> =>
       (await admin.topics.list({ includeInternal })).some(({ name }) => name === '__consumer_offsets');
     expect(await own(false)).toBe(false);
     expect(await own(true)).toBe(true);
   });
 
-  it('are described with leaders and replicas', async () => {
+  it('describes leaders and replicas', async () => {
     const { admin } = world();
     const name = await world().topic({ partitions: 2 });
     const { partitions, isInternal } = (await admin.topics.describe([name])).value(name);
@@ -118,7 +118,7 @@ describeAdmin('topics', (world) => {
     }
   });
 
-  it('are described over several pages', async () => {
+  it('describes topics across several pages', async () => {
     const { admin } = world();
     const [many, few] = [await world().topic({ partitions: 7 }), await world().topic({ partitions: 2 })];
     const described = await admin.topics.describe([few, many], { pagePartitionsMax: 3 });
@@ -128,20 +128,20 @@ describeAdmin('topics', (world) => {
     ]);
   });
 
-  it('are described by id', async () => {
+  it('describes a topic by id', async () => {
     const { admin } = world();
     const name = await world().topic();
     const { topicId } = (await admin.topics.describe([name])).value(name);
     expect((await admin.topics.describeById([topicId!])).value(topicId!).name).toBe(name);
   });
 
-  it('are unknown by an id that is none', async () => {
+  it('reports an unknown topic id', async () => {
     const { admin } = world();
     const id = (ZERO_UUID.slice(0, 20) + 'zQ') as typeof ZERO_UUID;
     expect((await admin.topics.describeById([id])).get(id)?.error?.code).toBe('UNKNOWN_TOPIC_ID');
   });
 
-  it('are unknown by a name that is none, the others are described', async () => {
+  it('reports an unknown topic name and describes the others', async () => {
     const { admin } = world();
     const name = await world().topic();
     const described = await admin.topics.describe([name, 'admin-no-such-topic']);
@@ -149,7 +149,7 @@ describeAdmin('topics', (world) => {
     expect(described.get(name)?.ok).toBe(true);
   });
 
-  it('tell what one may do with them only when asked', async () => {
+  it('returns the authorized operations only on request', async () => {
     const { admin } = world();
     const name = await world().topic();
     expect((await admin.topics.describe([name])).value(name).authorizedOperations).toBeUndefined();
@@ -157,7 +157,7 @@ describeAdmin('topics', (world) => {
     expect(asked.value(name).authorizedOperations).toEqual(expect.arrayContaining(['read', 'write', 'alter_configs']));
   });
 
-  it('are deleted by name', async () => {
+  it('deletes a topic by name', async () => {
     const { admin } = world();
     const name = world().name('gone');
     (await admin.topics.create([{ name }])).check();
@@ -168,7 +168,7 @@ describeAdmin('topics', (world) => {
     );
   });
 
-  it('are deleted by id, and not another of the same name', async () => {
+  it('deletes a topic by id, but not a newer topic with the same name', async () => {
     const { admin } = world();
     const name = world().name('gone');
     const first = (await admin.topics.create([{ name }])).value(name).topicId!;
@@ -178,37 +178,37 @@ describeAdmin('topics', (world) => {
     (await admin.topics.delete([name])).check();
   });
 
-  it('that are not there cannot be deleted', async () => {
+  it('rejects deleting an unknown topic', async () => {
     const deleted = await world().admin.topics.delete(['admin-no-such-topic']);
     expect(deleted.get('admin-no-such-topic')?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('get more partitions', async () => {
+  it('adds partitions', async () => {
     const { admin } = world();
     const topic = await world().topic({ partitions: 1 });
     (await admin.topics.createPartitions([{ topic, total: 4 }])).check();
     await eventually(async () => (await admin.topics.describe([topic])).value(topic).partitions.length, 4);
   });
 
-  it('do not get more partitions when that is only checked', async () => {
+  it('adds no partitions with validateOnly', async () => {
     const { admin } = world();
     const topic = await world().topic({ partitions: 1 });
     (await admin.topics.createPartitions([{ topic, total: 4 }], { validateOnly: true })).check();
     expect((await admin.topics.describe([topic])).value(topic).partitions.length).toBe(1);
   });
 
-  it('do not get fewer partitions', async () => {
+  it('rejects reducing the partition count', async () => {
     const topic = await world().topic({ partitions: 3 });
     const refused = await world().admin.topics.createPartitions([{ topic, total: 2 }]);
     expect(refused.get(topic)?.error?.code).toBe('INVALID_PARTITIONS');
   });
 
-  it('that are not there get no partitions', async () => {
+  it('rejects adding partitions to an unknown topic', async () => {
     const refused = await world().admin.topics.createPartitions([{ topic: 'admin-no-such-topic', total: 2 }]);
     expect(refused.get('admin-no-such-topic')?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('many at once are made and deleted in requests of a few', async () => {
+  it('splits the creation and deletion of many topics into several requests', async () => {
     const admin = world().another({ requestItemsMax: 4 });
     const names = Array.from({ length: 10 }, (_, index) => world().name(`many-${index}`));
     (await admin.topics.create(names.map((name) => ({ name, partitions: 1 })))).check();
@@ -220,7 +220,7 @@ describeAdmin('topics', (world) => {
 });
 
 describeAdmin('records', (world, tested) => {
-  it('before an offset are deleted', async () => {
+  it('deletes the records before an offset', async () => {
     const { admin } = world();
     const topic = await world().topic({ partitions: 1 });
     await world().send(topic, ['a', 'b', 'c']);
@@ -229,7 +229,7 @@ describeAdmin('records', (world, tested) => {
     expect((await admin.offsets.list([{ ...key, at: 'earliest' }])).value(key).offset).toBe(2);
   });
 
-  it('are all deleted', async () => {
+  it('deletes all records', async () => {
     const { admin } = world();
     const topic = await world().topic({ partitions: 1 });
     await world().send(topic, ['a', 'b', 'c']);
@@ -237,7 +237,7 @@ describeAdmin('records', (world, tested) => {
     expect((await admin.topics.deleteRecords([{ ...key, before: 'all' }])).value(key)).toEqual({ logStartOffset: 3 });
   });
 
-  it('beyond the end cannot be deleted, those of other partitions are', async () => {
+  it('rejects deleting beyond the log end and handles the other partitions', async () => {
     const topic = await world().topic({ partitions: 2 });
     const deleted = await world().admin.topics.deleteRecords([
       { topic, partition: 0, before: 99 },
@@ -247,18 +247,18 @@ describeAdmin('records', (world, tested) => {
     expect(deleted.value({ topic, partition: 1 })).toEqual({ logStartOffset: 0 });
   });
 
-  it('are not deleted before an offset that is none', async () => {
+  it('rejects deleting before a negative offset', async () => {
     const call = world().admin.topics.deleteRecords([{ topic: 't', partition: 0, before: -1 }]);
     expect(await codeOf(call)).toBe('MISUSE');
   });
 
-  it('of a partition that is none cannot be deleted', async () => {
+  it('rejects deleting from an unknown partition', async () => {
     const topic = await world().topic({ partitions: 1 });
     const deleted = await world().admin.topics.deleteRecords([{ topic, partition: 5, before: 'all' }]);
     expect(deleted.get({ topic, partition: 5 })?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('have offsets at both ends', async () => {
+  it('lists the earliest and the latest offset', async () => {
     const topic = await world().topic({ partitions: 2 });
     await world().send(topic, ['a', 'b', 'c']);
     const key = { topic, partition: 0 };
@@ -271,7 +271,7 @@ describeAdmin('records', (world, tested) => {
     });
   });
 
-  it('are found by their time', async () => {
+  it('finds an offset by timestamp', async () => {
     const topic = await world().topic({ partitions: 1 });
     const begin = Date.now() - 10_000;
     await world().send(topic, ['a', 'b', 'c'], [begin, begin + 2_000, begin + 1_000]);
@@ -283,7 +283,7 @@ describeAdmin('records', (world, tested) => {
     });
   });
 
-  it('have none later than the last', async () => {
+  it('finds no offset for a timestamp after the last record', async () => {
     const topic = await world().topic({ partitions: 1 });
     await world().send(topic, ['a']);
     const key = { topic, partition: 0 };
@@ -291,7 +291,7 @@ describeAdmin('records', (world, tested) => {
     expect((await world().admin.offsets.list([{ ...key, at }])).value(key).offset).toBeUndefined();
   });
 
-  it('have one with the greatest time', async () => {
+  it('finds the record with the largest timestamp', async () => {
     const topic = await world().topic({ partitions: 1 });
     const begin = Date.now() - 10_000;
     await world().send(topic, ['a', 'b', 'c'], [begin, begin + 2_000, begin + 1_000]);
@@ -302,19 +302,19 @@ describeAdmin('records', (world, tested) => {
     });
   });
 
-  it('of a topic that is none have no offsets', async () => {
+  it('rejects listing the offsets of an unknown topic', async () => {
     const key = { topic: 'admin-no-such-topic', partition: 0 };
     const found = await world().admin.offsets.list([{ ...key, at: 'latest' }]);
     expect(found.get(key)?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('are not asked for by a word that is none', async () => {
+  it('rejects an unknown offset spec', async () => {
     const call = world().admin.offsets.list([{ topic: 't', partition: 0, at: 'newest' as 'latest' }]);
     await expect(call).rejects.toThrow('[MISUSE] the offset spec is newest');
   });
 
   if (tested.has.transactions) {
-    it('of an open transaction are beyond the end that is committed', async () => {
+    it('excludes an open transaction from the latest offset with read_committed', async () => {
       const { admin } = world();
       const topic = await world().topic({ partitions: 1 });
       await world().send(topic, ['a']);

@@ -5,7 +5,7 @@ import { codeOf } from './client-kit.js';
 import { itSinceFour, kafkaBrokersWith } from './brokers.js';
 
 describeAdmin('producers', (world) => {
-  it('are told with what they wrote last', async () => {
+  it('describes each producer with its last write', async () => {
     const topic = await world().topic({ partitions: 1 });
     const key = { topic, partition: 0 };
     await world().send(topic, ['a', 'b']);
@@ -15,14 +15,14 @@ describeAdmin('producers', (world) => {
     expect(producer!.lastTimestampMs).toBeGreaterThan(Date.now() - 60_000);
   });
 
-  it('are told by the broker that is named', async () => {
+  it('sends the request to the named broker', async () => {
     const key = { topic: await world().topic({ partitions: 1 }), partition: 0 };
     const { nodeId } = (await world().admin.cluster.describe()).brokers[0]!;
     const told = await world().admin.transactions.describeProducers([key], { nodeId });
     expect(told.value(key)).toEqual([]);
   });
 
-  it('of a partition that is none are not told, those of others are', async () => {
+  it('reports an unknown partition and describes the others', async () => {
     const key = { topic: await world().topic({ partitions: 1 }), partition: 0 };
     const none = { topic: 'admin-no-such-topic', partition: 0 };
     const told = await world().admin.transactions.describeProducers([key, none]);
@@ -44,7 +44,7 @@ describeAdmin(
       return { topic, transactionalId, producer, key: { topic, partition: 0 } };
     }
 
-    it('that are open are listed', async () => {
+    it('lists open transactions', async () => {
       const { transactionalId, producer } = await open('listed');
       const { transactions } = world().admin;
       const listed = (await transactions.list()).find((one) => one.transactionalId === transactionalId)!;
@@ -54,7 +54,7 @@ describeAdmin(
       await producer.abortTransaction();
     });
 
-    itSinceFour(tested, 'are listed by state, pattern and age', async () => {
+    itSinceFour(tested, 'filters the list by state, id pattern and age', async () => {
       const { transactionalId, producer } = await open('filtered');
       const { transactions } = world().admin;
       const has = async (options: Parameters<typeof transactions.list>[0]): Promise<boolean> =>
@@ -67,23 +67,23 @@ describeAdmin(
       await producer.abortTransaction();
     });
 
-    itSinceFour(tested, 'are not listed by a pattern that is none', async () => {
+    itSinceFour(tested, 'rejects an invalid id pattern', async () => {
       expect(await codeOf(world().admin.transactions.list({ idPattern: '(' }))).toBe('INVALID_REGULAR_EXPRESSION');
     });
 
-    it('are described with their partitions', async () => {
+    it('describes a transaction with its partitions', async () => {
       const { transactionalId, producer, key } = await open('described');
       const described = (await world().admin.transactions.describe([transactionalId])).value(transactionalId);
       expect(described).toMatchObject({ state: 'Ongoing', partitions: [key], timeoutMs: expect.any(Number) });
       expect(described.startedMs).toBeGreaterThan(Date.now() - 60_000);
       await producer.commitTransaction();
-      await until('it is committed', async () => {
+      await until('the transaction is committed', async () => {
         const { state, startedMs } = (await world().admin.transactions.describe([transactionalId])).values()[0]!;
         return state === 'CompleteCommit' && startedMs !== undefined;
       });
     });
 
-    it('that are none are said to be so, the others described', async () => {
+    it('reports an unknown transactional id and describes the others', async () => {
       const { transactionalId, producer } = await open('among');
       const described = await world().admin.transactions.describe([transactionalId, 'admin-no-such-id']);
       expect(described.get('admin-no-such-id')?.error?.code).toBe('TRANSACTIONAL_ID_NOT_FOUND');
@@ -91,14 +91,14 @@ describeAdmin(
       await producer.abortTransaction();
     });
 
-    it('show in the partition where they are open', async () => {
+    it('shows an open transaction in the producer state of its partition', async () => {
       const { key, producer } = await open('shown');
       const [told] = (await world().admin.transactions.describeProducers([key])).value(key);
       expect(told?.openSince).toBe(0);
       await producer.abortTransaction();
     });
 
-    it('that hang are ended in their partition', async () => {
+    it('aborts a hanging transaction in its partition', async () => {
       const { transactions } = world().admin;
       const { key, transactionalId } = await open('hanging');
       const [hanging] = (await transactions.describeProducers([key])).value(key);
@@ -108,13 +108,13 @@ describeAdmin(
       (await transactions.fenceProducers([transactionalId])).check();
     });
 
-    it('of a partition that is none cannot be ended', async () => {
+    it('rejects aborting a transaction in an unknown partition', async () => {
       const hanging = { producerId: 1n, producerEpoch: 0, coordinatorEpoch: 0 };
       const call = world().admin.transactions.abort({ topic: 'admin-no-such-topic', partition: 0, ...hanging });
       expect(await codeOf(call)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     });
 
-    it('are fenced: their producer may not go on', async () => {
+    it('fences a producer so that it cannot continue', async () => {
       const { transactions } = world().admin;
       const { transactionalId, producer, key } = await open('fenced');
       const before = (await transactions.describe([transactionalId])).value(transactionalId);
@@ -126,12 +126,12 @@ describeAdmin(
       expect(ended?.openSince).toBeUndefined();
     });
 
-    it('that are none yet are fenced as well', async () => {
+    it('fences a transactional id that is not in use yet', async () => {
       const id = world().name('new');
       expect((await world().admin.transactions.fenceProducers([id])).value(id).producerEpoch).toBe(0);
     });
 
-    it('hold back what a group has committed in them', async () => {
+    it('withholds stable offsets while a transaction that commits them is open', async () => {
       const { groups } = world().admin;
       const { topic, producer, key } = await open('offsets');
       const groupId = world().name('group');

@@ -5,14 +5,14 @@ import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
 import { apacheKafkaVersion, itUnless, startApacheKafka, startTestBroker, whyLeftOut } from '@trunkline/testing';
 
-/** A broker that runs, for one spec file. */
+/** A broker that runs for one spec file. */
 export interface RunningBroker {
   /** `host:port`. */
   readonly bootstrap: string;
   close(): Promise<void>;
 }
 
-/** What a broker can do beyond what all can. */
+/** The optional features of a broker. */
 export interface BrokerFeatures {
   readonly transactions: boolean;
   /** KIP-848. */
@@ -21,7 +21,7 @@ export interface BrokerFeatures {
   readonly shareGroups: boolean;
 }
 
-/** A broker that can be taken away, and comes back where it was with what it knew. */
+/** A broker that can be killed and then restarted at the same address with its data. */
 export interface MortalBroker extends RunningBroker {
   kill(): Promise<void>;
   start(): Promise<void>;
@@ -30,50 +30,56 @@ export interface MortalBroker extends RunningBroker {
 export interface TestedBroker {
   readonly name: string;
   readonly has: BrokerFeatures;
-  /** `config`: of our broker; Apache Kafka, which may be shared, keeps its own. */
+  /** `config` applies to our broker only. Apache Kafka may be shared between spec files and keeps its own config. */
   start(config?: Readonly<Record<string, string>>): Promise<RunningBroker>;
-  /** One that nobody shares. */
+  /** Starts a broker that no other spec file uses. */
   startMortal(): Promise<MortalBroker>;
 }
 
-/** Kafka 3.9, selected by `TRUNKLINE_KAFKA_VERSION`, has groups of KIP-848 and share groups as previews only: not tested. */
+/**
+ * Kafka 3.9, selected by `TRUNKLINE_KAFKA_VERSION`, has KIP-848 groups and share groups only as previews, which are not
+ * tested.
+ */
 const isBeforeFour = Number.parseInt(apacheKafkaVersion(), 10) < 4;
 
-/** Why this run can start no Apache Kafka; undefined where it can. */
+/** Why this run cannot start Apache Kafka, or undefined if it can. */
 export const ownKafkaLeftOut = whyLeftOut('Apache Kafka', apacheKafkaVersion());
-/** Why nothing is held against Apache Kafka in this run; undefined where it is. */
+/** Why this run skips all tests against Apache Kafka, or undefined if it runs them. */
 export const apacheKafkaLeftOut = process.env['TRUNKLINE_TEST_KAFKA'] === undefined ? ownKafkaLeftOut : undefined;
 
-const previewOnly = `Apache Kafka ${apacheKafkaVersion()} does not have it, or as a preview only`;
+const previewOnly = `Apache Kafka ${apacheKafkaVersion()} lacks this feature or has it only as a preview`;
 
-/** For what came with Apache Kafka 4: transactions of version 2, later versions of admin requests. */
+/** Declares a test for a feature of Apache Kafka 4, such as transaction version 2 or a newer admin request version. */
 export function itSinceFour({ name: broker }: TestedBroker, name: string, behaves: () => Promise<void>): void {
   itUnless(isBeforeFour && broker === 'Apache Kafka' ? previewOnly : undefined, name, behaves);
 }
 
-/** Files that run at once look for ports in ranges of their own, 96 from `TRUNKLINE_TEST_PORT` (default 30100). */
+/**
+ * Spec files that run in parallel each use their own port range: 96 ports in all, from `TRUNKLINE_TEST_PORT` (default
+ * 30100).
+ */
 const PORTS = 32;
 const FIRST_PORT =
   Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + ((Number(process.env['JEST_WORKER_ID'] ?? 1) - 1) % 3) * PORTS;
 const LAST_PORT = FIRST_PORT + PORTS - 2;
 
 /**
- * The brokers that the client's behaviours are held against: ours, in this process over TCP, and Apache Kafka: the one
- * that `TRUNKLINE_TEST_KAFKA` (host:port) names, else one of its own. Apache Kafka is left out where it is missing and
- * that is allowed ({@link apacheKafkaLeftOut}).
+ * The brokers that the client is tested against: ours, in this process over TCP, and Apache Kafka. Apache Kafka is the
+ * server that `TRUNKLINE_TEST_KAFKA` (host:port) names, or else one that the spec starts. It is skipped if it is not
+ * installed and the run allows that ({@link apacheKafkaLeftOut}).
  */
 export function kafkaBrokers(): readonly TestedBroker[] {
   return apacheKafkaLeftOut === undefined ? [trunkline, apacheKafka] : [trunkline];
 }
 
-/** The brokers that have a feature; where none has it, the file shows a test that is skipped, with the reason. */
+/** The brokers that have a feature. If none has it, the file reports one skipped test with the reason. */
 export function kafkaBrokersWith(feature: keyof BrokerFeatures): readonly TestedBroker[] {
   const brokers = kafkaBrokers().filter(({ has }) => has[feature]);
   if (brokers.length === 0) it.skip(`needs a broker with ${feature}: ${apacheKafkaLeftOut ?? previewOnly}`, () => {});
   return brokers;
 }
 
-/** The world as Node has it. */
+/** The Node.js implementations of the client's ports. */
 export function nodePorts(over: Partial<ClientPorts> = {}): ClientPorts {
   return {
     network: new NodeNetwork(),
@@ -116,11 +122,11 @@ export const apacheKafka: TestedBroker = {
   startMortal: async () => await startApacheKafka({ port: await freePortPair() }),
 };
 
-/** A port that is free, and so is the next one: that is for the controller. */
+/** Returns a free port whose successor, used for the controller, is also free. */
 export async function freePortPair(): Promise<number> {
   for (let port = FIRST_PORT; port < LAST_PORT; port += 2)
     if ((await isFree(port)) && (await isFree(port + 1))) return port;
-  throw new Error(`no two free ports side by side from ${FIRST_PORT} to ${LAST_PORT}`);
+  throw new Error(`no two consecutive free ports between ${FIRST_PORT} and ${LAST_PORT}`);
 }
 
 function isFree(port: number): Promise<boolean> {

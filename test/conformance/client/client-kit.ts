@@ -9,10 +9,10 @@ import { type RunningBroker, type TestedBroker, nodePorts } from './brokers.js';
 const ANSWER_MS = 10_000;
 const CONTROLLER = { kind: 'controller' } as const;
 
-/** A broker that runs; without `close` it is somebody else's, and stays. */
+/** A running broker. If it has no `close`, the fixture does not own it and leaves it running. */
 export type LentBroker = Pick<RunningBroker, 'bootstrap'> & Partial<Pick<RunningBroker, 'close'>>;
 
-/** A client of a running broker, and what was made with it: topics that are gone when it closes. */
+/** A client for a running broker. `close()` deletes the topics that were created through the fixture. */
 export class ClientWorld {
   readonly client: KafkaClient;
   readonly #running: LentBroker;
@@ -20,14 +20,14 @@ export class ClientWorld {
   readonly #topics = new Set<string>();
   #names = 0;
 
-  /** `about`: what every name of this world begins with. */
+  /** `prefix` starts every name that this fixture generates. */
   constructor(running: LentBroker, about: string, options: Partial<ClientOptions> = {}) {
     this.#running = running;
     this.#about = about;
     this.client = new KafkaClient({ bootstrap: running.bootstrap, ...options }, nodePorts());
   }
 
-  /** Starts the broker; its end is the world's. */
+  /** Starts the broker. Closing the fixture stops it. */
   static async start<World extends ClientWorld>(
     this: new (running: LentBroker) => World,
     tested: Pick<TestedBroker, 'start'>,
@@ -48,13 +48,13 @@ export class ClientWorld {
     return this.#running.bootstrap;
   }
 
-  /** A name that nobody else uses. */
+  /** Returns a unique name. */
   name(what = 'topic'): string {
     this.#names += 1;
     return `${this.#about}-${what}-${process.pid}-${Date.now()}-${this.#names}`;
   }
 
-  /** Makes a topic, and waits until its partitions have leaders. */
+  /** Creates a topic and waits until its partitions have leaders. */
   async topic(partitions = 1, name = this.name(), configs: Readonly<Record<string, string>> = {}): Promise<string> {
     await this.create(name, partitions, configs);
     await until(`${name} has leaders`, async () => {
@@ -64,7 +64,7 @@ export class ClientWorld {
     return name;
   }
 
-  /** A topic of one partition with these configs. */
+  /** Creates a topic with one partition and the given configs. */
   topicWith(configs: Readonly<Record<string, string>>): Promise<string> {
     return this.topic(1, this.name(), configs);
   }
@@ -78,16 +78,16 @@ export class ClientWorld {
     const topics = [{ name, numPartitions, replicationFactor: 1, assignments: [], configs: entries }];
     const { body } = await this.client.cluster.ask(CONTROLLER, CreateTopics, { topics, timeoutMs: ANSWER_MS });
     const { errorCode, errorMessage } = body.topics[0]!;
-    if (errorCode !== 0) throw new Error(`no topic ${name}: error ${errorCode} ${errorMessage ?? ''}`);
+    if (errorCode !== 0) throw new Error(`creating topic ${name} failed: error ${errorCode} ${errorMessage ?? ''}`);
     this.#topics.add(name);
   }
 
-  /** Gives a topic more partitions: `count` in all. */
+  /** Adds partitions to a topic until it has `count` in total. */
   async grow(name: string, count: number): Promise<void> {
     const ask = { topics: [{ name, count, assignments: null }], timeoutMs: ANSWER_MS, validateOnly: false };
     const { body } = await this.client.cluster.ask(CONTROLLER, CreatePartitions, ask);
     const { errorCode, errorMessage } = body.results[0]!;
-    if (errorCode !== 0) throw new Error(`${name} is not grown: error ${errorCode} ${errorMessage ?? ''}`);
+    if (errorCode !== 0) throw new Error(`adding partitions to ${name} failed: error ${errorCode} ${errorMessage ?? ''}`);
   }
 
   async deleteTopic(name: string): Promise<void> {
@@ -102,13 +102,16 @@ export class ClientWorld {
     );
   }
 
-  /** The node that leads a partition; of one that is too new to be known, the first one's. */
+  /** Returns the leader of a partition, or the leader of partition 0 if the partition is not in the metadata yet. */
   async leaderOf(topic: string, partition: number): Promise<{ readonly kind: 'node'; readonly nodeId: number }> {
     const { partitions } = (await this.client.cluster.topic(topic))!;
     return { kind: 'node', nodeId: (partitions[partition] ?? partitions[0]!).leader };
   }
 
-  /** Writes one batch with a raw Produce; resolves with its base offset. A leader that is just made is asked again. */
+  /**
+   * Writes one batch with a raw Produce request and resolves with its base offset. Retries while a new leader is not
+   * ready.
+   */
   async write(topic: string, partition: number, batch: Uint8Array): Promise<number> {
     const target = await this.leaderOf(topic, partition);
     const { topicId } = (await this.client.cluster.topic(topic))!;
@@ -125,21 +128,21 @@ export class ClientWorld {
     });
   }
 
-  /** Writes texts as values, in one batch; resolves with its base offset. */
+  /** Writes the strings as the values of one batch and resolves with its base offset. */
   async say(topic: string, partition: number, values: readonly string[], timestampMs = Date.now()): Promise<number> {
     const records: NewRecord[] = values.map((value) => ({ value: utf8(value), timestampMs }));
     return await this.write(topic, partition, buildBatch(records, { crc32c }));
   }
 
   async close(): Promise<void> {
-    // What a broker that ends does not delete goes with it.
+    // A failed deletion is harmless: the topics disappear when the broker stops.
     if (this.#topics.size > 0) await this.#delete([...this.#topics]).catch(() => {});
     await this.client.close();
     await this.#running.close?.();
   }
 }
 
-/** How a call failed: the code of its error. */
+/** Resolves with the error code that the call rejects with, or with "no error". */
 export async function codeOf(call: Promise<unknown>): Promise<string> {
   return await call.then(
     () => 'no error',

@@ -8,11 +8,11 @@ import { describeUnless } from '@trunkline/testing';
 import { type MortalBroker, type TestedBroker, apacheKafka, nodePorts, ownKafkaLeftOut, trunkline } from './brokers.js';
 import { codeOf } from './client-kit.js';
 
-/** What stands between the client and the broker: passes bytes on, or does something else with the broker's. */
+/** A TCP proxy between the client and the broker. A test can drop or alter the bytes that the broker sends. */
 class Wire {
   readonly #sockets = new Set<Socket>();
   #server: Server | undefined;
-  /** Gets what the broker sends, and the client's socket. */
+  /** Receives the bytes from the broker, together with the client's socket. */
   behaves: (bytes: Buffer, client: Socket) => void = (bytes, client) => void client.write(bytes);
 
   async start(bootstrap: string): Promise<void> {
@@ -61,7 +61,7 @@ describeFailures(trunkline);
 describeFailures(apacheKafka, ownKafkaLeftOut);
 
 function describeFailures(tested: TestedBroker, leftOut?: string): void {
-  describeUnless(leftOut, `a client of ${tested.name}`, () => {
+  describeUnless(leftOut, `a client with a failing connection to ${tested.name}`, () => {
     let broker: MortalBroker;
     let wire: Wire;
     let client: KafkaClient;
@@ -87,7 +87,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
       await client.connect();
     }
 
-    it('fails with DISCONNECTED when the connection is cut inside of a frame, and goes on', async () => {
+    it('fails with DISCONNECTED when the connection is cut in the middle of a frame, then recovers', async () => {
       await connectClient();
       wire.behaves = (bytes, socket) => void socket.write(bytes.subarray(0, 6), () => socket.destroy());
       expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('DISCONNECTED');
@@ -95,7 +95,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
       expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('no error');
     });
 
-    it('reads an answer that comes byte by byte', async () => {
+    it('reads a response that arrives byte by byte', async () => {
       await connectClient();
       wire.behaves = (bytes, socket) => {
         for (const byte of bytes) socket.write(Buffer.of(byte));
@@ -104,7 +104,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
       expect(body.brokers).toHaveLength(1);
     });
 
-    it('gives up on a connection that swallows answers, and opens another', async () => {
+    it('abandons a connection that drops responses and opens a new one', async () => {
       await connectClient();
       wire.behaves = () => {};
       const [nodeId = -1] = client.cluster.image.brokers.keys();
@@ -114,7 +114,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
       expect(await codeOf(client.cluster.ask(target, Metadata, metadata))).toBe('no error');
     });
 
-    it('ends a connection on which bytes were changed, and says so', async () => {
+    it('closes a connection with corrupted bytes and reports PROTOCOL_VIOLATION', async () => {
       await connectClient();
       wire.behaves = (bytes, socket) => {
         bytes[7] = 0xee; // The last byte of the correlation id.
@@ -125,7 +125,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
       expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('no error');
     });
 
-    it('waits for a broker that was killed and comes back', async () => {
+    it('waits for a killed broker to restart', async () => {
       await connectClient();
       const [nodeId = -1] = client.cluster.image.brokers.keys();
       await broker.kill();
@@ -135,7 +135,7 @@ function describeFailures(tested: TestedBroker, leftOut?: string): void {
     });
 
     it('finds the coordinator again after the broker was killed', async () => {
-      await connectClient(90_000); // It bounds the lookup, which has to outlast a whole restart.
+      await connectClient(90_000); // The request timeout also bounds the lookup, which must outlast a full restart.
       const found = await client.cluster.coordinator('group', 'cluster-failures');
       await broker.kill();
       const asking = client.cluster.coordinator('group', 'cluster-failures-2');

@@ -5,7 +5,7 @@ import { type ApacheKafka, describeUnless, startApacheKafka } from '@trunkline/t
 import { freePortPair, nodePorts, ownKafkaLeftOut } from './brokers.js';
 
 const SESSION_MS = 3_000;
-/** Unsecured JWS of RFC 7515: Kafka's own validator for development takes it. */
+/** The token is an unsecured JWS (RFC 7515), which Kafka's development validator accepts. */
 const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');
 const oauthToken = (livesMs: number): string => {
   const nowS = Date.now() / 1_000;
@@ -19,8 +19,8 @@ const CREDENTIALS: Readonly<Record<string, SaslOptions>> = {
   OAUTHBEARER: { mechanism: 'OAUTHBEARER', token: () => ({ token: oauthToken(60_000) }) },
 };
 
-// Our broker has no SASL yet, so these are held against Apache Kafka alone: one that these tests start.
-describeUnless(ownKafkaLeftOut, 'SASL at Apache Kafka', () => {
+// Our broker does not support SASL, so these tests run only against an Apache Kafka that they start.
+describeUnless(ownKafkaLeftOut, 'SASL with Apache Kafka', () => {
   let kafka: ApacheKafka;
   const clients: KafkaClient[] = [];
 
@@ -43,13 +43,13 @@ describeUnless(ownKafkaLeftOut, 'SASL at Apache Kafka', () => {
   }
 
   for (const [mechanism, sasl] of Object.entries(CREDENTIALS)) {
-    it(`lets ${mechanism} in`, async () => {
+    it(`authenticates with ${mechanism}`, async () => {
       const client = clientOf(sasl);
       await client.connect();
       expect(client.cluster.image.brokers.size).toBe(1);
     });
 
-    it(`goes on with ${mechanism} over several sessions, on one connection`, async () => {
+    it(`re-authenticates with ${mechanism} across several sessions on one connection`, async () => {
       const ends: string[] = [];
       const connected: string[] = [];
       let renewing: () => void = () => {};
@@ -62,10 +62,11 @@ describeUnless(ownKafkaLeftOut, 'SASL at Apache Kafka', () => {
       };
       const client = clientOf(sasl, { observer });
       await client.connect();
-      // Asks while a session is renewed: a request just before that would, after a short stall, find it expired.
+      // Send each request while the session is being renewed. A request sent just before could find the session expired
+      // after a short stall.
       for (let session = 0; session < 3; session++) {
         await new Promise<void>((resolve, reject) => {
-          // Timers run in the order they are due, so no stall puts this one before the client's.
+          // Timers fire in due order, so a stall cannot make this timer fire before the client's.
           const expiry = client.cluster.after(SESSION_MS, () =>
             reject(new Error('the session was not renewed in time')),
           );
@@ -83,7 +84,7 @@ describeUnless(ownKafkaLeftOut, 'SASL at Apache Kafka', () => {
   }
 
   for (const [mechanism, sasl] of Object.entries(CREDENTIALS))
-    it(`says why ${mechanism} is refused, and does not try again`, async () => {
+    it(`reports why ${mechanism} authentication failed and does not retry`, async () => {
       const wrong: SaslOptions =
         sasl.mechanism === 'OAUTHBEARER'
           ? { ...sasl, token: () => ({ token: oauthToken(-60_000) }) }
@@ -93,12 +94,12 @@ describeUnless(ownKafkaLeftOut, 'SASL at Apache Kafka', () => {
       expect(Date.now() - startedMs).toBeLessThan(15_000);
     });
 
-  it('names the mechanisms that the broker knows', async () => {
+  it('names the mechanisms that the broker supports', async () => {
     const unknown = { ...CREDENTIALS['PLAIN'], mechanism: 'GSSAPI' } as unknown as SaslOptions;
     await expect(clientOf(unknown).connect()).rejects.toThrow(/UNSUPPORTED_SASL_MECHANISM.*PLAIN/);
   });
 
-  it('does not let in who says nothing', async () => {
+  it('fails to connect without SASL credentials', async () => {
     await expect(clientOf(undefined, { requestTimeoutMs: 1_000 }).connect()).rejects.toMatchObject({ retriable: true });
   });
 });

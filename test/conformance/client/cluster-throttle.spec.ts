@@ -7,8 +7,8 @@ const TOPIC = `cluster-throttle-${Date.now()}`;
 const CLIENT_ID = `${TOPIC}-client`;
 const RATE = 'producer_byte_rate';
 
-/** Our broker has no quotas: it never asks anybody to wait. */
-describeUnless(apacheKafkaLeftOut, `a client whose quota is used up, on Apache Kafka`, () => {
+/** Our broker has no quotas and never throttles a client. */
+describeUnless(apacheKafkaLeftOut, 'a client that exceeds its quota on Apache Kafka', () => {
   let running: RunningBroker;
   let admin: KafkaClient;
 
@@ -31,11 +31,11 @@ describeUnless(apacheKafkaLeftOut, `a client whose quota is used up, on Apache K
     (await admin.admin().clientQuotas.alter([{ entity, ...change }])).check();
   }
 
-  it('sends nothing until the throttle time is over, and loses nothing', async () => {
+  it('sends nothing until the throttle time has passed, and loses no record', async () => {
     await setQuota(20_000);
-    // The controller answers before the broker knows, and what is sent until then does not count.
+    // The controller responds before the broker has the quota, and bytes sent until then are not counted.
     const { clientQuotas } = admin.admin();
-    await until('the quota shows', async () => (await clientQuotas.describe({ 'client-id': CLIENT_ID })).length > 0);
+    await until('the quota is visible', async () => (await clientQuotas.describe({ 'client-id': CLIENT_ID })).length > 0);
     const { clock } = nodePorts();
     let freeAtMs = 0;
     let throttles = 0;

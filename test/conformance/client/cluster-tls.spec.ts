@@ -6,8 +6,8 @@ import { freePortPair, nodePorts, ownKafkaLeftOut } from './brokers.js';
 
 const USER = { username: 'alice', password: 'secret' };
 
-// Our broker has no TLS yet: held against Apache Kafka alone, one that these tests start.
-describeUnless(ownKafkaLeftOut, 'TLS and SASL at Apache Kafka', () => {
+// Our broker does not support TLS, so these tests run only against an Apache Kafka that they start.
+describeUnless(ownKafkaLeftOut, 'TLS and SASL with Apache Kafka', () => {
   let kafka: SecureApacheKafka;
   let client: KafkaClient;
   beforeAll(async () => {
@@ -26,16 +26,16 @@ describeUnless(ownKafkaLeftOut, 'TLS and SASL at Apache Kafka', () => {
     return client.cluster.image.brokers.size;
   }
 
-  it('lets in who trusts its certificate', async () => {
+  it("connects when the client trusts the broker's certificate", async () => {
     // The first handshake of a cold JVM is slow.
     expect(await connect({ ca: kafka.certificate }, 30_000)).toBe(1);
   });
 
-  it('is not believed without a certificate to trust', async () => {
+  it('rejects a certificate that the client does not trust', async () => {
     await expect(connect({})).rejects.toThrow(/UNREACHABLE.*self-signed certificate/);
   });
 
-  it('is not believed under another name', async () => {
+  it('rejects a certificate for a different server name', async () => {
     await expect(connect({ ca: kafka.certificate, serverName: 'other.example' })).rejects.toThrow(
       /UNREACHABLE.*altnames/,
     );

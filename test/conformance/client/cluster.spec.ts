@@ -10,7 +10,7 @@ const TOPIC = `cluster-${Date.now()}`;
 for (const tested of kafkaBrokers()) describeCluster(tested);
 
 function describeCluster(tested: TestedBroker): void {
-  describe(`a cluster of ${tested.name}`, () => {
+  describe(`a cluster client with ${tested.name}`, () => {
     let running: RunningBroker;
     let client: KafkaClient;
 
@@ -21,10 +21,11 @@ function describeCluster(tested: TestedBroker): void {
       const topics = [{ name: TOPIC, numPartitions: 3, replicationFactor: 1, assignments: [], configs: [] }];
       const { body } = await client.cluster.ask({ kind: 'controller' }, CreateTopics, { topics, timeoutMs: 10_000 });
       expect(body.topics[0]?.errorCode).toBe(0);
-      // Brokers know the topic a moment after the controller. Another client waits, so that it stays new to this one.
+      // Brokers learn of the topic shortly after the controller. A second client waits for that, so the client under
+      // test has not seen the topic yet.
       const other = new KafkaClient({ bootstrap: running.bootstrap }, nodePorts());
       try {
-        await until('the topic is there', () => other.cluster.topic(TOPIC));
+        await until('the topic exists', () => other.cluster.topic(TOPIC));
       } finally {
         await other.close();
       }
@@ -40,22 +41,22 @@ function describeCluster(tested: TestedBroker): void {
       await running.close();
     });
 
-    it('names its brokers and its id', () => {
+    it('knows the brokers and the cluster id', () => {
       expect(client.cluster.image.brokers.size).toBe(1);
       expect(client.cluster.image.clusterId).toEqual(expect.any(String));
     });
 
-    it('looks up a topic that is not known yet', async () => {
+    it('looks up a topic that is not in its metadata yet', async () => {
       const topic = await client.cluster.topic(TOPIC);
       expect(topic?.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2]);
       expect(client.cluster.image.topicsById.get(topic!.topicId)).toBe(topic);
     });
 
-    it('says undefined of a topic that the brokers do not know', async () => {
+    it('returns undefined for an unknown topic', async () => {
       expect(await client.cluster.topic(`${TOPIC}-missing`)).toBeUndefined();
     });
 
-    it('asks in the latest version that both know', async () => {
+    it('uses the newest version that both sides support', async () => {
       const { version, body } = await client.cluster.ask({ kind: 'anyone' }, ApiVersions, {
         clientSoftwareName: 'test',
         clientSoftwareVersion: '1',
@@ -71,7 +72,7 @@ function describeCluster(tested: TestedBroker): void {
       expect(client.cluster.image.brokers.has(nodeId)).toBe(true);
     });
 
-    it('answers many requests of one turn in their order', async () => {
+    it('delivers the responses to many requests from one event-loop tick in order', async () => {
       const [nodeId] = client.cluster.image.brokers.keys();
       const order: number[] = [];
       await Promise.all(

@@ -10,7 +10,7 @@ import { DeleteRecords } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { ClientWorld, type LentBroker } from './client-kit.js';
 
-/** A client of a running broker, with topics and fetchers of its own, for the specs of fetcher and consumer. */
+/** A client for a running broker, with its own topics and fetchers, for the fetcher and consumer specs. */
 export class ConsumerBench extends ClientWorld {
   #heard: Heard[] = [];
 
@@ -18,20 +18,20 @@ export class ConsumerBench extends ClientWorld {
     super(running, 'consumer');
   }
 
-  /** A fetcher, and what it is told. */
+  /** Creates a fetcher with a sink that records what it delivers. */
   hear(options: FetcherOptions = {}, cluster?: Cluster): Heard {
     const heard = new Heard(this, options, cluster);
     this.#heard.push(heard);
     return heard;
   }
 
-  /** Ends the fetchers of a test. */
+  /** Stops the fetchers of a test. */
   hush(): void {
     for (const { fetcher } of this.#heard) fetcher.stop();
     this.#heard = [];
   }
 
-  /** Moves the log's start, as retention would. */
+  /** Advances the log start offset, as retention would. */
   async deleteRecords(topic: string, partition: number, offset: number): Promise<void> {
     await this.client.cluster.ask(await this.leaderOf(topic, partition), DeleteRecords, {
       topics: [{ name: topic, partitions: [{ partitionIndex: partition, offset }] }],
@@ -45,7 +45,7 @@ export class ConsumerBench extends ClientWorld {
   }
 }
 
-/** A sink that keeps all that a fetcher tells. */
+/** A sink that records everything a fetcher delivers. */
 export class Heard implements FetchSink {
   readonly values: string[] = [];
   readonly offsets: number[] = [];
@@ -53,7 +53,7 @@ export class Heard implements FetchSink {
   readonly failures: KafkaError[] = [];
   readonly moves: string[] = [];
   readonly fetcher: Fetcher;
-  /** Whether what came is drained at once. */
+  /** Whether delivered records are drained immediately. */
   drains = true;
 
   constructor(bench: ConsumerBench, options: FetcherOptions = {}, cluster: Cluster = bench.client.cluster) {
@@ -80,6 +80,6 @@ export class Heard implements FetchSink {
   }
 
   async has(count: number): Promise<void> {
-    await until(`${count} values, there are ${this.values.length}`, () => this.values.length >= count);
+    await until(`${count} values have arrived (${this.values.length} so far)`, () => this.values.length >= count);
   }
 }

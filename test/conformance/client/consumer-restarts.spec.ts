@@ -20,7 +20,7 @@ describe('a fetcher whose broker is restarted', () => {
   });
   afterEach(() => bench?.close());
 
-  it('reads on where it was, nothing twice and nothing left out', async () => {
+  it('resumes at its position without duplicates or gaps', async () => {
     const topic = await bench.topic(2);
     const heard = bench.hear({ maxWaitMs: 5_000, reset: 'none' });
     heard.fetcher.add(topic, 0, 0);
@@ -28,14 +28,14 @@ describe('a fetcher whose broker is restarted', () => {
     await bench.say(topic, 0, ['a']);
     await heard.has(1);
     await restart();
-    await until('it writes again', async () => (await bench.say(topic, 0, ['b'])) > 0);
+    await until('a write succeeds again', async () => (await bench.say(topic, 0, ['b'])) > 0);
     await bench.say(topic, 1, ['c']);
     await heard.has(3);
     expect(heard.values.toSorted()).toEqual(['a', 'b', 'c']);
     expect(heard.failures).toEqual([]);
   });
 
-  it('holds its position against the new epoch before it reads on', async () => {
+  it('validates its position against the new leader epoch before it resumes', async () => {
     const topic = await bench.topic();
     await bench.say(topic, 0, ['a']);
     const heard = bench.hear({ reset: 'none' });
@@ -49,10 +49,10 @@ describe('a fetcher whose broker is restarted', () => {
     const other = bench.hear({ reset: 'none' }, watched.cluster);
     const { leaderEpoch } = watched.cluster.image.topics.get(topic)!.partitions[0]!;
     other.fetcher.add(topic, 0, 1, leaderEpoch);
-    await until('it fetches', () => asked.includes('Fetch'));
+    await until('the fetcher sends a Fetch request', () => asked.includes('Fetch'));
     expect(asked).not.toContain(OffsetForLeaderEpoch.name);
     await restart();
-    await until('it writes again', async () => (await bench.say(topic, 0, ['b'])) > 0);
+    await until('a write succeeds again', async () => (await bench.say(topic, 0, ['b'])) > 0);
     await other.has(1);
     expect(other.values).toEqual(['b']);
     const after = watched.cluster.image.topics.get(topic)!.partitions[0]!.leaderEpoch;

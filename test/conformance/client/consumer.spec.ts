@@ -24,7 +24,7 @@ function describeConsumer(tested: TestedBroker): void {
     return consumer;
   };
   const groupId = (): string => `consumer-${Date.now()}-${++groups}`;
-  /** Polls until there are so many. */
+  /** Polls until `count` records have arrived. */
   const read = async (consumer: Consumer, count: number): Promise<string[]> => {
     const values: string[] = [];
     while (values.length < count) values.push(...(await consumer.poll(10_000)).map(text));
@@ -40,8 +40,8 @@ function describeConsumer(tested: TestedBroker): void {
   });
   afterAll(() => bench?.close());
 
-  describe(`a consumer of ${tested.name}`, () => {
-    it('polls what its partitions have', async () => {
+  describe(`a consumer with ${tested.name}`, () => {
+    it('polls the records of its partitions', async () => {
       const topic = await bench.topic(2);
       await bench.say(topic, 0, ['a', 'b']);
       await bench.say(topic, 1, ['c']);
@@ -54,7 +54,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(consumer.position(topic, 0)).toBe(2);
     });
 
-    it('gives nothing when nothing comes in time', async () => {
+    it('returns no records when none arrive before the timeout', async () => {
       const topic = await bench.topic();
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
@@ -62,7 +62,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(await consumer.poll(0)).toEqual([]);
     });
 
-    it('gives at most as many records as it was told', async () => {
+    it('returns at most maxPollRecords records', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const consumer = consume({ maxPollRecords: 2 });
@@ -72,19 +72,19 @@ function describeConsumer(tested: TestedBroker): void {
       expect((await consumer.poll(10_000)).map(text)).toEqual(['c']);
     });
 
-    it('takes its partitions in turns', async () => {
+    it('serves its partitions round-robin', async () => {
       const topic = await bench.topic(2);
       await bench.say(topic, 0, ['a', 'b', 'c', 'd']);
       await bench.say(topic, 1, ['e', 'f', 'g', 'h']);
       const consumer = consume({ maxPollRecords: 2 });
       await consumer.assign([0, 1].map((partition) => ({ topic, partition })));
-      await until('both are there', () => consumer.lag(topic, 0) === 4 && consumer.lag(topic, 1) === 4);
+      await until('both partitions are fetched', () => consumer.lag(topic, 0) === 4 && consumer.lag(topic, 1) === 4);
       const polled = [await consumer.poll(1_000), await consumer.poll(1_000), await consumer.poll(1_000)];
       const [first, second, third] = polled.map((records) => records[0]!.partition);
       expect([second, third]).toEqual([1 - first!, first]);
     });
 
-    it('begins where it is told: at an offset, an end, or as the policy says', async () => {
+    it('starts at the given offset, at either end of the log, or according to the reset policy', async () => {
       const topic = await bench.topic(4);
       for (let partition = 0; partition < 4; partition++) await bench.say(topic, partition, ['a', 'b']);
       const consumer = consume({ reset: 'latest' });
@@ -97,14 +97,14 @@ function describeConsumer(tested: TestedBroker): void {
       expect([0, 1, 2, 3].map((partition) => consumer.position(topic, partition))).toEqual([1, 0, 2, 2]);
     });
 
-    it('has no position without an offset and a reset policy', async () => {
+    it('rejects an assignment that has neither an offset nor a reset policy', async () => {
       const topic = await bench.topic();
       const consumer = consume({ reset: 'none' });
       await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('there is no position to begin at');
       expect(consumer.assignment).toEqual([]);
     });
 
-    it('is iterated record by record, until it is closed', async () => {
+    it('iterates record by record until it is closed', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const consumer = consume();
@@ -117,7 +117,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(values).toEqual(['a 1', 'b 2', 'c 3']);
     });
 
-    it('goes on where the loop was left', async () => {
+    it('resumes after the last record when a loop exits early', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b']);
       const consumer = consume();
@@ -126,7 +126,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(await read(consumer, 1)).toEqual(['b']);
     });
 
-    it('seeks, to offsets, ends and times', async () => {
+    it('seeks to an offset, to either end of the log and to a timestamp', async () => {
       const topic = await bench.topic();
       const baseMs = Date.now() - 60_000;
       for (const [index, value] of ['a', 'b', 'c'].entries())
@@ -146,13 +146,13 @@ function describeConsumer(tested: TestedBroker): void {
       expect(await consumer.poll(100)).toEqual([]);
     });
 
-    it('hands out nothing of a paused partition', async () => {
+    it('returns no records from a paused partition', async () => {
       const topic = await bench.topic(2);
       await bench.say(topic, 0, ['a']);
       await bench.say(topic, 1, ['b']);
       const consumer = consume();
       await consumer.assign([0, 1].map((partition) => ({ topic, partition })));
-      await until('both are there', () => consumer.lag(topic, 0) === 1 && consumer.lag(topic, 1) === 1);
+      await until('both partitions are fetched', () => consumer.lag(topic, 0) === 1 && consumer.lag(topic, 1) === 1);
       consumer.pause([{ topic, partition: 0 }]);
       expect((await consumer.poll(1_000)).map(text)).toEqual(['b']);
       expect(await consumer.poll(100)).toEqual([]);
@@ -160,7 +160,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect((await consumer.poll(1_000)).map(text)).toEqual(['a']);
     });
 
-    it('tells its lag', async () => {
+    it('reports its lag', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const consumer = consume({ maxPollRecords: 1 });
@@ -195,7 +195,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(await read(consumer, 1)).toEqual(['a']);
     });
 
-    it('changes its assignment and keeps the positions of what stays', async () => {
+    it('keeps the positions of retained partitions when its assignment changes', async () => {
       const topic = await bench.topic(2);
       await bench.say(topic, 0, ['a', 'b']);
       await bench.say(topic, 1, ['c']);
@@ -210,7 +210,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(() => consumer.position(topic, 0)).toThrow('it is not assigned');
     });
 
-    it('lets nobody wait for ever when it is closed', async () => {
+    it('resolves a pending poll when it is closed', async () => {
       const topic = await bench.topic();
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
@@ -220,7 +220,7 @@ function describeConsumer(tested: TestedBroker): void {
       await expect(consumer.poll(1)).rejects.toThrow('the consumer is closed');
     });
 
-    it('lets only one wait at a time', async () => {
+    it('rejects a second concurrent poll', async () => {
       const topic = await bench.topic();
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
@@ -232,7 +232,7 @@ function describeConsumer(tested: TestedBroker): void {
   });
 
   for (const protocol of tested.has.consumerGroups ? (['classic', 'consumer'] as const) : (['classic'] as const)) {
-    describe(`a consumer in a ${protocol} group of ${tested.name}`, () => {
+    describe(`a consumer in a ${protocol} group on ${tested.name}`, () => {
       const join = async (
         group: string,
         topic: string,
@@ -244,7 +244,7 @@ function describeConsumer(tested: TestedBroker): void {
         return consumer;
       };
 
-      it('reads what the group shares out to it', async () => {
+      it('reads the partitions that the group assigns to it', async () => {
         const topic = await bench.topic(2);
         await bench.say(topic, 0, ['a']);
         await bench.say(topic, 1, ['b']);
@@ -253,7 +253,7 @@ function describeConsumer(tested: TestedBroker): void {
         expect(consumer.assignment).toHaveLength(2);
       });
 
-      it('goes on where the group has committed', async () => {
+      it("resumes at the group's committed offset", async () => {
         const topic = await bench.topic();
         await bench.say(topic, 0, ['a', 'b', 'c']);
         const group = groupId();
@@ -265,7 +265,7 @@ function describeConsumer(tested: TestedBroker): void {
         expect(await read(second, 1)).toEqual(['c']);
       });
 
-      it('commits what it is told', async () => {
+      it('commits explicit offsets', async () => {
         const topic = await bench.topic();
         await bench.say(topic, 0, ['a', 'b', 'c']);
         const group = groupId();
@@ -277,7 +277,7 @@ function describeConsumer(tested: TestedBroker): void {
         expect(await read(second, 2)).toEqual(['b', 'c']);
       });
 
-      it('commits nothing by itself when it is told so', async () => {
+      it('does not commit when auto-commit is off', async () => {
         const topic = await bench.topic();
         await bench.say(topic, 0, ['a']);
         const group = groupId();
@@ -288,7 +288,7 @@ function describeConsumer(tested: TestedBroker): void {
         expect(await read(second, 1)).toEqual(['a']);
       });
 
-      it('commits what is done when it is closed', async () => {
+      it('commits the processed records when it is closed', async () => {
         const topic = await bench.topic();
         await bench.say(topic, 0, ['a', 'b']);
         const group = groupId();
@@ -299,19 +299,19 @@ function describeConsumer(tested: TestedBroker): void {
         expect(await read(second, 1)).toEqual(['b']);
       });
 
-      it('commits from time to time only what is done', async () => {
+      it('periodically commits only the processed records', async () => {
         const topic = await bench.topic();
         await bench.say(topic, 0, ['a', 'b', 'c']);
         const group = groupId();
         const consumer = await join(group, topic, { autoCommitIntervalMs: 1, maxPollRecords: 1 });
         await read(consumer, 1);
-        await until('a time has passed', () => true);
+        await until('an auto-commit interval has passed', () => true);
         await read(consumer, 1);
-        await until('the first is committed', async () => (await committed(group, topic)) === 1);
+        await until('the first record is committed', async () => (await committed(group, topic)) === 1);
         expect(consumer.position(topic, 0)).toBe(2);
       });
 
-      it('shares with a second one, and nothing is lost or read twice', async () => {
+      it('shares partitions with a second consumer without losing or repeating a record', async () => {
         const topic = await bench.topic(4);
         const group = groupId();
         const first = await join(group, topic, { autoCommitIntervalMs: 0 });
@@ -324,17 +324,17 @@ function describeConsumer(tested: TestedBroker): void {
         };
         const runs = [run(first)];
         for (let index = 0; index < 20; index++) await bench.say(topic, index % 4, [`${index}`]);
-        await until('the first has read them', () => values.length >= 20);
+        await until('the first consumer has read the records', () => values.length >= 20);
         const second = await join(group, topic, { autoCommitIntervalMs: 0 });
         runs.push(run(second));
-        await until('they share', () => second.assignment.length === 2 && first.assignment.length === 2);
+        await until('each consumer has two partitions', () => second.assignment.length === 2 && first.assignment.length === 2);
         for (let index = 20; index < 40; index++) await bench.say(topic, index % 4, [`${index}`]);
-        await until('all is read', () => new Set(values).size === 40);
+        await until('all records are read', () => new Set(values).size === 40);
         await Promise.all([first.close(), second.close(), ...runs]);
         expect(values).toHaveLength(40);
       });
 
-      it('tells what it was given and what is taken, with time to commit', async () => {
+      it('reports assigned and revoked partitions, and allows a commit during revocation', async () => {
         const topic = await bench.topic(2);
         await bench.say(topic, 0, ['a']);
         const group = groupId();
@@ -344,20 +344,20 @@ function describeConsumer(tested: TestedBroker): void {
           topic,
           { autoCommitIntervalMs: 0 },
           {
-            onAssigned: (given) => void told.push(`given ${given.length}`),
+            onAssigned: (given) => void told.push(`assigned ${given.length}`),
             onRevoked: async (taken) => {
-              told.push(`taken ${taken.length}`);
+              told.push(`revoked ${taken.length}`);
               await first.commit();
             },
           },
         );
         await read(first, 1);
         await first.close();
-        expect(told).toEqual(['given 2', 'taken 2']);
+        expect(told).toEqual(['assigned 2', 'revoked 2']);
         expect(await committed(group, topic)).toBe(1);
       });
 
-      it('begins where its listener seeks to', async () => {
+      it('starts at the offset that its listener seeks to', async () => {
         const topic = await bench.topic();
         await bench.say(topic, 0, ['a', 'b', 'c']);
         const consumer = consume();
@@ -368,13 +368,13 @@ function describeConsumer(tested: TestedBroker): void {
         expect(await read(consumer, 1)).toEqual(['c']);
       });
 
-      it('cannot be assigned by hand', async () => {
+      it('rejects a manual assignment', async () => {
         const topic = await bench.topic();
         const consumer = await join(groupId(), topic);
         await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('assigned by the group');
       });
 
-      /** As a reader of the group finds it. */
+      /** Returns the committed offset as another client of the group sees it. */
       async function committed(group: string, topic: string): Promise<number | undefined> {
         const { GroupMember } = await import('@trunkline/client');
         const idle = { onAssigned: () => {}, onRevoked: () => {}, onLost: () => {} };

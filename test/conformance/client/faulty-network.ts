@@ -1,9 +1,9 @@
 import type { Address, Link, LinkEvents, Listener, Network } from '@trunkline/kernel';
 import type { SimRandom } from '@trunkline/testing';
 
-/** A network whose links are cut by dice: before a write, in the middle of one, or when its answer comes. */
+/** A network that cuts connections at random: before a write, in the middle of it, or when its response arrives. */
 export class FaultyNetwork implements Network {
-  /** Of a hundred writes. */
+  /** The percentage of writes that cut the connection. */
   cutPercent = 0;
   cuts = 0;
 
@@ -21,13 +21,13 @@ export class FaultyNetwork implements Network {
   }
 
   #fate(): Fate {
-    if (!this.random.chance(this.cutPercent)) return 'passes';
+    if (!this.random.chance(this.cutPercent)) return 'none';
     this.cuts += 1;
-    return (['is lost', 'breaks', 'is not answered'] as const)[this.random.below(3)]!;
+    return (['request lost', 'request truncated', 'response lost'] as const)[this.random.below(3)]!;
   }
 }
 
-type Fate = 'passes' | 'is lost' | 'breaks' | 'is not answered';
+type Fate = 'none' | 'request lost' | 'request truncated' | 'response lost';
 
 class FaultyLink implements Link {
   #isDeaf = false;
@@ -58,13 +58,13 @@ class FaultyLink implements Link {
 
   write(chunks: readonly Uint8Array[]): void {
     const fate = this.fate();
-    if (fate === 'passes') return this.inner.write(chunks);
-    if (fate === 'is not answered') {
+    if (fate === 'none') return this.inner.write(chunks);
+    if (fate === 'response lost') {
       this.#isDeaf = true;
       return this.inner.write(chunks);
     }
     const [first] = chunks;
-    if (fate === 'breaks' && first !== undefined) {
+    if (fate === 'request truncated' && first !== undefined) {
       this.inner.write([first.subarray(0, Math.ceil(first.byteLength / 2))]);
       this.inner.end();
     } else this.inner.destroy();

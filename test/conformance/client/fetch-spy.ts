@@ -1,7 +1,7 @@
 import type { Answered, BodyOf, Cluster, SendOptions } from '@trunkline/client';
 import { type AnyApi, type Encodable, Fetch } from '@trunkline/protocol';
 
-/** A fetch as it left. */
+/** A Fetch request as it was sent. */
 export interface SeenFetch {
   readonly lane: string;
   readonly sessionId: number;
@@ -10,7 +10,7 @@ export interface SeenFetch {
   readonly forgotten: number;
 }
 
-/** The same cluster, with an eye on its fetches; with `versionMax` none is newer than that. */
+/** Wraps a cluster to record its Fetch requests. `versionMax` caps the version of every request passed to `send`. */
 export function spyOnFetches(cluster: Cluster, versionMax?: number): { cluster: Cluster; seen: SeenFetch[] } {
   const seen: SeenFetch[] = [];
   const send = <A extends AnyApi>(

@@ -16,7 +16,7 @@ function describePositions(tested: TestedBroker): void {
   afterEach(() => bench.hush());
   afterAll(() => bench?.close());
 
-  /** Five records, of which retention took two. */
+  /** Creates a topic with five records and deletes the first two, as retention would. */
   const shortened = async (): Promise<string> => {
     const topic = await bench.topic();
     for (const value of ['a', 'b', 'c', 'd', 'e']) await bench.say(topic, 0, [value]);
@@ -24,12 +24,12 @@ function describePositions(tested: TestedBroker): void {
     return topic;
   };
 
-  describe(`a position that ${tested.name} does not have`, () => {
-    it('is an error that names the bounds, and the partition waits for a seek', async () => {
+  describe(`an out-of-range position on ${tested.name}`, () => {
+    it('fails with an error that names the log bounds, and the partition waits for a seek', async () => {
       const topic = await shortened();
       const heard = bench.hear({ reset: 'none' });
       heard.fetcher.add(topic, 0, 1);
-      await until('it fails', () => heard.failures.length > 0);
+      await until('the fetch fails', () => heard.failures.length > 0);
       const [error] = heard.failures;
       expect(error).toBeInstanceOf(FetchError);
       expect(error).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE', position: 1, logStartOffset: 2, logEndOffset: 5 });
@@ -40,7 +40,7 @@ function describePositions(tested: TestedBroker): void {
       expect(heard.fetcher.troubleOf(topic, 0)).toBeUndefined();
     });
 
-    it('moves to the start with earliest', async () => {
+    it('resets to the log start with earliest', async () => {
       const topic = await shortened();
       const heard = bench.hear({ reset: 'earliest' });
       heard.fetcher.add(topic, 0, 0);
@@ -49,18 +49,18 @@ function describePositions(tested: TestedBroker): void {
       expect(heard.values).toEqual(['c', 'd', 'e']);
     });
 
-    it('moves to the end with latest', async () => {
+    it('resets to the log end with latest', async () => {
       const topic = await shortened();
       const heard = bench.hear({ reset: 'latest' });
       heard.fetcher.add(topic, 0, 99);
-      await until('it moves', () => heard.moves.length > 0);
+      await until('the position is reset', () => heard.moves.length > 0);
       await bench.say(topic, 0, ['f']);
       await heard.has(1);
       expect(heard.values).toEqual(['f']);
       expect(heard.moves).toEqual([`${topic}/0 from 99 to 5: out-of-range`]);
     });
 
-    it('is left behind when retention overtakes the reader', async () => {
+    it('is reset when retention overtakes the consumer', async () => {
       const topic = await shortened();
       const heard = bench.hear({ reset: 'earliest', partitionMaxBytes: 1, maxBytes: 1, partitionPrefetchBytesMax: 1 });
       heard.drains = false;
@@ -69,31 +69,31 @@ function describePositions(tested: TestedBroker): void {
       await bench.deleteRecords(topic, 0, 4);
       heard.drains = true;
       heard.fetcher.drained(topic, 0, heard.fetcher.bufferedBytes);
-      await until('the last came', () => heard.values.includes('e'));
+      await until('the last record has arrived', () => heard.values.includes('e'));
       expect(heard.moves).toEqual([`${topic}/0 from 3 to 4: out-of-range`]);
     });
   });
 
-  describe(`a topic of ${tested.name}`, () => {
-    it('is read when it is made later', async () => {
+  describe(`a fetched topic on ${tested.name}`, () => {
+    it('is read once it is created', async () => {
       const name = `consumer-later-${Date.now()}`;
       const heard = bench.hear();
       heard.fetcher.add(name, 0, 0);
-      await until('there is trouble', () => heard.fetcher.troubleOf(name, 0) !== undefined);
+      await until('the fetcher reports an error', () => heard.fetcher.troubleOf(name, 0) !== undefined);
       await bench.topic(1, name);
       await bench.say(name, 0, ['a']);
       await heard.has(1);
       expect(heard.fetcher.trouble).toBeUndefined();
     });
 
-    it('that was deleted and made anew is read from its beginning', async () => {
+    it('is read from the beginning after it is deleted and re-created', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const heard = bench.hear({ maxWaitMs: 100 });
       heard.fetcher.add(topic, 0, 0);
       await heard.has(3);
       await bench.deleteTopic(topic);
-      await until('it is missed', () => heard.fetcher.troubleOf(topic, 0) !== undefined);
+      await until('the fetcher reports the missing topic', () => heard.fetcher.troubleOf(topic, 0) !== undefined);
       await bench.topic(1, topic);
       await bench.say(topic, 0, ['new']);
       await heard.has(4);
@@ -101,7 +101,7 @@ function describePositions(tested: TestedBroker): void {
       expect(heard.moves).toEqual([`${topic}/0 from 3 to 0: re-created`]);
     });
 
-    it('that was deleted and made anew is an error without a reset policy', async () => {
+    it('fails after it is deleted and re-created if there is no reset policy', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a']);
       const heard = bench.hear({ maxWaitMs: 100, reset: 'none' });
@@ -109,20 +109,20 @@ function describePositions(tested: TestedBroker): void {
       await heard.has(1);
       await bench.deleteTopic(topic);
       await bench.topic(1, topic);
-      await until('it fails', () => heard.failures.length > 0);
+      await until('the fetch fails', () => heard.failures.length > 0);
       expect(heard.failures[0]).toMatchObject({ code: 'UNKNOWN_TOPIC_ID', position: 1 });
     });
   });
 
-  describe(`offsets that ${tested.name} is asked for`, () => {
-    it('are found at both ends', async () => {
+  describe(`offset lookups on ${tested.name}`, () => {
+    it('find the earliest and the latest offset', async () => {
       const topic = await shortened();
       const [start] = await offsetsFor(bench.client.cluster, [{ topic, partition: 0 }], 'earliest');
       const [end] = await offsetsFor(bench.client.cluster, [{ topic, partition: 0 }], 'latest');
       expect([start?.offset, end?.offset]).toEqual([2, 5]);
     });
 
-    it('are found by time, and at the latest time', async () => {
+    it('find an offset by timestamp and by largest timestamp', async () => {
       const topic = await bench.topic();
       const baseMs = Date.now() - 60_000;
       for (const [index, value] of ['a', 'b', 'c'].entries())
@@ -137,7 +137,7 @@ function describePositions(tested: TestedBroker): void {
       expect(await at('max-timestamp')).toBe(2);
     });
 
-    it('are told for each partition, errors too, in the order asked for', async () => {
+    it('return an offset or an error for each partition, in request order', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a']);
       const about = [7, 0].map((partition) => ({ topic, partition }));
@@ -147,14 +147,14 @@ function describePositions(tested: TestedBroker): void {
       expect(found[1]).toMatchObject({ partition: 0, offset: 1, error: undefined });
     });
 
-    it('must mean something', async () => {
+    it('reject an invalid offset spec', async () => {
       const lookUp = offsetsFor(bench.client.cluster, [], -7);
       await expect(lookUp).rejects.toThrow(KafkaError);
     });
   });
 
-  if (!tested.has.transactions) return; // There is nothing to read of them yet.
-  describe(`transactions of ${tested.name}`, () => {
+  if (!tested.has.transactions) return; // The remaining tests need transactions.
+  describe(`fetching transactions from ${tested.name}`, () => {
     let producer: Producer;
     beforeAll(async () => {
       producer = new Producer(bench.client.cluster, { transactionalId: `consumer-${Date.now()}` });
@@ -168,13 +168,13 @@ function describePositions(tested: TestedBroker): void {
       await (commits ? producer.commitTransaction() : producer.abortTransaction());
     };
 
-    it('that were aborted are hidden in read_committed, and their offsets stepped over', async () => {
+    it('hides aborted records with read_committed and skips their offsets', async () => {
       const topic = await bench.topic();
       await transact(topic, 'a', true);
       await transact(topic, 'b', false);
       await transact(topic, 'c', true);
-      // A commit is answered before its marker is written.
-      await until('the marker is there', async () => {
+      // The broker responds to a commit before it writes the marker.
+      await until('the commit marker is written', async () => {
         const [end] = await offsetsFor(bench.client.cluster, [{ topic, partition: 0 }], 'latest');
         return end?.offset === 6;
       });
@@ -187,7 +187,7 @@ function describePositions(tested: TestedBroker): void {
       expect(heard.fetcher.position(topic, 0)).toBe(7);
     });
 
-    it('that were aborted are shown in read_uncommitted, control records never', async () => {
+    it('delivers aborted records with read_uncommitted, but never control records', async () => {
       const topic = await bench.topic();
       await transact(topic, 'a', true);
       await transact(topic, 'b', false);
@@ -198,7 +198,7 @@ function describePositions(tested: TestedBroker): void {
       expect(heard.values).toEqual(['a', 'b', 'c']);
     });
 
-    it('that are open hold back what follows, up to the last stable offset', async () => {
+    it('stops at the last stable offset while a transaction is open', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['before']);
       producer.beginTransaction();
@@ -213,7 +213,7 @@ function describePositions(tested: TestedBroker): void {
       expect(heard.values).toEqual(['before', 'inside', 'after']);
     });
 
-    it('end where read_committed asks for the latest offset', async () => {
+    it('returns the last stable offset as the latest offset with read_committed', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['before']);
       producer.beginTransaction();

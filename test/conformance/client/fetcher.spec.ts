@@ -11,7 +11,7 @@ import { spyOnFetches } from './fetch-spy.js';
 for (const tested of kafkaBrokers()) describeFetcher(tested);
 
 function describeFetcher(tested: TestedBroker): void {
-  describe(`a fetcher of ${tested.name}`, () => {
+  describe(`a fetcher with ${tested.name}`, () => {
     let bench: ConsumerBench;
 
     beforeAll(async () => {
@@ -20,7 +20,7 @@ function describeFetcher(tested: TestedBroker): void {
     afterEach(() => bench.hush());
     afterAll(() => bench?.close());
 
-    it('reads what was there before it came', async () => {
+    it('reads records that were written before it started', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const heard = bench.hear();
@@ -30,7 +30,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.offsets).toEqual([0, 1, 2]);
     });
 
-    it('reads what is written while it waits', async () => {
+    it('reads records that are written while it waits', async () => {
       const topic = await bench.topic();
       const heard = bench.hear();
       heard.fetcher.add(topic, 0, 0);
@@ -42,7 +42,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['a', 'b', 'c']);
     });
 
-    it('begins inside of a batch', async () => {
+    it('starts in the middle of a batch', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const heard = bench.hear();
@@ -51,7 +51,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.offsets).toEqual([1, 2]);
     });
 
-    it('tells the log as it is', async () => {
+    it('reports the offsets and watermarks of the log', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c']);
       const heard = bench.hear();
@@ -66,18 +66,18 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.fetcher.position(topic, 0)).toBe(3);
     });
 
-    it('fetches a partition that is added while a fetch is parked, without waiting for it', async () => {
+    it('fetches a partition that is added during a long poll, without waiting for the poll to end', async () => {
       const topic = await bench.topic(2);
       await bench.say(topic, 1, ['a']);
       const heard = bench.hear({ maxWaitMs: 20_000 });
       heard.fetcher.add(topic, 0, 0);
-      await until('it is read', () => heard.fetcher.watermarks(topic, 0) !== undefined);
+      await until('the first partition is fetched', () => heard.fetcher.watermarks(topic, 0) !== undefined);
       heard.fetcher.add(topic, 1, 0);
       await heard.has(1);
       expect(heard.values).toEqual(['a']);
     });
 
-    it.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('reads batches in %s', async (type) => {
+    it.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('reads batches compressed with %s', async (type) => {
       const topic = await bench.topic();
       const records = Array.from({ length: 50 }, (_, index) => ({ value: utf8(`value ${index}`), timestampMs: 5 }));
       await bench.write(topic, 0, buildBatch(records, { crc32c, compression: type, codecs: compression }));
@@ -109,7 +109,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(read).toEqual(written);
     });
 
-    it('shows the append time where the topic stamps it', async () => {
+    it('returns the append time for a topic with LogAppendTime', async () => {
       const topic = await bench.topicWith({ 'message.timestamp.type': 'LogAppendTime' });
       const beforeMs = Date.now() - 1;
       await bench.say(topic, 0, ['a'], 5);
@@ -120,7 +120,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(record!.timestampMs).toBeGreaterThanOrEqual(beforeMs);
     });
 
-    it('gets a batch that is larger than an answer may be', async () => {
+    it('reads a batch that is larger than the fetch size limits', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['x'.repeat(100_000), 'y'.repeat(100_000)]);
       const heard = bench.hear({ maxBytes: 1_000, partitionMaxBytes: 1_000 });
@@ -143,7 +143,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect([...seen.values()]).toEqual(Array.from({ length: 100 }, () => [0, 1]));
     });
 
-    it('waits for as many bytes as it was told', async () => {
+    it('waits for minBytes', async () => {
       const topic = await bench.topic();
       const heard = bench.hear({ minBytes: 100_000, maxWaitMs: 300 });
       heard.fetcher.add(topic, 0, 0);
@@ -153,7 +153,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(performance.now() - startedMs).toBeGreaterThan(150);
     });
 
-    it('does not wait for more once there are enough bytes', async () => {
+    it('returns as soon as minBytes are available', async () => {
       const topic = await bench.topic();
       const heard = bench.hear({ maxWaitMs: 20_000 });
       heard.fetcher.add(topic, 0, 0);
@@ -162,7 +162,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['a']);
     });
 
-    it('fetches nothing new of a paused partition, and goes on where it was', async () => {
+    it('fetches nothing from a paused partition and resumes at its position', async () => {
       const topic = await bench.topic(2);
       const heard = bench.hear({ maxWaitMs: 50 });
       heard.fetcher.add(topic, 0, 0);
@@ -179,7 +179,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['b', 'c', 'a']);
     });
 
-    it('goes back and forth when it is told to seek', async () => {
+    it('seeks backwards', async () => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a', 'b', 'c', 'd']);
       const heard = bench.hear({ maxWaitMs: 20_000 });
@@ -190,7 +190,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['d', 'b', 'c', 'd']);
     });
 
-    it('says nothing more of a partition that was removed', async () => {
+    it('delivers nothing from a removed partition', async () => {
       const topic = await bench.topic(2);
       const heard = bench.hear();
       heard.fetcher.add(topic, 0, 0);
@@ -202,7 +202,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['b']);
     });
 
-    it('holds no more of a partition than it was told, and the others go on', async () => {
+    it('buffers no more of a partition than its prefetch limit, while the other partitions continue', async () => {
       const topic = await bench.topic(2);
       const big = 'x'.repeat(10_000);
       for (let index = 0; index < 5; index++) await bench.say(topic, 0, [big]);
@@ -210,9 +210,9 @@ function describeFetcher(tested: TestedBroker): void {
       heard.drains = false;
       heard.fetcher.add(topic, 0, 0);
       heard.fetcher.add(topic, 1, 0);
-      await until('it is full', () => heard.fetcher.isFull(topic, 0));
+      await until('the partition buffer is full', () => heard.fetcher.isFull(topic, 0));
       await bench.say(topic, 1, ['b']);
-      await until('the other is read', () => heard.values.includes('b'));
+      await until('the other partition is read', () => heard.values.includes('b'));
       expect(heard.offsets).toEqual([0, 1, 0]);
       heard.drains = true;
       heard.fetcher.drained(topic, 0, heard.fetcher.bufferedBytes);
@@ -220,17 +220,17 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values.filter((value) => value === big)).toHaveLength(5);
     });
 
-    it('keeps a session: what did not change is not said again', async () => {
+    it('uses a fetch session and omits unchanged partitions', async () => {
       const topic = await bench.topic(10);
       const { cluster, seen } = spyOnFetches(bench.client.cluster);
       const heard = bench.hear({ maxWaitMs: 50 }, cluster);
       for (let partition = 0; partition < 10; partition++) heard.fetcher.add(topic, partition, 0);
       expect(seen).toEqual([]);
-      await until('nothing is left to be said', () => seen.length >= 3 && seen.at(-1)!.asked === 0);
+      await until('a fetch lists no partitions', () => seen.length >= 3 && seen.at(-1)!.asked === 0);
       expect(seen[0]).toMatchObject({ sessionId: 0, sessionEpoch: 0, asked: 10 });
       expect(seen.at(-1)!.sessionId).toBeGreaterThan(0);
-      // Again when the session was lost meanwhile, and all ten were told once more.
-      await until('one partition is told', async () => {
+      // Retry if the session was lost in the meantime and the fetcher listed all ten partitions again.
+      await until('a fetch lists one partition', async () => {
         const before = heard.values.length;
         await bench.say(topic, 4, ['a']);
         await heard.has(before + 1);
@@ -243,17 +243,17 @@ function describeFetcher(tested: TestedBroker): void {
       const { cluster, seen } = spyOnFetches(bench.client.cluster);
       const heard = bench.hear({ maxWaitMs: 50 }, cluster);
       heard.fetcher.add(topic, 0, 0);
-      await until('a session', () => seen.some(({ sessionId }) => sessionId > 0));
+      await until('a session is open', () => seen.some(({ sessionId }) => sessionId > 0));
       const { sessionId } = seen.at(-1)!;
       const ended = { maxWaitMs: 0, minBytes: 0, sessionId, sessionEpoch: -1, topics: [] };
       await bench.client.cluster.ask({ kind: 'anyone' }, Fetch, ended);
-      await until('a new session', () => seen.some((fetch) => fetch.sessionId > 0 && fetch.sessionId !== sessionId));
+      await until('a new session is open', () => seen.some((fetch) => fetch.sessionId > 0 && fetch.sessionId !== sessionId));
       await bench.say(topic, 0, ['a']);
       await heard.has(1);
       expect(heard.failures).toEqual([]);
     });
 
-    it.each([4, 6, 7, 11, 12, 13, 16])('reads with version %i of Fetch', async (version) => {
+    it.each([4, 6, 7, 11, 12, 13, 16])('reads with Fetch v%i', async (version) => {
       const topic = await bench.topic();
       await bench.say(topic, 0, ['a']);
       const heard = bench.hear({ maxWaitMs: 100 }, spyOnFetches(bench.client.cluster, version).cluster);
@@ -264,7 +264,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['a', 'b']);
     });
 
-    it('reads on after its connection was cut', async () => {
+    it('resumes after its connection is cut', async () => {
       const topic = await bench.topic();
       const { cluster, seen } = spyOnFetches(bench.client.cluster);
       const heard = bench.hear({ maxWaitMs: 20_000 }, cluster);
@@ -277,7 +277,7 @@ function describeFetcher(tested: TestedBroker): void {
       expect(heard.values).toEqual(['a', 'b']);
     });
 
-    it('says nothing after it was stopped', async () => {
+    it('delivers nothing after it is stopped', async () => {
       const topic = await bench.topic();
       const heard = bench.hear();
       heard.fetcher.add(topic, 0, 0);

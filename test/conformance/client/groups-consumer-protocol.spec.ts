@@ -6,9 +6,9 @@ import { GroupWorld, type Probe, shared } from './groups-kit.js';
 
 for (const tested of kafkaBrokersWith('consumerGroups')) describeConsumerProtocol(tested);
 
-/** Members of groups whose assignments the broker makes (KIP-848). */
+/** Specs for members of groups in which the broker computes the assignment (KIP-848). */
 function describeConsumerProtocol(tested: TestedBroker): void {
-  describe(`groups of the consumer protocol on ${tested.name}`, () => {
+  describe(`consumer protocol groups on ${tested.name}`, () => {
     let world: GroupWorld;
     const protocol = 'consumer' as const;
     beforeAll(async () => {
@@ -16,7 +16,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
     });
     afterAll(() => world?.close());
 
-    it('gives a lone member everything', async () => {
+    it('assigns all partitions to a single member', async () => {
       const topic = await world.topic(3);
       const probe = world.member({ groupId: world.name('lone'), topics: [topic], protocol });
       await shared([probe], { [topic]: 3 });
@@ -24,7 +24,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       expect(probe.member.trouble).toBeUndefined();
     });
 
-    it('takes over what a member that leaves had', async () => {
+    it('takes over the partitions of a member that leaves', async () => {
       const topic = await world.topic(4);
       const base = { groupId: world.name('leave'), topics: [topic], protocol };
       const [first, second] = [world.member(base), world.member(base)];
@@ -34,7 +34,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       await shared([second], { [topic]: 4 });
     });
 
-    it('gives partitions away only after they were let go of, and the rest is read on', async () => {
+    it('hands partitions over only after they are released, and keeps reading the rest', async () => {
       const topic = await world.topic(2);
       const base = { groupId: world.name('revoke'), topics: [topic], protocol };
       let letGo: () => void = () => {};
@@ -42,14 +42,14 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       const first = world.member(base, { onRevoked: () => finished });
       await shared([first], { [topic]: 2 });
       const second = world.member(base);
-      await until('something was taken away', () => first.told.some((line) => line.startsWith('-')));
+      await until('a partition is revoked', () => first.told.some((line) => line.startsWith('-')));
       expect(second.names).toEqual([]);
       expect(first.told.filter((line) => line.startsWith('-'))).toHaveLength(1);
       letGo();
       await shared([first, second], { [topic]: 2 });
     });
 
-    it('commits in the name of its epoch, and tells what is committed', async () => {
+    it('commits with its member epoch and reads the committed offsets', async () => {
       const topic = await world.topic(2);
       const probe = world.member({ groupId: world.name('commit'), topics: [topic], protocol });
       await shared([probe], { [topic]: 2 });
@@ -62,7 +62,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       expect(await probe.member.committed(asked)).toEqual(wanted);
     });
 
-    it('commits while its epoch moves', async () => {
+    it('commits while its epoch changes', async () => {
       const topic = await world.topic(6);
       const base = { groupId: world.name('epochs'), topics: [topic], protocol };
       const first = world.member(base);
@@ -79,33 +79,33 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       const others = [world.member(base), world.member(base)];
       const settled = shared([first, ...others], { [topic]: 6 });
       const outcome = committing.then(
-        () => 'never refused',
+        () => 'never rejected',
         (reason: Error) => reason.message,
       );
       await settled;
       isOver = true;
-      // The partition may be taken away between the look and the commit.
-      expect(await outcome).toMatch(/never refused|was taken away before it was committed/);
+      // The partition may be revoked between reading the assignment and committing.
+      expect(await outcome).toMatch(/never rejected|was taken away before it was committed/);
       expect(offset).toBeGreaterThan(1);
     });
 
-    it.each(['range', 'uniform'])('shares by the %s assignor of the broker', async (serverAssignor) => {
+    it.each(['range', 'uniform'])("uses the broker's %s assignor", async (serverAssignor) => {
       const topic = await world.topic(4);
       const base = { groupId: world.name(serverAssignor), topics: [topic], protocol, serverAssignor };
       const members = [world.member(base), world.member(base)];
-      // The first may have everything for a moment, until the second is known.
-      await until('each has half', () => members.every(({ owned }) => owned.size === 2));
+      // The first member may briefly own every partition, until the broker sees the second.
+      await until('each member has half of the partitions', () => members.every(({ owned }) => owned.size === 2));
       await shared(members, { [topic]: 4 });
     });
 
-    it('ends when the broker does not know its assignor', async () => {
+    it('fails when the broker does not have its assignor', async () => {
       const topic = await world.topic(1);
       const options = { groupId: world.name('assignor'), topics: [topic], protocol, serverAssignor: 'nothing' };
       const probe = world.member(options);
       await expect(probe.member.ready).rejects.toMatchObject({ code: 'UNSUPPORTED_ASSIGNOR' });
     });
 
-    it('reads the topics that match a pattern of the broker, also those that come later', async () => {
+    it('reads the topics that match a broker-side pattern, including ones created later', async () => {
       const prefix = world.name('pattern');
       await world.topic(2, `${prefix}-a`);
       const probe = world.member({ groupId: world.name('matching'), pattern: `${prefix}-.*`, protocol });
@@ -114,12 +114,12 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       await shared([probe], { [`${prefix}-a`]: 2, [`${prefix}-b`]: 1 });
     });
 
-    it('ends when the broker cannot read its pattern', async () => {
+    it('fails when the broker cannot parse its pattern', async () => {
       const probe = world.member({ groupId: world.name('bad'), pattern: '(?<=a)b', protocol });
       await expect(probe.member.ready).rejects.toMatchObject({ code: 'INVALID_REGULAR_EXPRESSION' });
     });
 
-    it('reads what a topic grows by', async () => {
+    it('reads partitions that are added to a topic', async () => {
       const topic = await world.topic(2);
       const probe = world.member({ groupId: world.name('growth'), topics: [topic], protocol });
       await shared([probe], { [topic]: 2 });
@@ -127,7 +127,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       await shared([probe], { [topic]: 4 });
     });
 
-    it('loses everything when it is put out, and comes back by itself', async () => {
+    it('loses its partitions when it is removed from the group, then rejoins', async () => {
       const topic = await world.topic(2);
       const groupId = world.name('out');
       const probe = world.member({ groupId, topics: [topic], protocol });
@@ -149,8 +149,8 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       const base = { groupId: world.name('static'), topics: [topic], protocol };
       const other = world.member({ ...base, instanceId: 'other' });
       const first = world.member({ ...base, instanceId: 'one' });
-      // One may have everything for a moment, and give half of it away.
-      await until('each has half', () => [other, first].every(({ owned }) => owned.size === 2), 60_000);
+      // One member may briefly own every partition and then give up half.
+      await until('each member has half of the partitions', () => [other, first].every(({ owned }) => owned.size === 2), 60_000);
       await shared([other, first], { [topic]: 4 });
       const toldBefore = other.told.length;
       const { names } = first;
@@ -161,23 +161,23 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       expect(other.told.slice(toldBefore).filter((line) => line.startsWith('-'))).toEqual([]);
     });
 
-    it('waits for an instance id that another has, and says so', async () => {
+    it('waits for an instance id that another member holds, and reports the error', async () => {
       const topic = await world.topic(1);
       const base = { groupId: world.name('twice'), topics: [topic], protocol, instanceId: 'one' };
       const first = world.member(base);
       await shared([first], { [topic]: 1 });
       const second = world.member(base);
-      await until('the trouble is told', () => second.member.trouble?.includes('UNRELEASED_INSTANCE_ID'));
+      await until('the error is reported', () => second.member.trouble?.includes('UNRELEASED_INSTANCE_ID'));
       await first.member.close();
       await shared([second], { [topic]: 1 });
     });
 
-    it('settles when 20 members come at once', async () => {
+    it('stabilizes when 20 members join at the same time', async () => {
       const topic = await world.topic(40);
       const groupId = world.name('storm');
       const members: Probe[] = Array.from({ length: 20 }, () => world.member({ groupId, topics: [topic], protocol }));
-      // The first ones may share everything for a moment, until they hear of the others.
-      await until('each has two', () => members.every(({ owned }) => owned.size === 2), 60_000);
+      // The first members may briefly own every partition, until the broker reports the others.
+      await until('each member has two partitions', () => members.every(({ owned }) => owned.size === 2), 60_000);
       await shared(members, { [topic]: 40 });
       expect(members.map(({ owned }) => owned.size)).toEqual(members.map(() => 2));
     });
@@ -193,7 +193,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       await shared([modern], { [topic]: 4 });
     });
 
-    it('cannot be put out of the classic way', async () => {
+    it('is not removed by a classic LeaveGroup request', async () => {
       const topic = await world.topic(1);
       const groupId = world.name('foreign');
       const probe = world.member({ groupId, topics: [topic], protocol });
@@ -209,8 +209,8 @@ function describeConsumerProtocol(tested: TestedBroker): void {
   });
 }
 
-describe('the consumer protocol on a broker that does not know it', () => {
-  it('is refused with what to do', async () => {
+describe('the consumer protocol on a broker that does not support it', () => {
+  it('fails with UNSUPPORTED_BROKER', async () => {
     const world = await GroupWorld.start(trunkline);
     const probe = world.member({ groupId: world.name('old'), topics: ['nothing'], protocol: 'consumer' });
     await expect(probe.member.ready).rejects.toMatchObject({ code: 'UNSUPPORTED_BROKER' });

@@ -8,7 +8,7 @@ import {
 import { until } from '@trunkline/testing';
 import { ClientWorld, type LentBroker } from './client-kit.js';
 
-/** A client of a running broker, with topics and members of its own. */
+/** A client for a running broker, with its own topics and group members. */
 export class GroupWorld extends ClientWorld {
   readonly #members: Probe[] = [];
 
@@ -28,14 +28,14 @@ export class GroupWorld extends ClientWorld {
   }
 }
 
-/** A member that writes down what it is told. */
+/** A group member that records its rebalance callbacks. */
 export class Probe {
   readonly member: GroupMember;
   readonly owned = new Set<string>();
   /** `+ t/0` assigned, `- t/0` revoked, `! t/0` lost. */
   readonly told: string[] = [];
   failure: string | undefined;
-  /** Calls of onRevoked that run. */
+  /** The number of onRevoked calls in progress. */
   revoking = 0;
 
   constructor(client: KafkaClient, options: GroupOptions, listener: Partial<GroupListener>) {
@@ -72,13 +72,15 @@ export class Probe {
   }
 }
 
-/** Every partition of the topics once, nothing else, and everybody in good standing. */
+/**
+ * Waits until every member is stable and the members own each partition of the topics exactly once, and nothing else.
+ */
 export async function shared(probes: readonly Probe[], topics: Readonly<Record<string, number>>): Promise<void> {
   const wanted = Object.entries(topics).flatMap(([topic, count]) =>
     Array.from({ length: count }, (_, partition) => `${topic}/${partition}`),
   );
   await until(
-    'every partition is read by exactly one',
+    'every partition has exactly one owner',
     () => {
       const owned = probes.flatMap(({ names: held }) => held).toSorted();
       const isStable = probes.every(({ member, revoking }) => member.state === 'stable' && revoking === 0);

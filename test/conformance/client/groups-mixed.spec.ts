@@ -40,7 +40,10 @@ while running:
 consumer.close()
 `;
 
-/** A member of another client, in a process of its own, that prints what it is given and what is taken from it. */
+/**
+ * A group member from another client library. It runs in its own process and prints its assigned and revoked
+ * partitions.
+ */
 class Foreign {
   readonly owned = new Set<string>();
   readonly #child: ChildProcess;
@@ -98,13 +101,13 @@ class Foreign {
 
 type Owner = Probe | Foreign;
 
-/** Each has something, and together they have every partition once. */
+/** Waits until each member owns a partition and every partition has exactly one owner. */
 async function sharedBy(owners: readonly Owner[], topic: string, count: number): Promise<void> {
   const wanted = Array.from({ length: count }, (_, partition) => `${topic}/${partition}`)
     .toSorted()
     .join();
   await until(
-    'every partition is read by exactly one',
+    'every partition has exactly one owner',
     () => {
       const all = owners.flatMap(({ owned }) => [...owned]).toSorted();
       if (all.join() === wanted && owners.every(({ owned }) => owned.size > 0)) return true;
@@ -117,14 +120,14 @@ async function sharedBy(owners: readonly Owner[], topic: string, count: number):
 for (const tested of kafkaBrokers()) describeMixed(tested);
 
 function describeMixed(tested: TestedBroker): void {
-  describe(`groups of mixed members on ${tested.name}`, () => {
+  describe(`groups with members from other clients on ${tested.name}`, () => {
     let world: GroupWorld;
     beforeAll(async () => {
       world = await GroupWorld.start(tested);
     });
     afterAll(() => world?.close());
 
-    /** We lead first; then they do, and read what we say of ourselves; then we again. */
+    /** Our member leads first. Then the other client leads and reads our subscriptions. Then our member leads again. */
     async function takeTurns(assignor: Assignor, join: (topic: string, group: string) => Foreign): Promise<void> {
       const topic = await world.topic(6);
       const groupId = world.name(`mixed-${assignor.name}`);
@@ -150,12 +153,12 @@ function describeMixed(tested: TestedBroker): void {
     }
 
     for (const [strategy, assignor] of JAVA_STRATEGIES)
-      itUnless(whyLeftOut('Apache Kafka', '4'), `shares by ${strategy} with a Java consumer, whoever leads`, () =>
+      itUnless(whyLeftOut(`shares partitions with a Java consumer using ${strategy}, whichever member leads`, '4'), `shares by ${strategy} with a Java consumer, whoever leads`, () =>
         takeTurns(assignor, (topic, group) => Foreign.java(world.bootstrap, topic, group, strategy)),
       );
 
     for (const assignor of [rangeAssignor, roundRobinAssignor, cooperativeStickyAssignor])
-      itUnless(whyLeftOut('python3-confluent-kafka'), `shares by ${assignor.name} with librdkafka, whoever leads`, () =>
+      itUnless(whyLeftOut('python3-confluent-kafka'), `shares partitions with librdkafka using ${assignor.name}, whichever member leads`, () =>
         takeTurns(assignor, (topic, group) => Foreign.librdkafka(world.bootstrap, topic, group, assignor.name)),
       );
   });

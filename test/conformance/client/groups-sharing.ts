@@ -12,9 +12,9 @@ import kafkajs from 'kafkajs';
 import { type TestedBroker, nodePorts } from './brokers.js';
 import { GroupWorld, type Probe, shared } from './groups-kit.js';
 
-/** How the members of a classic group share their topics. */
+/** Specs for partition assignment in classic groups. */
 export function describeSharing(tested: TestedBroker): void {
-  describe(`sharing in classic groups on ${tested.name}`, () => {
+  describe(`assignment in classic groups on ${tested.name}`, () => {
     let world: GroupWorld;
     beforeAll(async () => {
       world = await GroupWorld.start(tested);
@@ -22,7 +22,7 @@ export function describeSharing(tested: TestedBroker): void {
     afterAll(() => world?.close());
 
     it.each([rangeAssignor, roundRobinAssignor, stickyAssignor, cooperativeStickyAssignor])(
-      'shares by $name among members that come and go',
+      'rebalances with $name as members join and leave',
       async (assignor) => {
         const topic = await world.topic(6);
         const options = {
@@ -41,7 +41,7 @@ export function describeSharing(tested: TestedBroker): void {
       },
     );
 
-    it('shares by the range that a group of range and sticky members agrees upon', async () => {
+    it('uses range when it is the only assignor that all members support', async () => {
       const topic = await world.topic(4);
       const groupId = world.name('agree');
       const base = { groupId, topics: [topic], heartbeatMs: 200 };
@@ -50,7 +50,7 @@ export function describeSharing(tested: TestedBroker): void {
       await shared([both, one], { [topic]: 4 });
     });
 
-    it('shares as an assignor of the caller says', async () => {
+    it('uses a custom assignor', async () => {
       const topic = await world.topic(4);
       const first: Assignor = {
         name: 'all-to-the-first',
@@ -66,15 +66,15 @@ export function describeSharing(tested: TestedBroker): void {
       expect(members.map(({ owned }) => owned.size)).toContain(4);
     });
 
-    it('refuses a member that shares no assignor with the group, and says so', async () => {
+    it('rejects a member that has no assignor in common with the group, and reports the error', async () => {
       const topic = await world.topic(1);
       const base = { groupId: world.name('inconsistent'), topics: [topic], heartbeatMs: 200 };
       await world.member({ ...base, assignors: [rangeAssignor] }).member.ready;
       const other = world.member({ ...base, assignors: [stickyAssignor] });
-      await until('the trouble is told', () => other.member.trouble?.includes('INCONSISTENT_GROUP_PROTOCOL'));
+      await until('the error is reported', () => other.member.trouble?.includes('INCONSISTENT_GROUP_PROTOCOL'));
     });
 
-    it('shares different subscriptions', async () => {
+    it('assigns partitions among members with different subscriptions', async () => {
       const [left, right] = [await world.topic(3), await world.topic(3)];
       const groupId = world.name('different');
       const both = world.member({ groupId, topics: [left, right], heartbeatMs: 200 });
@@ -83,7 +83,7 @@ export function describeSharing(tested: TestedBroker): void {
       expect(one.owned.size).toBe(3);
     });
 
-    it('reads what a topic grows by', async () => {
+    it('reads partitions that are added to a topic', async () => {
       const topic = await world.topic(2);
       const groupId = world.name('growth');
       const members = [
@@ -95,7 +95,7 @@ export function describeSharing(tested: TestedBroker): void {
       await shared(members, { [topic]: 5 });
     });
 
-    it('reads a topic that is made after it was subscribed to', async () => {
+    it('reads a topic that is created after the subscription', async () => {
       const name = world.name('later');
       const probe = world.member({ groupId: world.name('early'), topics: [name], heartbeatMs: 200 });
       await probe.member.ready;
@@ -104,7 +104,7 @@ export function describeSharing(tested: TestedBroker): void {
       await shared([probe], { [name]: 2 });
     });
 
-    it('reads the topics that match a pattern, also those that come later', async () => {
+    it('reads the topics that match a pattern, including ones created later', async () => {
       const prefix = world.name('pattern');
       await world.topic(2, `${prefix}-a`);
       await world.topic(1, `not-${prefix}`);
@@ -120,10 +120,10 @@ export function describeSharing(tested: TestedBroker): void {
       await shared(members, { [`${prefix}-a`]: 2, [`${prefix}-b`]: 3 });
     });
 
-    it('settles when 20 members come at once, and when half of them go', async () => {
+    it('stabilizes when 20 members join at the same time, and again when half of them leave', async () => {
       const topic = await world.topic(40);
       const groupId = world.name('storm');
-      // Three connections to share, as three processes would have.
+      // The members share three clients, as they would in three processes.
       const clients = [0, 1, 2].map(() => new KafkaClient({ bootstrap: world.bootstrap }, nodePorts()));
       const members: Probe[] = Array.from({ length: 20 }, (_, index) =>
         world.member({ groupId, topics: [topic], heartbeatMs: 500 }, {}, clients[index % 3]),
@@ -138,7 +138,7 @@ export function describeSharing(tested: TestedBroker): void {
       await Promise.all(clients.map((client) => client.close()));
     });
 
-    it('shares a topic with members of kafkajs, whoever leads', async () => {
+    it('shares a topic with a kafkajs member, whichever member leads', async () => {
       const topic = await world.topic(4);
       const groupId = world.name('kafkajs');
       const kafka = new kafkajs.Kafka({ brokers: [world.bootstrap], logLevel: kafkajs.logLevel.NOTHING });
@@ -185,12 +185,12 @@ export function describeSharing(tested: TestedBroker): void {
       await consumer.subscribe({ topics: [topic] });
       await consumer.run({ eachMessage: async () => {} });
       const sharedWithThem = (ours: readonly Probe[]): Promise<unknown> =>
-        until('every partition is read by exactly one', () => {
+        until('every partition has exactly one owner', () => {
           const all = [...theirs, ...ours.flatMap(({ names }) => names)].toSorted();
           return theirs.length > 0 && all.join() === [0, 1, 2, 3].map((index) => `${topic}/${index}`).join();
         });
       await sharedWithThem([first]);
-      // Now kafkajs leads, and reads our subscriptions.
+      // Once the first member has left, kafkajs leads and reads our subscriptions.
       const second = world.member({ groupId, topics: [topic], heartbeatMs: 200, assignors: [rangeAssignor] });
       await second.member.ready;
       await first.member.close();

@@ -5,16 +5,16 @@ import { until } from '@trunkline/testing';
 import { type TestedBroker, nodePorts } from './brokers.js';
 import { GroupWorld, shared } from './groups-kit.js';
 
-/** How members of a classic group stay ones, lose that, and what becomes of their commits. */
+/** Specs for how members of a classic group keep and lose their membership, and what happens to their commits. */
 export function describeStanding(tested: TestedBroker): void {
-  describe(`standing in classic groups on ${tested.name}`, () => {
+  describe(`membership in classic groups on ${tested.name}`, () => {
     let world: GroupWorld;
     beforeAll(async () => {
       world = await GroupWorld.start(tested);
     });
     afterAll(() => world?.close());
 
-    /** Somebody else, an admin, puts a member out of its group. */
+    /** Removes a member from its group, as an administrator would. */
     async function putOut(groupId: string, memberId: string, groupInstanceId: string | null = null): Promise<void> {
       const { body } = await world.client.cluster.ask(
         { kind: 'coordinator', type: 'group', key: groupId },
@@ -24,33 +24,33 @@ export function describeStanding(tested: TestedBroker): void {
       expect(body.members[0]?.errorCode).toBe(0);
     }
 
-    it('stays a member through a handler that takes longer than its session', async () => {
+    it('stays a member while a handler runs longer than the session timeout', async () => {
       const topic = await world.topic(1);
       const options = { groupId: world.name('long'), topics: [topic], sessionTimeoutMs: 6_000, heartbeatMs: 500 };
       const probe = world.member(options);
       await probe.member.ready;
       const { generation } = probe.member.generation;
       const startedMs = Date.now();
-      await until('the handler is done', () => Date.now() - startedMs > 8_000);
+      await until('the handler has finished', () => Date.now() - startedMs > 8_000);
       expect(probe.member.generation.generation).toBe(generation);
       expect(probe.told).toEqual([`+ ${topic}/0`]);
       await probe.member.commit([{ topic, partition: 0, offset: 1 }]);
     });
 
-    it('loses everything when it is put out, and comes back by itself', async () => {
+    it('loses its partitions when it is removed from the group, then rejoins', async () => {
       const topic = await world.topic(2);
       const groupId = world.name('out');
       const probe = world.member({ groupId, topics: [topic], heartbeatMs: 200 });
       await probe.member.ready;
       const { memberId } = probe.member.generation;
       await putOut(groupId, memberId);
-      await until('it was told', () => probe.told.includes(`! ${topic}/0`));
+      await until('the member reports its partitions as lost', () => probe.told.includes(`! ${topic}/0`));
       await shared([probe], { [topic]: 2 });
       expect(probe.member.generation.memberId).not.toBe(memberId);
       expect(probe.member.trouble).toBeUndefined();
     });
 
-    it('is refused a commit after it was put out, and learns from that what happened', async () => {
+    it('detects that it was removed from the group when its commit is rejected', async () => {
       const topic = await world.topic(1);
       const groupId = world.name('fenced');
       const options = { groupId, topics: [topic], sessionTimeoutMs: 60_000, heartbeatMs: 20_000 };
@@ -65,7 +65,7 @@ export function describeStanding(tested: TestedBroker): void {
       expect(await probe.member.committed([{ topic, partition: 0 }])).toEqual([undefined]);
     });
 
-    it('commits inside of onRevoked, and who reads next goes on from there', async () => {
+    it('commits in onRevoked, and the next owner resumes at that offset', async () => {
       const topic = await world.topic(2);
       const groupId = world.name('handover');
       const base = { groupId, topics: [topic], heartbeatMs: 200 };
@@ -80,7 +80,7 @@ export function describeStanding(tested: TestedBroker): void {
       expect(await second.member.committed([mine!])).toMatchObject([{ offset: 100 + mine!.partition }]);
     });
 
-    it('sends what was committed in onRevoked without waiting before others read', async () => {
+    it('sends an unawaited commit from onRevoked before the next owner starts', async () => {
       const topic = await world.topic(1);
       const groupId = world.name('unawaited');
       const first = world.member(
@@ -94,7 +94,7 @@ export function describeStanding(tested: TestedBroker): void {
       expect(await second.member.committed([{ topic, partition: 0 }])).toMatchObject([{ offset: 9 }]);
     });
 
-    it('commits through a rebalance', async () => {
+    it('commits during a rebalance', async () => {
       const topic = await world.topic(4);
       const groupId = world.name('through');
       const base = { groupId, topics: [topic], heartbeatMs: 200 };
@@ -117,7 +117,7 @@ export function describeStanding(tested: TestedBroker): void {
       isOver = true;
       await committing.catch(() => {});
       await settled;
-      // It may have lost partition 0 in the rounds; if so, it was told.
+      // The member may have lost partition 0 in a rebalance. If so, the commit error says that.
       if (result !== 'settled') expect(result).toContain('was taken away before it was committed');
       expect(offset).toBeGreaterThan(1);
     });
@@ -131,7 +131,7 @@ export function describeStanding(tested: TestedBroker): void {
       expect(await probe.member.committed([{ topic, partition: 0 }])).toMatchObject([{ offset: 199 }]);
     });
 
-    it('says why metadata of a commit was refused', async () => {
+    it('reports why the metadata of a commit was rejected', async () => {
       const topic = await world.topic(1);
       const probe = world.member({ groupId: world.name('metadata'), topics: [topic] });
       await probe.member.ready;
@@ -139,7 +139,7 @@ export function describeStanding(tested: TestedBroker): void {
       await expect(commit).rejects.toMatchObject({ code: 'OFFSET_METADATA_TOO_LARGE' });
     });
 
-    it('refuses a commit once it is closed', async () => {
+    it('rejects a commit after it is closed', async () => {
       const topic = await world.topic(1);
       const probe = world.member({ groupId: world.name('closed'), topics: [topic] });
       await probe.member.ready;
@@ -147,7 +147,7 @@ export function describeStanding(tested: TestedBroker): void {
       await expect(probe.member.commit([{ topic, partition: 0, offset: 1 }])).rejects.toMatchObject({ code: 'CLOSED' });
     });
 
-    it('asks for committed offsets only where transactions are closed, when it reads committed', async () => {
+    it('reads stable committed offsets with read_committed', async () => {
       const topic = await world.topic(1);
       const options = { groupId: world.name('stable'), topics: [topic], isolationLevel: 'read_committed' } as const;
       const probe = world.member(options);
@@ -156,7 +156,7 @@ export function describeStanding(tested: TestedBroker): void {
       expect(await probe.member.committed([{ topic, partition: 0 }])).toMatchObject([{ offset: 3 }]);
     });
 
-    it('keeps the partitions of a static member that restarts, and nobody notices', async () => {
+    it('keeps the partitions of a static member that restarts, without a rebalance', async () => {
       const topic = await world.topic(4);
       const base = { groupId: world.name('static'), topics: [topic], heartbeatMs: 200 };
       const other = world.member({ ...base, instanceId: 'other' });
@@ -171,14 +171,14 @@ export function describeStanding(tested: TestedBroker): void {
       expect(other.member.generation.generation).toBe(generation);
     });
 
-    it('ends the older of two members with one instance id, and says which option is wrong', async () => {
+    it('fences the older of two members with the same instance id and names that id', async () => {
       const topic = await world.topic(1);
       const base = { groupId: world.name('twice'), topics: [topic], heartbeatMs: 200, instanceId: 'one' };
       const first = world.member(base);
       await first.member.ready;
       const second = world.member(base);
       await second.member.ready;
-      await until('the first has failed', () => first.failure === 'FENCED_INSTANCE_ID');
+      await until('the first member has failed', () => first.failure === 'FENCED_INSTANCE_ID');
       expect(first.member.state).toBe('failed');
       expect(first.member.trouble).toContain('instance id one');
       expect(second.names).toEqual([`${topic}/0`]);
@@ -190,51 +190,52 @@ export function describeStanding(tested: TestedBroker): void {
       const first = world.member(base, { onRevoked: () => new Promise<void>(() => {}) });
       await first.member.ready;
       const second = world.member(base);
-      await until('the second reads', () => second.owned.size === 1);
+      await until('the second member has a partition', () => second.owned.size === 1);
       await first.member.close(1_000);
       expect(first.member.state).toBe('closed');
     });
 
-    it('goes on when a callback throws, and tells of it', async () => {
+    it('reports an error that a callback throws, and continues', async () => {
       const topic = await world.topic(1);
       const probe = world.member(
         { groupId: world.name('throws'), topics: [topic] },
         {
           onAssigned: () => {
-            throw new Error('no room');
+            throw new Error('out of space');
           },
         },
       );
       await probe.member.ready;
-      await until('the trouble is told', () => probe.member.trouble === 'onAssigned failed: no room');
+      await until('the error is reported', () => probe.member.trouble === 'onAssigned failed: out of space');
       expect(probe.member.state).toBe('stable');
     });
 
-    it('says that a session timeout is not allowed, and ends', async () => {
+    it('fails when the broker does not allow its session timeout', async () => {
       const topic = await world.topic(1);
       const probe = world.member({ groupId: world.name('session'), topics: [topic], sessionTimeoutMs: 9_999_999 });
       await expect(probe.member.ready).rejects.toMatchObject({ code: 'INVALID_SESSION_TIMEOUT' });
       expect(probe.failure).toBe('INVALID_SESSION_TIMEOUT');
     });
 
-    it('closes in its time when no broker is there', async () => {
+    it('closes within its timeout when no broker is reachable', async () => {
       const client = new KafkaClient({ bootstrap: '127.0.0.1:30499' }, nodePorts());
       const probe = world.member({ groupId: 'nowhere', topics: ['nothing'], sessionTimeoutMs: 6_000 }, {}, client);
-      await until('it is known that nobody answers', () => probe.member.trouble !== undefined);
+      await until('the member reports an error', () => probe.member.trouble !== undefined);
       const startedMs = Date.now();
       await probe.member.close(2_000);
       expect(Date.now() - startedMs).toBeLessThan(10_000);
       await client.close();
     });
 
-    it('closes while a join is parked', async () => {
+    it('closes while its JoinGroup request is pending', async () => {
       const topic = await world.topic(2);
       const base = { groupId: world.name('parked'), topics: [topic], heartbeatMs: 15_000 };
       const first = world.member(base);
       await first.member.ready;
-      // The first does not hear of the round before its next beat, so the second's join is parked.
+      // The first member learns of the rebalance only with its next heartbeat, so the second member's JoinGroup stays
+      // pending.
       const second = world.member(base);
-      await until('the second joins', () => second.member.generation.memberId !== '');
+      await until('the second member is joining', () => second.member.generation.memberId !== '');
       await second.member.close(3_000);
       expect(second.member.state).toBe('closed');
     });

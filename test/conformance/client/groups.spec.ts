@@ -19,7 +19,7 @@ function describeGroups(tested: TestedBroker): void {
     });
     afterAll(() => world?.close());
 
-    it('gives a lone member everything', async () => {
+    it('assigns all partitions to a single member', async () => {
       const topic = await world.topic(3);
       const probe = world.member({ groupId: world.name('lone'), topics: [topic] });
       await probe.member.ready;
@@ -32,7 +32,7 @@ function describeGroups(tested: TestedBroker): void {
       expect(probe.names).toEqual([]);
     });
 
-    it('shares with a second member, and nobody stops for what he keeps', async () => {
+    it('rebalances with a second member without revoking the partitions that stay', async () => {
       const topic = await world.topic(4);
       const groupId = world.name('second');
       const first = world.member({ groupId, topics: [topic], heartbeatMs: 200 });
@@ -40,13 +40,13 @@ function describeGroups(tested: TestedBroker): void {
       const second = world.member({ groupId, topics: [topic], heartbeatMs: 200 });
       await shared([first, second], { [topic]: 4 });
       expect(first.names).toHaveLength(2);
-      // Only what moved was told: two away from the first, two to the second.
+      // Only the two partitions that moved are revoked from the first member and assigned to the second.
       expect(first.told.filter((line) => line.startsWith('-'))).toHaveLength(2);
       expect(first.told.filter((line) => line.startsWith('+'))).toHaveLength(4);
       expect(second.told).toHaveLength(2);
     });
 
-    it('takes over what a member that leaves had', async () => {
+    it('takes over the partitions of a member that leaves', async () => {
       const topic = await world.topic(4);
       const groupId = world.name('leave');
       const first = world.member({ groupId, topics: [topic], heartbeatMs: 200 });
@@ -56,7 +56,7 @@ function describeGroups(tested: TestedBroker): void {
       await shared([second], { [topic]: 4 });
     });
 
-    it('commits, and tells what is committed', async () => {
+    it('commits offsets and reads them back', async () => {
       const topic = await world.topic(2);
       const probe = world.member({ groupId: world.name('commit'), topics: [topic] });
       await probe.member.ready;
@@ -68,7 +68,7 @@ function describeGroups(tested: TestedBroker): void {
       expect(committed).toEqual([{ topic, partition: 0, offset: 42, leaderEpoch: 0, metadata: 'so far' }, undefined]);
     });
 
-    it('gives partitions away only after they were let go of', async () => {
+    it('hands partitions over only after they are released', async () => {
       const topic = await world.topic(2);
       const groupId = world.name('revoke');
       let letGo: () => void = () => {};
@@ -76,7 +76,7 @@ function describeGroups(tested: TestedBroker): void {
       const first = world.member({ groupId, topics: [topic], heartbeatMs: 200 }, { onRevoked: () => finished });
       await first.member.ready;
       const second = world.member({ groupId, topics: [topic], heartbeatMs: 200 });
-      await until('something was taken away', () => first.told.some((line) => line.startsWith('-')));
+      await until('a partition is revoked', () => first.told.some((line) => line.startsWith('-')));
       await second.member.ready;
       expect(second.names).toEqual([]);
       letGo();

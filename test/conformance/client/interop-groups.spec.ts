@@ -11,7 +11,7 @@ const PARTITIONS = 6;
 const others = CLIENTS.filter(({ name }) => name !== 'kafkajs');
 const LIMIT_MS = 40_000;
 
-/** Java's console consumer as a member: it offers range and cooperative-sticky. */
+/** The Java console consumer as a group member. It offers the range and cooperative-sticky assignors. */
 class JavaMember {
   readonly #child: ChildProcess;
 
@@ -37,7 +37,7 @@ class JavaMember {
 }
 
 for (const tested of kafkaBrokers()) {
-  describe(`a mixed group of ${tested.name}`, () => {
+  describe(`a group with members from other clients on ${tested.name}`, () => {
     let world: GroupWorld;
     let admin: Admin;
 
@@ -50,7 +50,9 @@ for (const tested of kafkaBrokers()) {
       await world.close();
     });
 
-    /** How many partitions each member has, once each partition has exactly one and nobody has none. */
+    /**
+     * Waits until the group has `members` members, each owns a partition, and every partition has exactly one owner.
+     */
     async function isShared(groupId: string, members: number): Promise<void> {
       await until(
         `${members} members share ${groupId}`,
@@ -68,7 +70,7 @@ for (const tested of kafkaBrokers()) {
     }
 
     for (const other of others) {
-      itUnless(other.leftOut, `shares with ${other.name} that came later, and has all again when it left`, async () => {
+      itUnless(other.leftOut, `shares with ${other.name}, which joins later, and regains every partition when it leaves`, async () => {
         const [topic, groupId] = [await world.topic(PARTITIONS), world.name('mixed')];
         const assignors = [rangeAssignor, roundRobinAssignor];
         const ours = world.member({
@@ -82,18 +84,18 @@ for (const tested of kafkaBrokers()) {
         const theirs = new ConsumerProcess(other, world.bootstrap, topic, groupId);
         await isShared(groupId, 2);
         await theirs.stop();
-        await until('ours has all', () => ours.names.length === PARTITIONS, LIMIT_MS);
+        await until('our member owns every partition', () => ours.names.length === PARTITIONS, LIMIT_MS);
         await ours.member.close();
       });
 
-      itUnless(other.leftOut, `shares with ${other.name} that was there first, and leaves it all`, async () => {
+      itUnless(other.leftOut, `shares with ${other.name}, which joined first, and hands every partition back on leaving`, async () => {
         const [topic, groupId] = [await world.topic(PARTITIONS), world.name('mixed')];
         const theirs = new ConsumerProcess(other, world.bootstrap, topic, groupId);
         await isShared(groupId, 1);
         const assignors = [rangeAssignor, roundRobinAssignor];
         const ours = world.member({ groupId, topics: [topic], assignors, heartbeatMs: 300 });
         await isShared(groupId, 2);
-        await until('ours knows its share', () => ours.names.length === PARTITIONS / 2);
+        await until('our member has half of the partitions', () => ours.names.length === PARTITIONS / 2);
         await ours.member.close();
         await isShared(groupId, 1);
         await theirs.stop();
@@ -102,7 +104,7 @@ for (const tested of kafkaBrokers()) {
 
     itUnless(
       whyLeftOut('Apache Kafka', '4'),
-      "shares with Apache Kafka's Java client, range or cooperatively",
+      "shares with Apache Kafka's Java client using range and cooperative-sticky",
       async () => {
         for (const assignor of [rangeAssignor, cooperativeStickyAssignor]) {
           const [topic, groupId] = [await world.topic(PARTITIONS), world.name('mixed')];
@@ -110,9 +112,9 @@ for (const tested of kafkaBrokers()) {
           await isShared(groupId, 1);
           const theirs = new JavaMember(world.bootstrap, topic, groupId);
           await isShared(groupId, 2);
-          await until('ours knows its share', () => ours.names.length === PARTITIONS / 2);
+          await until('our member has half of the partitions', () => ours.names.length === PARTITIONS / 2);
           await theirs.stop();
-          await until('ours has all', () => ours.names.length === PARTITIONS, LIMIT_MS);
+          await until('our member owns every partition', () => ours.names.length === PARTITIONS, LIMIT_MS);
           await ours.member.close();
         }
       },

@@ -9,7 +9,7 @@ import { QUICK_JAVA, apacheKafkaJars, whyLeftOut } from '@trunkline/testing';
 import kafkajs from 'kafkajs';
 import { run } from '../../wire/clients/client-process.js';
 
-/** A record as text; null is null. */
+/** A record whose key and value are strings or null. */
 export interface TextRecord {
   readonly key: string | null;
   readonly value: string | null;
@@ -24,13 +24,13 @@ export interface ReadRecord extends TextRecord {
 export type Codec = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
 export const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd'];
 
-/** Another client: writes records, to partitions of its own choosing, and reads a topic from its beginning. */
+/** Another Kafka client. It writes records with its own partitioner and reads a topic from the beginning. */
 export interface Peer {
   readonly name: string;
-  /** Why it is left out of this run. */
+  /** Why this run skips the client. */
   readonly leftOut?: string | undefined;
   readonly codecs: readonly Codec[];
-  /** Whether it can write this: not every tool takes headers a record, times, or null. */
+  /** What the client can write. Some tools do not accept per-record headers, timestamps or nulls. */
   readonly writes: { readonly headers: boolean; readonly timestamps: boolean; readonly nulls: boolean };
   write(bootstrap: string, topic: string, records: readonly TextRecord[], codec: Codec): Promise<void>;
   read(bootstrap: string, topic: string, count: number): Promise<ReadRecord[]>;
@@ -95,7 +95,8 @@ const platformatic: Peer = {
   codecs: CODECS,
   writes: ALL,
   write: async (bootstrap, topic, records, codec) => {
-    // Its own default takes the hash unsigned, and so parts with all others where the sign is set: this is its other one.
+    // The default partitioner of this client treats the hash as unsigned, so it differs from all other clients when the
+    // sign bit is set. Use its compatible partitioner.
     const partitioner = compatibilityPartitioner;
     const producer = new PlatformaticProducer({ clientId: 'interop', bootstrapBrokers: [bootstrap], partitioner });
     const bytes = (of: string | null): Buffer | undefined => (of === null ? undefined : Buffer.from(of));
@@ -184,7 +185,7 @@ function java(tool: string, args: readonly string[], input = ''): Promise<string
 const properties = (flag: string, values: Readonly<Record<string, string>>): string[] =>
   Object.entries(values).flatMap(([name, value]) => [flag, `${name}=${value}`]);
 
-/** Apache Kafka's own producer and consumer, by their console tools. */
+/** Apache Kafka's Java producer and consumer, run through their console tools. */
 const javaTools: Peer = {
   name: "Apache Kafka's Java client",
   leftOut: whyLeftOut('Apache Kafka', '4'),

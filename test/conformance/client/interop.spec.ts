@@ -9,7 +9,10 @@ import { type Codec, CODECS, PEERS, type Peer, type ReadRecord, type TextRecord 
 const BEGIN_MS = Date.now() - 60_000;
 const LONG = 'lorem ipsum '.repeat(500);
 
-/** What every client must carry: headers, text beyond ASCII, a tombstone, no key, nothing, and much. */
+/**
+ * The cases that every client must handle: headers, non-ASCII text, a tombstone, a null key, an empty value and a long
+ * value.
+ */
 const RECORDS: readonly TextRecord[] = [
   { key: 'k1', value: 'plain', headers: { trace: 'abc', lang: 'en' }, timestampMs: BEGIN_MS },
   { key: 'schlüssel-⚙', value: 'größe ✓', headers: {}, timestampMs: BEGIN_MS + 5 },
@@ -66,7 +69,7 @@ async function readOurs(world: AdminWorld, topic: string, count: number): Promis
   return read;
 }
 
-/** What this peer can write of the records, as it should arrive. */
+/** The records that this peer can write, as they are expected to arrive. */
 function writable({ writes }: Peer): TextRecord[] {
   const possible = writes.nulls
     ? RECORDS
@@ -79,7 +82,7 @@ const bare = ({ partition: _partition, ...record }: ReadRecord): TextRecord => r
 
 describeAdmin('other clients', (world) => {
   for (const peer of PEERS) {
-    itUnless(peer.leftOut, `${peer.name} chooses the partitions that we choose`, async () => {
+    itUnless(peer.leftOut, `${peer.name} partitions keys as we do`, async () => {
       const [ours, theirs] = [
         await world().topic({ partitions: PARTITIONS }),
         await world().topic({ partitions: PARTITIONS }),
@@ -92,7 +95,7 @@ describeAdmin('other clients', (world) => {
       for (const [key, partition] of byKey(mine)) expect(partition).toBe(partitionOfKey(utf8(key!), PARTITIONS));
     });
 
-    itUnless(peer.leftOut, `${peer.name} reads what we write, in every compression that it knows`, async () => {
+    itUnless(peer.leftOut, `${peer.name} reads our records in every compression codec that it supports`, async () => {
       const topic = await world().topic({ partitions: 1 });
       for (const codec of peer.codecs) await sendOurs(world(), topic, RECORDS, codec, 0);
       const read = await peer.read(world().running.bootstrap, topic, RECORDS.length * peer.codecs.length);
@@ -100,7 +103,7 @@ describeAdmin('other clients', (world) => {
     });
 
     for (const codec of peer.codecs) {
-      itUnless(peer.leftOut, `${peer.name} writes what we read: ${codec}`, async () => {
+      itUnless(peer.leftOut, `${peer.name} writes records that we can read: ${codec}`, async () => {
         const topic = await world().topic({ partitions: 1 });
         const records = writable(peer);
         await peer.write(world().running.bootstrap, topic, records, codec);
@@ -116,7 +119,7 @@ describeAdmin('other clients', (world) => {
     }
   }
 
-  it('beside us do not disturb the order within a partition', async () => {
+  it('keeps the order within a partition across all compression codecs', async () => {
     const topic = await world().topic({ partitions: 1 });
     for (const [index, codec] of CODECS.entries()) {
       const records = RECORDS.map((record) => ({ ...record, key: `${index}` }));

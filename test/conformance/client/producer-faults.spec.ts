@@ -10,14 +10,14 @@ const PARTITIONS = 3;
 const SEED = Number(process.env['SEED'] ?? Date.now() % 100_000);
 
 for (const tested of kafkaBrokers())
-  describe(`cut connections to ${tested.name}`, () => {
+  describe(`a producer whose connections to ${tested.name} are cut`, () => {
     let kit: ProducerKit;
     beforeAll(async () => {
       kit = await ProducerKit.start(tested);
     });
     afterAll(() => kit?.close());
 
-    /** Sends numbered records over a network that cuts; gives back what each partition should hold. */
+    /** Sends numbered records over a network that cuts connections. Returns the expected values of each partition. */
     async function sendThrough(topic: string, options: ProducerOptions, cutPercent: number): Promise<string[][]> {
       const network = new FaultyNetwork(new NodeNetwork(), new SimRandom(SEED));
       const backoff = { reconnectBackoffMs: 1, reconnectBackoffMaxMs: 20, retryBackoffMs: 5, retryBackoffMaxMs: 50 };
@@ -33,7 +33,7 @@ for (const tested of kafkaBrokers())
           expected[partition]!.push(value);
           sent.push(producer.send({ topic, partition, value }));
         }
-        // A round each turn or two, so that requests are under way together.
+        // Send one round per event-loop tick, so that several requests are in flight together.
         await new Promise((resolve) => setImmediate(resolve));
         if (round % 10 === 0) await sent.at(-1);
       }
@@ -45,7 +45,7 @@ for (const tested of kafkaBrokers())
       return expected;
     }
 
-    it(`lose and double nothing, and keep the order (SEED=${SEED})`, async () => {
+    it(`writes every record once and in order (SEED=${SEED})`, async () => {
       const topic = await kit.topic(PARTITIONS);
       const expected = await sendThrough(topic, {}, 15);
       for (let partition = 0; partition < PARTITIONS; partition++) {
@@ -53,7 +53,7 @@ for (const tested of kafkaBrokers())
       }
     });
 
-    it(`lose and double nothing of compressed batches (SEED=${SEED})`, async () => {
+    it(`writes every compressed record once and in order (SEED=${SEED})`, async () => {
       const topic = await kit.topic(PARTITIONS);
       const expected = await sendThrough(topic, { compression: 'lz4' }, 15);
       for (let partition = 0; partition < PARTITIONS; partition++) {
@@ -61,7 +61,7 @@ for (const tested of kafkaBrokers())
       }
     });
 
-    it(`lose nothing without idempotence (SEED=${SEED})`, async () => {
+    it(`loses no record without idempotence (SEED=${SEED})`, async () => {
       const topic = await kit.topic(PARTITIONS);
       const expected = await sendThrough(topic, { idempotent: false, acks: 1 }, 15);
       for (let partition = 0; partition < PARTITIONS; partition++) {

@@ -6,7 +6,7 @@ import { RecordBatch, batchesIn } from '@trunkline/records';
 import { until } from '@trunkline/testing';
 import { ClientWorld, type LentBroker } from './client-kit.js';
 
-/** A record as it stands in a partition. */
+/** A record as it is stored in a partition. */
 export interface StoredRecord {
   readonly offset: number;
   readonly partition: number;
@@ -16,7 +16,7 @@ export interface StoredRecord {
   readonly headers: readonly (readonly [name: string, value: string | null])[];
 }
 
-/** A client of a running broker, with topics and producers of its own, for the specs of producer and transactions. */
+/** A client for a running broker, with its own topics and producers, for the producer and transaction specs. */
 export class ProducerKit extends ClientWorld {
   readonly #producers: Producer[] = [];
 
@@ -30,7 +30,7 @@ export class ProducerKit extends ClientWorld {
     return producer;
   }
 
-  /** Makes a topic and does not wait: a producer has to find out by itself where it is. */
+  /** Creates a topic without waiting for its leaders, because the producer must discover them itself. */
   override async topic(
     partitions = 1,
     name = this.name(),
@@ -40,7 +40,7 @@ export class ProducerKit extends ClientWorld {
     return name;
   }
 
-  /** Whole batches of a partition, control batches too. */
+  /** Returns all batches of a partition, including control batches. */
   async batches(topic: string, partition = 0, isolationLevel = 0): Promise<RecordBatch[]> {
     const { cluster } = this.client;
     const image = (await cluster.topic(topic))!;
@@ -85,7 +85,7 @@ export class ProducerKit extends ClientWorld {
     return Number(body.topics[0]!.partitions[0]!.offset);
   }
 
-  /** What a partition holds, without control batches. */
+  /** Returns the records of a partition, without control records. */
   async records(topic: string, partition = 0, isolationLevel = 0): Promise<StoredRecord[]> {
     const found: StoredRecord[] = [];
     for (const batch of await this.batches(topic, partition, isolationLevel)) {
@@ -109,7 +109,7 @@ export class ProducerKit extends ClientWorld {
   }
 
   async known(topic: string, partitions: number): Promise<void> {
-    await until('it shows', async () => {
+    await until('the topic is in the metadata', async () => {
       await this.client.cluster.refresh([topic]);
       return this.client.cluster.image.topics.get(topic)?.partitions.length === partitions;
     });

@@ -10,7 +10,7 @@ import { ProducerKit } from './producer-kit.js';
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, n) => `${n}`);
 
 for (const tested of kafkaBrokers())
-  describe(`a producer’s limits with ${tested.name}`, () => {
+  describe(`producer limits with ${tested.name}`, () => {
     let kit: ProducerKit;
     beforeAll(async () => {
       kit = await ProducerKit.start(tested);
@@ -18,7 +18,7 @@ for (const tested of kafkaBrokers())
     afterAll(() => kit?.close());
 
     describe('idempotence', () => {
-      it('is on, with sequences that go on', async () => {
+      it('is on by default and uses consecutive sequence numbers', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         for (const value of ['a', 'b', 'c']) await producer.send({ topic, value });
@@ -27,7 +27,7 @@ for (const tested of kafkaBrokers())
         expect(batches.map(({ baseSequence }) => baseSequence)).toEqual([0, 1, 2]);
       });
 
-      it('has one identity for all partitions', async () => {
+      it('uses one producer id for all partitions', async () => {
         const topic = await kit.topic(3);
         const producer = kit.producer();
         await producer.sendAll([0, 1, 2].map((partition) => ({ topic, partition, value: 'x' })));
@@ -47,20 +47,20 @@ for (const tested of kafkaBrokers())
         expect(await kit.producer({ acks: 1 }).send({ topic, value: 'x' })).toMatchObject({ offset: 0 });
       });
 
-      it('writes with acks 0, and knows no offset', async () => {
+      it('writes with acks 0 and returns no offset', async () => {
         const topic = await kit.topic();
-        // What comes before the replica is there is refused, and with acks 0 never sent again.
+        // The broker rejects records that arrive before the replica exists, and acks 0 never retries them.
         await kit.known(topic, 1);
-        await until('the replica is there', async () => (await kit.endOffset(topic)) === 0);
+        await until('the replica exists', async () => (await kit.endOffset(topic)) === 0);
         const producer = kit.producer({ acks: 0 });
         const sent = await Promise.all(numbers(10).map((value) => producer.send({ topic, value })));
         expect(sent.every(({ offset }) => offset === -1)).toBe(true);
-        await until('all are there', async () => (await kit.values(topic)).length === 10);
+        await until('all records are stored', async () => (await kit.values(topic)).length === 10);
       });
     });
 
-    describe('what cannot be written', () => {
-      it('names size and limit of a record over requestBytesMax, before it is sent', async () => {
+    describe('records that cannot be written', () => {
+      it('rejects a record over maxRequestBytes before sending it, and names its size and the limit', async () => {
         const topic = await kit.topic();
         const producer = kit.producer({ requestBytesMax: 10_000 });
         const sent = producer.send({ topic, value: 'x'.repeat(20_000) });
@@ -81,41 +81,42 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topic)).toEqual(['a', 'b']);
       });
 
-      it('refuses a record without a key for a compacted topic, and goes on', async () => {
+      it('rejects a record without a key for a compacted topic, then continues', async () => {
         const topic = await kit.topicWith({ 'cleanup.policy': 'compact' });
         const producer = kit.producer();
         expect(await codeOf(producer.send({ topic, value: 'x' }))).toBe('INVALID_RECORD');
         expect(await producer.send({ topic, key: 'k', value: 'y' })).toMatchObject({ offset: 0 });
       });
 
-      it('waits for a topic that is created meanwhile', async () => {
+      it('waits for a topic that is created after the send', async () => {
         const topic = kit.name();
         const sent = kit.producer().send({ topic, value: 'early' });
         await kit.topic(1, topic);
         expect(await sent).toMatchObject({ topic, offset: 0 });
       });
 
-      it('refuses a topic that never comes', async () => {
+      it('rejects a record for a topic that is never created', async () => {
         const producer = kit.producer({ unknownTopicTimeoutMs: 2_000 });
         expect(await codeOf(producer.send({ topic: kit.name(), value: 'x' }))).toBe('UNKNOWN_TOPIC_OR_PARTITION');
       });
 
-      it('refuses a name that no topic can have', async () => {
+      it('rejects an invalid topic name', async () => {
         const producer = kit.producer({ unknownTopicTimeoutMs: 2_000 });
         const code = await codeOf(producer.send({ topic: 'no topic/has this name', value: 'x' }));
         expect(['INVALID_TOPIC_EXCEPTION', 'UNKNOWN_TOPIC_OR_PARTITION']).toContain(code);
       });
 
-      it('goes on when a topic was deleted and created again', async () => {
+      it('continues after a topic is deleted and re-created', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         await producer.sendAll([{ topic, value: 'old' }]);
         await producer.send({ topic, value: 'old too' });
         await kit.deleteTopic(topic);
-        // Apache Kafka may say so before its log is gone: what came in between would go with the log.
-        await until('the broker has let go of it', () => isUnknown(kit.client, topic));
+        // Apache Kafka may confirm the deletion before it removes the log. A record sent in between would be deleted
+        // with the log.
+        await until('the broker no longer has the topic', () => isUnknown(kit.client, topic));
         const sent = producer.send({ topic, value: 'new' });
-        await until('it is there again', async () => (await kit.topic(1, topic)) === topic);
+        await until('the topic exists again', async () => (await kit.topic(1, topic)) === topic);
         await sent;
         await producer.send({ topic, value: 'newer' });
         await kit.client.cluster.refresh([topic]);
@@ -124,7 +125,7 @@ for (const tested of kafkaBrokers())
     });
 
     describe('the buffer', () => {
-      it('refuses at once what finds no room when it may not wait', async () => {
+      it('rejects a record immediately when it is full and maxBlockMs is 0', async () => {
         const topic = await kit.topic();
         const producer = kit.producer({ bufferBytesMax: 10_000, maxBlockMs: 0 });
         const codes = await Promise.all(
@@ -132,10 +133,10 @@ for (const tested of kafkaBrokers())
         );
         expect(codes.filter((code) => code === 'OVERLOADED').length).toBeGreaterThanOrEqual(10);
         expect(codes.filter((code) => code === 'no error').length).toBeGreaterThanOrEqual(9);
-        await producer.send({ topic, value: 'there is room again' });
+        await producer.send({ topic, value: 'the buffer has space again' });
       });
 
-      it('lets wait in line what finds no room, in order', async () => {
+      it('blocks records while it is full and sends them in order', async () => {
         const topic = await kit.topic();
         const producer = kit.producer({ bufferBytesMax: 10_000 });
         const values = numbers(200).map((n) => n.padStart(1_000, '.'));
@@ -143,14 +144,14 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topic)).toEqual(values);
       });
 
-      it('lets wait no longer than maxBlockMs', async () => {
+      it('blocks a record no longer than maxBlockMs', async () => {
         const producer = kit.producer({ bufferBytesMax: 1_000, maxBlockMs: 100, unknownTopicTimeoutMs: 3_000 });
         const topic = kit.name();
         const codes = numbers(2).map(() => codeOf(producer.send({ topic, value: 'x'.repeat(600) })));
         expect(await Promise.all(codes)).toEqual(['UNKNOWN_TOPIC_OR_PARTITION', 'OVERLOADED']);
       });
 
-      it('limits how many wait', async () => {
+      it('limits the number of blocked records', async () => {
         const producer = kit.producer({ bufferBytesMax: 1_000, blockedRecordsMax: 1, unknownTopicTimeoutMs: 2_000 });
         const topic = kit.name();
         const sent = numbers(3).map(() => producer.send({ topic, value: 'x'.repeat(600) }));
@@ -160,7 +161,7 @@ for (const tested of kafkaBrokers())
     });
 
     describe('flush and close', () => {
-      it('flushes what lingers', async () => {
+      it('flushes lingering records', async () => {
         const topic = await kit.topic();
         const producer = kit.producer({ lingerMs: 30_000 });
         const sent = producer.send({ topic, value: 'x' });
@@ -180,7 +181,7 @@ for (const tested of kafkaBrokers())
         expect(await flush()).toBe('flushed');
       });
 
-      it('ends a flush also when records were refused', async () => {
+      it('resolves a flush even when records were rejected', async () => {
         const producer = kit.producer({ unknownTopicTimeoutMs: 3_000 });
         const code = codeOf(producer.send({ topic: kit.name(), value: 'x' }));
         await producer.flush();
@@ -196,17 +197,17 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topic)).toEqual(numbers(100));
       });
 
-      it('rejects at its deadline what it could not send', async () => {
+      it('rejects unsent records at the close timeout', async () => {
         const producer = kit.producer();
         const code = codeOf(producer.send({ topic: kit.name(), value: 'x' }));
         const startedMs = performance.now();
         await producer.close({ timeoutMs: 200 });
-        // Far below the 20 s for which it would go on trying.
+        // The bound is far below the 20 s delivery timeout, for which the producer would otherwise keep retrying.
         expect(performance.now() - startedMs).toBeLessThan(10_000);
         expect(await code).toBe('CLOSED');
       });
 
-      it('takes nothing after it closed, and closes twice', async () => {
+      it('rejects records after it is closed, and can be closed twice', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         await Promise.all([producer.close(), producer.close()]);
@@ -215,7 +216,7 @@ for (const tested of kafkaBrokers())
     });
   });
 
-/** Asked past the client's own metadata, which the producer goes by. */
+/** Queries the broker directly, bypassing the client's metadata cache that the producer uses. */
 async function isUnknown({ cluster }: KafkaClient, name: string): Promise<boolean> {
   const request = { topics: [{ name }], allowAutoTopicCreation: false };
   const { body } = await cluster.ask({ kind: 'anyone' }, Metadata, request, { versionMin: 4 });

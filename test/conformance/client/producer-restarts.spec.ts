@@ -5,7 +5,7 @@ import { type MortalBroker, kafkaBrokers } from './brokers.js';
 import { ProducerKit } from './producer-kit.js';
 
 for (const tested of kafkaBrokers())
-  describe(`${tested.name} that restarts`, () => {
+  describe(`a producer while ${tested.name} restarts`, () => {
     let kit: ProducerKit;
     let broker: MortalBroker;
     const restart = async (): Promise<void> => {
@@ -19,7 +19,7 @@ for (const tested of kafkaBrokers())
     }, 90_000);
     afterAll(() => kit?.close());
 
-    it('gets what was sent while it was away, once and in order', async () => {
+    it('delivers the records sent during the outage once and in order', async () => {
       const topic = await kit.topic(2);
       const producer = kit.producer({ deliveryTimeoutMs: 60_000 });
       const sent: Promise<unknown>[] = [];
@@ -40,11 +40,11 @@ for (const tested of kafkaBrokers())
       for (const partition of [0, 1]) expect(await kit.values(topic, partition)).toEqual(expected);
     }, 90_000);
 
-    it('times out what it does not take in time', async () => {
+    it('times out a record that the broker does not accept in time', async () => {
       const topic = await kit.topic();
       const producer = kit.producer({ deliveryTimeoutMs: 500 });
-      // A new topic and a first producer id may take longer than this producer waits.
-      await until('it has written once', () => producer.send({ topic, value: 'there' }));
+      // A new topic and the first producer id may take longer than this producer's delivery timeout.
+      await until('the first write succeeds', () => producer.send({ topic, value: 'there' }));
       const restarted = restart();
       const results = await Promise.allSettled([producer.send({ topic, value: 'x' })]);
       await restarted;
@@ -56,7 +56,7 @@ for (const tested of kafkaBrokers())
     }, 90_000);
 
     if (!tested.has.transactions) return;
-    it('commits a transaction that was open meanwhile', async () => {
+    it('commits a transaction that was open during the restart', async () => {
       const topic = await kit.topic();
       const producer = kit.producer({ transactionalId: kit.name('txn'), deliveryTimeoutMs: 60_000 });
       await producer.initTransactions();
@@ -65,6 +65,6 @@ for (const tested of kafkaBrokers())
       await restart();
       await producer.send({ topic, value: 'after' });
       await producer.commitTransaction();
-      await until('it shows', async () => (await kit.records(topic, 0, 1)).length === 2);
+      await until('the committed records are visible', async () => (await kit.records(topic, 0, 1)).length === 2);
     }, 90_000);
   });

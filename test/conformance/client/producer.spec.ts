@@ -20,7 +20,7 @@ for (const tested of kafkaBrokers())
     afterAll(() => kit?.close());
 
     describe('records', () => {
-      it('tells where a record is', async () => {
+      it('returns the partition, offset and timestamp of a record', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         const before = Date.now();
@@ -35,7 +35,7 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topic)).toEqual(['one', 'two']);
       });
 
-      it('keeps headers, also those of one name and those without a value', async () => {
+      it('keeps headers, including duplicate names and null values', async () => {
         const topic = await kit.topic();
         const value = Buffer.from('v');
         const headers = [
@@ -51,7 +51,7 @@ for (const tested of kafkaBrokers())
         ]);
       });
 
-      it('tells null, empty and text apart, in keys and values', async () => {
+      it('distinguishes null, empty and non-empty keys and values', async () => {
         const topic = await kit.topic();
         await kit
           .producer()
@@ -76,7 +76,7 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topic)).toEqual([null]);
       });
 
-      it('keeps the timestamp that it is given', async () => {
+      it('keeps an explicit timestamp', async () => {
         const topic = await kit.topic();
         const timestampMs = Date.now() - 5_000;
         const sent = await kit.producer().send({ topic, value: 'x', timestampMs });
@@ -84,14 +84,14 @@ for (const tested of kafkaBrokers())
         expect((await kit.records(topic))[0]?.timestampMs).toBe(timestampMs);
       });
 
-      it('tells the broker’s time where the topic has LogAppendTime', async () => {
+      it("returns the broker's timestamp for a topic with LogAppendTime", async () => {
         const topic = await kit.topicWith({ 'message.timestamp.type': 'LogAppendTime' });
         const before = Date.now();
         const sent = await kit.producer().send({ topic, value: 'x', timestampMs: 1_000 });
         expect(sent.timestampMs).toBeGreaterThanOrEqual(before - 1_000);
       });
 
-      it('keeps the bytes as they were when they were sent, whatever becomes of them', async () => {
+      it('copies the bytes when a record is sent, so later changes to the buffer have no effect', async () => {
         const topic = await kit.topic();
         const value = Buffer.from('before');
         const sent = kit.producer().send({ topic, value });
@@ -100,7 +100,7 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topic)).toEqual(['before']);
       });
 
-      it('sends many records in the order of the calls', async () => {
+      it('sends many records in call order', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         const values = numbers(5_000);
@@ -119,7 +119,7 @@ for (const tested of kafkaBrokers())
         expect(await kit.producer().sendAll([])).toEqual([]);
       });
 
-      it('settles enqueued records without a promise, each once', async () => {
+      it('calls the callback of each enqueued record exactly once', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         const settled: (readonly [string | undefined, number])[] = [];
@@ -132,7 +132,7 @@ for (const tested of kafkaBrokers())
         expect(settled.slice(1)).toEqual(numbers(10).map((n) => [undefined, Number(n)]));
       });
 
-      it('carries a record of several megabytes where the topic allows it', async () => {
+      it('sends a record of several megabytes if the topic allows it', async () => {
         const topic = await kit.topicWith({ 'max.message.bytes': '6000000' });
         const value = 'x'.repeat(5_000_000);
         await kit.producer().send({ topic, value });
@@ -141,7 +141,7 @@ for (const tested of kafkaBrokers())
     });
 
     describe('batches', () => {
-      it('sends the records of one turn as one batch', async () => {
+      it('sends the records of one event-loop tick as one batch', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         await Promise.all(numbers(100).map((value) => producer.send({ topic, value })));
@@ -150,7 +150,7 @@ for (const tested of kafkaBrokers())
         expect(batches[0]?.checksumHolds(crc32c)).toBe(true);
       });
 
-      it('gathers what chains of promises send in one turn', async () => {
+      it('batches the records that promise chains send within one event-loop tick', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         const later = async (hops: number): Promise<RecordMetadata> => {
@@ -161,7 +161,7 @@ for (const tested of kafkaBrokers())
         expect((await kit.batches(topic)).map(({ recordCount }) => recordCount)).toEqual([4]);
       });
 
-      it('sends what comes in another turn in another batch, without waiting', async () => {
+      it('sends a record from a later tick in a new batch, without waiting', async () => {
         const topic = await kit.topic();
         const producer = kit.producer();
         await producer.send({ topic, value: 'a' });
@@ -169,7 +169,7 @@ for (const tested of kafkaBrokers())
         expect((await kit.batches(topic)).map(({ recordCount }) => recordCount)).toEqual([1, 1]);
       });
 
-      it('lingers as long as it is told', async () => {
+      it('waits for lingerMs', async () => {
         const topic = await kit.topic();
         const producer = kit.producer({ lingerMs: 200 });
         const startedMs = performance.now();
@@ -180,7 +180,7 @@ for (const tested of kafkaBrokers())
         expect((await kit.batches(topic)).map(({ recordCount }) => recordCount)).toEqual([2]);
       });
 
-      it('limits a batch by batchBytesMax', async () => {
+      it('limits a batch to maxBatchBytes', async () => {
         const topic = await kit.topic();
         const producer = kit.producer({ batchBytesMax: 10_000 });
         await Promise.all(numbers(100).map(() => producer.send({ topic, value: 'x'.repeat(1_000) })));
@@ -190,7 +190,7 @@ for (const tested of kafkaBrokers())
         expect(batches.reduce((sum, { recordCount }) => sum + recordCount, 0)).toBe(100);
       });
 
-      it('takes a batch apart that is too large for the topic', async () => {
+      it('splits a batch that is too large for the topic', async () => {
         const topic = await kit.topicWith({ 'max.message.bytes': '5000' });
         const producer = kit.producer();
         const values = numbers(60).map((n) => n.padStart(500, '.'));
@@ -200,7 +200,7 @@ for (const tested of kafkaBrokers())
         for (const { sizeBytes } of await kit.batches(topic)) expect(sizeBytes).toBeLessThanOrEqual(5_000);
       });
 
-      it('takes a compressed batch apart that is too large for the topic', async () => {
+      it('splits a compressed batch that is too large for the topic', async () => {
         const topic = await kit.topicWith({ 'max.message.bytes': '3000' });
         const producer = kit.producer({ compression: 'zstd' });
         const values = numbers(40).map(() =>
@@ -223,7 +223,7 @@ for (const tested of kafkaBrokers())
     });
 
     describe('partitions', () => {
-      it('puts each key where Java puts it', async () => {
+      it('partitions keys as the Java client does', async () => {
         const topic = await kit.topic(7);
         const producer = kit.producer();
         const keys = numbers(50).map((n) => `key ${n} ü`);
@@ -231,13 +231,13 @@ for (const tested of kafkaBrokers())
         expect(sent.map(({ partition }) => partition)).toEqual(keys.map((key) => partitionOfKey(Buffer.from(key), 7)));
       });
 
-      it('obeys the partition that is named, whatever the key', async () => {
+      it('uses an explicit partition regardless of the key', async () => {
         const topic = await kit.topic(3);
         const sent = await kit.producer().send({ topic, key: 'k', partition: 2, value: 'x' });
         expect(sent.partition).toBe(2);
       });
 
-      it('gives every partition its share of records without a key', async () => {
+      it('spreads records without a key evenly across the partitions', async () => {
         const topic = await kit.topic(4);
         const producer = kit.producer();
         const counts = [0, 0, 0, 0];
@@ -248,7 +248,7 @@ for (const tested of kafkaBrokers())
         expect(counts).toEqual([10, 10, 10, 10]);
       });
 
-      it('keeps records without a key that leave together in one partition', async () => {
+      it('sends keyless records from one tick to the same partition', async () => {
         const topic = await kit.topic(4);
         const producer = kit.producer();
         await producer.send({ topic, value: 'warm' });
@@ -256,7 +256,7 @@ for (const tested of kafkaBrokers())
         expect(new Set(sent.map(({ partition }) => partition)).size).toBe(1);
       });
 
-      it('writes to many partitions of many topics in one turn', async () => {
+      it('writes to many partitions of many topics in one tick', async () => {
         const topics = [await kit.topic(20), await kit.topic(20), await kit.topic(20)];
         const producer = kit.producer();
         const records = topics.flatMap((topic) =>
@@ -267,7 +267,7 @@ for (const tested of kafkaBrokers())
         expect(await kit.values(topics[2]!, 19)).toEqual([`${topics[2]}/19`]);
       });
 
-      it('finds partitions that were added', async () => {
+      it('discovers added partitions', async () => {
         const topic = await kit.topic(1);
         const producer = kit.producer();
         await producer.send({ topic, value: 'a' });
@@ -276,7 +276,7 @@ for (const tested of kafkaBrokers())
         expect(await sent).toMatchObject({ partition: 3, offset: 0 });
       });
 
-      it('refuses a partition that never comes', async () => {
+      it('rejects a record for a partition that is never created', async () => {
         const topic = await kit.topic(2);
         await kit.known(topic, 2);
         const producer = kit.producer({ unknownTopicTimeoutMs: 2_000 });
@@ -286,7 +286,7 @@ for (const tested of kafkaBrokers())
   });
 
 describe('partitioning', () => {
-  itUnless(whyFileMissing(vectors), 'equals the vectors that Java made', () => {
+  itUnless(whyFileMissing(vectors), 'matches the vectors generated by the Java client', () => {
     const rows = readFileSync(vectors, 'utf8').trim().split('\n');
     for (const row of rows) {
       const { key, partition } = JSON.parse(row) as { key: string; partition: Record<string, number> };

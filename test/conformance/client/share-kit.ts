@@ -13,7 +13,7 @@ import { ClientWorld, type LentBroker } from './client-kit.js';
 const GROUP_RESOURCE = 32;
 const SET = 0;
 
-/** A client of a running broker, with topics and share consumers of its own. */
+/** A client for a running broker, with its own topics and share consumers. */
 export class ShareWorld extends ClientWorld {
   readonly #consumers: { readonly consumer: ShareConsumer; readonly client: KafkaClient | undefined }[] = [];
 
@@ -21,7 +21,7 @@ export class ShareWorld extends ClientWorld {
     super(running, 'share');
   }
 
-  /** A group that reads from the beginning, with other configurations if there are any. */
+  /** Configures a new group that reads from the beginning, with any additional configs. */
   async group(configs: Readonly<Record<string, string>> = {}): Promise<string> {
     const resourceName = this.name('group');
     const all = { 'share.auto.offset.reset': 'earliest', ...configs };
@@ -31,7 +31,8 @@ export class ShareWorld extends ClientWorld {
     const { body } = await this.client.cluster.ask({ kind: 'anyone' }, IncrementalAlterConfigs, ask);
     const { errorCode, errorMessage } = body.responses[0]!;
     if (errorCode !== 0) throw new Error(`group ${resourceName}: ${errorMessage}`);
-    // The controller answers before the broker knows: a group that began by then would go by the defaults.
+    // The controller responds before the broker has the configs. A group that started in between would use the
+    // defaults.
     const admin = this.client.admin();
     const resource = { type: 'group', name: resourceName } as const;
     await until(`${resourceName} has its configs`, async () => {
@@ -41,7 +42,7 @@ export class ShareWorld extends ClientWorld {
     return resourceName;
   }
 
-  /** One batch with these values. */
+  /** Writes the values as one batch. */
   async produce(topic: string, values: readonly string[], partition = 0): Promise<void> {
     await this.say(topic, partition, values);
   }
@@ -53,7 +54,7 @@ export class ShareWorld extends ClientWorld {
     return consumer;
   }
 
-  /** A consumer with connections of its own, so that it can vanish. */
+  /** Creates a consumer with its own client, so that a test can drop its connections. */
   async apart(topics: readonly string[], options: ShareConsumerOptions) {
     const client = new KafkaClient({ bootstrap: this.bootstrap }, nodePorts());
     await client.connect();
@@ -67,7 +68,7 @@ export class ShareWorld extends ClientWorld {
   }
 }
 
-/** The first `count` records that the consumer gets. */
+/** Polls until the consumer has received `count` records or the timeout expires. */
 export async function take(consumer: ShareConsumer, count: number, timeoutMs = 20_000): Promise<ShareRecord[]> {
   const taken: ShareRecord[] = [];
   const untilMs = Date.now() + timeoutMs;
@@ -79,7 +80,7 @@ export function valuesOf(records: readonly ShareRecord[]): string[] {
   return records.map(({ value }) => new TextDecoder().decode(value!));
 }
 
-/** Results in short: `topic/partition accept 0-2`, with the code of the error. */
+/** Formats each acknowledged range as `accept 0-2 ok`, with the error code in place of `ok` if it failed. */
 export function told(results: readonly AcknowledgeResult[]): string[] {
   return results.flatMap(({ ranges, error }) =>
     ranges.map(({ type, firstOffset, lastOffset }) => `${type} ${firstOffset}-${lastOffset} ${error?.code ?? 'ok'}`),

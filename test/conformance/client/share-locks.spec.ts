@@ -5,22 +5,22 @@ import { type TestedBroker, kafkaBrokersWith } from './brokers.js';
 import { ShareWorld, take, told, valuesOf } from './share-kit.js';
 
 const EXPLICIT = { acknowledgementMode: 'explicit' } as const;
-/** How long a lock lasts if nothing else is said. */
+/** The default duration of an acquisition lock. */
 const LOCK_MS = 30_000;
-/** The shortest that a broker of default settings allows. */
+/** The shortest lock duration that a broker with default settings allows. */
 const SHORT_LOCK = { 'share.record.lock.duration.ms': '15000' };
 
 for (const tested of kafkaBrokersWith('shareGroups')) describeLocks(tested);
 
 function describeLocks(tested: TestedBroker): void {
-  describe(`locks of share groups of ${tested.name}`, () => {
+  describe(`share group acquisition locks on ${tested.name}`, () => {
     let world: ShareWorld;
     beforeAll(async () => {
       world = await ShareWorld.start(tested);
     });
     afterAll(() => world?.close());
 
-    it('end in time: another member gets the record, and the late acknowledgement is refused', async () => {
+    it('redelivers a record to another member when its lock expires, and rejects the late acknowledgement', async () => {
       const topic = await world.topic();
       const groupId = await world.group(SHORT_LOCK);
       await world.produce(topic, ['slow']);
@@ -37,7 +37,7 @@ function describeLocks(tested: TestedBroker): void {
       expect(told(await other.commit())).toEqual(['accept 0-0 ok']);
     });
 
-    it('begin anew with a renewal', async () => {
+    it('restarts the lock on renewal', async () => {
       const topic = await world.topic();
       const groupId = await world.group(SHORT_LOCK);
       await world.produce(topic, ['long work']);
@@ -52,7 +52,7 @@ function describeLocks(tested: TestedBroker): void {
       expect(told(await worker.commit())).toEqual(['accept 0-0 ok']);
     });
 
-    it('are told when a renewal is refused, and the record is not held any more', async () => {
+    it('reports a rejected renewal', async () => {
       const topic = await world.topic();
       const groupId = await world.group({ 'share.renew.acknowledge.enable': 'false' });
       await world.produce(topic, ['a']);
@@ -63,7 +63,7 @@ function describeLocks(tested: TestedBroker): void {
       expect(result?.error).toBeInstanceOf(KafkaError);
     });
 
-    it('are given back at once by close', async () => {
+    it('releases the locks immediately on close', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b', 'c']);
@@ -79,7 +79,7 @@ function describeLocks(tested: TestedBroker): void {
       ]);
     });
 
-    it('are given back at once when the member vanishes with its connections', async () => {
+    it("releases the locks immediately when the member's connections close", async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a']);
@@ -91,7 +91,7 @@ function describeLocks(tested: TestedBroker): void {
       expect(record?.deliveryCount).toBe(2);
     });
 
-    it('are lost with the connection: that is told, and the records come again', async () => {
+    it('reports locks that were lost with the connection, and redelivers the records', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b']);
@@ -111,21 +111,21 @@ function describeLocks(tested: TestedBroker): void {
       expect(told(await consumer.commit())).toEqual(['accept 0-1 ok']);
     });
 
-    it('do not hold up a record that is handed on: released by one, taken by the other', async () => {
+    it('delivers a record that one member releases to another member that is waiting', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a']);
       const first = world.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(first, 1);
       const second = world.consumer([topic], { groupId, ...EXPLICIT });
-      await until('both read', () => second.assignment.length === 1);
+      await until('both members are assigned the partition', () => second.assignment.length === 1);
       const waiting = take(second, 1);
       first.acknowledge(record!, 'release');
       expect(told(await first.commit())).toEqual(['release 0-0 ok']);
       expect((await waiting).map(({ deliveryCount }) => deliveryCount)).toEqual([2]);
     });
 
-    it('do not keep the iteration from releasing what it did not come to', async () => {
+    it('releases the unprocessed records when an iteration exits early', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b', 'c']);
@@ -143,17 +143,17 @@ function describeLocks(tested: TestedBroker): void {
       ]);
     });
 
-    it('end the iteration when the consumer is closed', async () => {
+    it('ends the iteration when the consumer is closed', async () => {
       const consumer = world.consumer([await world.topic()], { groupId: await world.group() });
       const ended = (async () => {
         for await (const record of consumer) expect(record).toBeUndefined();
       })();
-      await until('it reads', () => consumer.assignment.length === 1);
+      await until('the consumer is assigned the partition', () => consumer.assignment.length === 1);
       await consumer.close();
       await ended;
     });
 
-    it('stop the flow when too many records are not acknowledged', async () => {
+    it('stops fetching while too many records are unacknowledged', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       for (const value of ['a', 'b', 'c', 'd']) await world.produce(topic, [value]);
@@ -166,7 +166,7 @@ function describeLocks(tested: TestedBroker): void {
       expect(valuesOf(await take(consumer, 1))).toEqual(['c']);
     });
 
-    it('are refused to a record that was acknowledged already', async () => {
+    it('rejects a second acknowledgement of a record', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a']);

@@ -9,14 +9,14 @@ const EXPLICIT = { acknowledgementMode: 'explicit' } as const;
 for (const tested of kafkaBrokersWith('shareGroups')) describeShare(tested);
 
 function describeShare(tested: TestedBroker): void {
-  describe(`a share consumer of ${tested.name}`, () => {
+  describe(`a share consumer with ${tested.name}`, () => {
     let world: ShareWorld;
     beforeAll(async () => {
       world = await ShareWorld.start(tested);
     });
     afterAll(() => world?.close());
 
-    it('reads a topic from its beginning, in order, each record for the first time', async () => {
+    it('reads a topic from the beginning, in order, with delivery count 1', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b', 'c']);
@@ -31,16 +31,17 @@ function describeShare(tested: TestedBroker): void {
       expect(consumer.acquisitionLockTimeoutMs).toBe(30_000);
     });
 
-    it('reads what comes after the group began, when the group says so', async () => {
+    it('reads only records written after the group started when the group resets to latest', async () => {
       const topic = await world.topic();
       const groupId = await world.group({ 'share.auto.offset.reset': 'latest' });
       await world.produce(topic, ['before']);
       const consumer = world.consumer([topic], { groupId });
-      await until('it is assigned', () => consumer.assignment.length === 1);
+      await until('the consumer is assigned the partition', () => consumer.assignment.length === 1);
       expect(await consumer.poll(500)).toEqual([]);
-      // The first fetch fixes where the group begins, maybe after its poll is over: only a record shows that it has.
+      // The first fetch sets the group's start offset, possibly after its poll has returned. Only a delivered record
+      // proves that it is set.
       let lastOffset = 0;
-      const first = await until('the group has begun', async () => {
+      const first = await until('the group has started', async () => {
         lastOffset = await world.say(topic, 0, ['probe']);
         const records = await consumer.poll(500);
         return records.length > 0 ? records : undefined;
@@ -51,14 +52,14 @@ function describeShare(tested: TestedBroker): void {
       expect(valuesOf(await take(consumer, 1))).toEqual(['after']);
     });
 
-    it('gives nothing when there is nothing, once its time is over', async () => {
+    it('returns no records from an empty topic after the poll timeout', async () => {
       const consumer = world.consumer([await world.topic()], { groupId: await world.group() });
       const startedMs = performance.now();
       expect(await consumer.poll(700)).toEqual([]);
       expect(performance.now() - startedMs).toBeGreaterThan(690);
     });
 
-    it('accepts with the next poll what the last one gave, in implicit mode', async () => {
+    it('accepts the records of a poll with the next poll in implicit mode', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b']);
@@ -67,14 +68,14 @@ function describeShare(tested: TestedBroker): void {
       const first = world.consumer([topic], { groupId, onAcknowledged });
       await take(first, 2);
       await first.poll(100);
-      await until('it is told', () => results.length > 0);
+      await until('the acknowledgement is reported', () => results.length > 0);
       expect(told(results)).toEqual(['accept 0-1 ok']);
       await first.close();
       const second = world.consumer([topic], { groupId });
       expect(await take(second, 1, 2_000)).toEqual([]);
     });
 
-    it('accepts with commit what the last poll gave, in implicit mode', async () => {
+    it('accepts the records of the last poll on commit in implicit mode', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b', 'c']);
@@ -84,7 +85,7 @@ function describeShare(tested: TestedBroker): void {
       expect(await consumer.commit()).toEqual([]);
     });
 
-    it('gives a released record again, with delivery count 2', async () => {
+    it('redelivers a released record with delivery count 2', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b', 'c']);
@@ -99,7 +100,7 @@ function describeShare(tested: TestedBroker): void {
       expect(told(await consumer.commit())).toEqual(['accept 1-1 ok']);
     });
 
-    it('never gives a rejected record again', async () => {
+    it('never redelivers a rejected record', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['bad', 'good']);
@@ -114,7 +115,7 @@ function describeShare(tested: TestedBroker): void {
       expect(await take(consumer, 1, 1_500)).toEqual([]);
     });
 
-    it('gives a record up after the delivery limit of its group', async () => {
+    it("stops delivering a record at the group's delivery limit", async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['poison']);
@@ -134,7 +135,7 @@ function describeShare(tested: TestedBroker): void {
       const groupId = await world.group();
       const options = { groupId, maxPollRecords: 5, acquireMode: 'record_limit', ...EXPLICIT } as const;
       const [one, two] = [world.consumer([topic], options), world.consumer([topic], options)];
-      await until('both read', () => one.assignment.length === 1 && two.assignment.length === 1);
+      await until('both members are assigned the partition', () => one.assignment.length === 1 && two.assignment.length === 1);
       const values = Array.from({ length: 40 }, (_, at) => `v${at}`);
       for (const value of values) await world.produce(topic, [value]);
       const taken = { one: 0, two: 0 };
@@ -155,7 +156,7 @@ function describeShare(tested: TestedBroker): void {
       expect(taken.two).toBeGreaterThan(0);
     });
 
-    it('gives never more records than asked for in one poll', async () => {
+    it('returns at most maxPollRecords records per poll', async () => {
       const topic = await world.topic();
       const groupId = await world.group();
       await world.produce(topic, ['a', 'b', 'c', 'd', 'e']);
@@ -165,7 +166,7 @@ function describeShare(tested: TestedBroker): void {
       expect(polls).toEqual([2, 2, 1]);
     });
 
-    it('acquires a whole batch at a time, unless a limit on records is asked for', async () => {
+    it('acquires whole batches unless acquireMode is record_limit', async () => {
       const topic = await world.topic();
       await world.produce(topic, ['a', 'b', 'c', 'd', 'e']);
       const optimized = await world.group();
@@ -204,14 +205,14 @@ function describeShare(tested: TestedBroker): void {
       const topic = await world.topic(1);
       const groupId = await world.group();
       const consumer = world.consumer([topic], { groupId });
-      await until('it reads', () => consumer.assignment.length === 1);
+      await until('the consumer is assigned the partition', () => consumer.assignment.length === 1);
       await world.grow(topic, 2);
-      await until('it reads both', () => consumer.assignment.length === 2, 30_000);
+      await until('the consumer is assigned both partitions', () => consumer.assignment.length === 2, 30_000);
       await world.produce(topic, ['second'], 1);
       expect(valuesOf(await take(consumer, 1))).toEqual(['second']);
     });
 
-    it('reads other topics once the subscription has changed', async () => {
+    it('switches topics when the subscription changes', async () => {
       const [old, fresh] = [await world.topic(), await world.topic()];
       const groupId = await world.group();
       await world.produce(old!, ['old']);
@@ -225,11 +226,11 @@ function describeShare(tested: TestedBroker): void {
       expect(consumer.assignment).toEqual([{ topic: fresh, partition: 0 }]);
     });
 
-    it('goes on when a topic that it reads is deleted', async () => {
+    it('continues when a subscribed topic is deleted', async () => {
       const [doomed, stays] = [await world.topic(), await world.topic()];
       const groupId = await world.group();
       const consumer = world.consumer([doomed!, stays!], { groupId });
-      await until('it reads both', () => consumer.assignment.length === 2);
+      await until('the consumer is assigned both partitions', () => consumer.assignment.length === 2);
       await consumer.poll(100);
       await world.deleteTopic(doomed!);
       await world.produce(stays!, ['still here']);

@@ -17,7 +17,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
   beforeEach(() => nodes.whole(), 90_000);
   afterAll(() => nodes?.close());
 
-  /** Two members that share the partitions, and what befell them. */
+  /** Starts two members that share the partitions, and records every loss or revocation. */
   async function group(topic: string, protocol: 'classic' | 'consumer') {
     const options: GroupOptions = { groupId: nodes.name('group'), topics: [topic], protocol };
     const lost: string[] = [];
@@ -29,7 +29,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
       consumers.push(consumer);
     }
     const reading = new Reading(consumers);
-    await until('they share', () => {
+    await until('the members share the partitions', () => {
       const counts = consumers.map(({ assignment }) => assignment.length);
       return counts.includes(1) && counts.includes(2);
     });
@@ -41,7 +41,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
     return Array.from({ length: PARTITIONS }, (_, partition) => offsets.get({ topic, partition })!.value!.offset);
   }
 
-  it.each(PROTOCOLS)('members of a %s group stay what they are while their coordinator is killed', async (protocol) => {
+  it.each(PROTOCOLS)('members of a %s group keep their partitions when their coordinator is killed', async (protocol) => {
     const topic = await nodes.topic(THREE, SAFE);
     const { options, lost, reading } = await group(topic, protocol);
     lost.length = 0;
@@ -53,7 +53,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
     const values = await writing.stop();
     await reading.reaches(values.at(-1)!, PARTITIONS);
     expect(reading.values).toEqual([values, values, values]);
-    await until('their commits are taken', async () => {
+    await until('the commits are accepted', async () => {
       nodes.client.cluster.forgetCoordinator('group', options.groupId);
       return (await committed(options.groupId, topic)).every((offset) => offset === values.length);
     });
@@ -61,7 +61,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
     await reading.stop();
   });
 
-  it('writes, reads and groups go on over a rolling restart of all three', async () => {
+  it('producers, consumers and groups continue through a rolling restart of all three nodes', async () => {
     const topic = await nodes.topic(THREE, SAFE);
     const groups = await Promise.all(PROTOCOLS.map((protocol) => group(topic, protocol)));
     const alone = nodes.newClient().consumer({ reset: 'earliest' });
@@ -83,7 +83,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
     }
   });
 
-  it('commits and aborts what was open when the transaction coordinator was killed', async () => {
+  it('commits and aborts transactions that were open when their coordinator was killed', async () => {
     const topic = await nodes.topic(THREE, SAFE);
     const transactionalId = nodes.name('transaction');
     const producer = nodes.newClient().producer({ transactionalId });
@@ -110,7 +110,7 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
       expect(await nodes.values(topic, partition)).toEqual(['before the first', 'after the first', 'the end']);
   });
 
-  itSinceFour(apacheKafka, 'a share group gets everything when the leader is killed under it', async () => {
+  itSinceFour(apacheKafka, 'a share group receives every record when the partition leader is killed', async () => {
     const topic = await nodes.topic([[1, 2, 3]], SAFE);
     const groupId = nodes.name('share');
     const { configs } = nodes.client.admin();
@@ -128,10 +128,10 @@ describeUnless(ownKafkaLeftOut, 'coordinators on three nodes of Apache Kafka', (
         },
         60_000,
       );
-    await takes('the first', () => got.size > 100);
+    await takes('the first records arrive', () => got.size > 100);
     const killedAt = got.size;
     await nodes.cluster.node(1).kill();
-    await takes('it goes on', () => got.size > killedAt + 300);
+    await takes('more records arrive', () => got.size > killedAt + 300);
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
     await takes('everything', () => got.size === values.length);

@@ -3,20 +3,20 @@ import { asError, fromUtf8 } from '@trunkline/kernel';
 import { type ApacheKafkaCluster, startApacheKafkaCluster, until } from '@trunkline/testing';
 import { nodePorts } from './brokers.js';
 
-/** Three partitions on all nodes, of which each leads one. */
+/** Three partitions that are replicated on all nodes. Each node leads one. */
 export const THREE = [
   [1, 2, 3],
   [2, 3, 1],
   [3, 1, 2],
 ];
-/** What is acknowledged outlives a node. */
+/** With this config, acknowledged records survive the loss of one node. */
 export const SAFE = { 'min.insync.replicas': '2' };
 
 const WHOLE_MS = 60_000;
-/** How much of a stream may be under way. */
+/** The maximum number of unacknowledged records of a background producer. */
 const UNSETTLED_MAX = 200;
 
-/** Three nodes that run, with topics and clients of this spec's own. */
+/** A running three-node cluster, with the topics and clients of one spec file. */
 export class ThreeNodes {
   readonly #clients: KafkaClient[] = [];
   readonly #topics: string[] = [];
@@ -45,14 +45,17 @@ export class ThreeNodes {
     return `three-${about}-${this.#names}`;
   }
 
-  /** A client of its own, which ends with the spec. */
+  /** Creates a client that is closed with the cluster. */
   newClient(options: Partial<ClientOptions> = {}): KafkaClient {
     const client = new KafkaClient({ bootstrap: this.cluster.bootstrap, ...options }, nodePorts());
     this.#clients.push(client);
     return client;
   }
 
-  /** For each partition its nodes, the preferred leader first. Resolves when they lead. */
+  /**
+   * Creates a topic from the replicas of each partition, preferred leader first. Resolves once every partition has a
+   * leader.
+   */
   async topic(
     assignments: readonly (readonly number[])[],
     configs: Readonly<Record<string, string>> = {},
@@ -60,19 +63,19 @@ export class ThreeNodes {
   ): Promise<string> {
     (await this.client.admin().topics.create([{ name, assignments, configs }])).check();
     if (!this.#topics.includes(name)) this.#topics.push(name);
-    await until(`${name} is there`, async () => {
+    await until(`${name} has leaders`, async () => {
       const partitions = await this.#partitions(name);
       return partitions.length === assignments.length && partitions.every(({ leader }) => leader >= 0);
     });
     return name;
   }
 
-  /** Starts what does not run and waits until all are brokers again, with every replica in sync. */
+  /** Starts any stopped node and waits until all three brokers are registered and every replica is in sync. */
   async whole(): Promise<void> {
     await this.cluster.startAll();
     const topics = [...this.#topics, '__consumer_offsets', '__transaction_state', '__share_group_state'];
     await until(
-      'three brokers, all in sync',
+      'three brokers are registered and all replicas are in sync',
       async () => {
         await this.client.cluster.refresh(topics);
         const { brokers, topics: known } = this.client.cluster.image;
@@ -96,7 +99,7 @@ export class ThreeNodes {
     return this.client.cluster.image.topics.get(topic)?.partitions ?? [];
   }
 
-  /** The values of a partition, by a consumer of its own. */
+  /** Reads all values of a partition with a new consumer. */
   async values(topic: string, partition = 0): Promise<string[]> {
     const options = { reset: 'earliest', isolationLevel: 'read_committed' } as const;
     const consumer = new Consumer(this.client.cluster, options);
@@ -107,7 +110,7 @@ export class ThreeNodes {
       const endOffset = end.position(topic, partition);
       await end.close();
       await consumer.assign([{ topic, partition, offset: 0 }]);
-      await until('the end', async () => {
+      await until('the consumer reaches the log end', async () => {
         for (const { value } of await consumer.poll(200)) found.push(fromUtf8(value!));
         return consumer.position(topic, partition) >= endOffset;
       });
@@ -127,9 +130,9 @@ export class ThreeNodes {
   }
 }
 
-/** Texts `0`, `1`, … to every partition of a topic, until it is told to stop. */
+/** Sends the values `0`, `1`, … to every partition of a topic until it is stopped. */
 export class Writing {
-  /** How many were acknowledged, of all partitions. */
+  /** The number of acknowledged records across all partitions. */
   acknowledged = 0;
   readonly failures: Error[] = [];
   readonly #ended: Promise<void>;
@@ -154,7 +157,7 @@ export class Writing {
       await new Promise((resolve) => setTimeout(resolve, 3));
     }
     await this.producer.flush();
-    await until('all are settled', () => this.#unsettled === 0, 60_000);
+    await until('all sends have settled', () => this.#unsettled === 0, 60_000);
   }
 
   #send(partition: number): void {
@@ -166,13 +169,13 @@ export class Writing {
     });
   }
 
-  /** Waits until so many more are acknowledged: the cluster takes records again. */
+  /** Waits until `more` further records are acknowledged, which shows that the cluster accepts writes. */
   async goesOn(more = 300): Promise<void> {
     const aim = this.acknowledged + more;
-    await until(`${more} more are acknowledged`, () => this.acknowledged >= aim, 60_000);
+    await until(`${more} more records are acknowledged`, () => this.acknowledged >= aim, 60_000);
   }
 
-  /** Resolves with the values that every partition must hold once all are acknowledged. */
+  /** Stops sending and resolves, once all sends have settled, with the values that every partition must contain. */
   async stop(): Promise<string[]> {
     this.#isOver = true;
     await this.#ended;
@@ -180,7 +183,7 @@ export class Writing {
   }
 }
 
-/** What consumers get, by partition, until it is told to stop. */
+/** Collects the values that consumers receive, by partition, until it is stopped. */
 export class Reading {
   readonly values: string[][] = [];
   failure: Error | undefined;
@@ -202,7 +205,7 @@ export class Reading {
     }
   }
 
-  /** Waits until the last of each partition is `value`. */
+  /** Waits until the last value of each partition is `value`. */
   async reaches(value: string, partitions: number): Promise<void> {
     await until(
       `${value} is read`,
@@ -210,7 +213,7 @@ export class Reading {
         if (this.failure !== undefined) return true;
         const lasts = Array.from({ length: partitions }, (_, partition) => this.values[partition]?.at(-1));
         if (lasts.every((last) => last === value)) return true;
-        throw new Error(`there are ${lasts.join(', ')}`);
+        throw new Error(`the last values are ${lasts.join(', ')}`);
       },
       60_000,
     );

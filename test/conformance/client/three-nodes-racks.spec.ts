@@ -5,7 +5,7 @@ import { ownKafkaLeftOut } from './brokers.js';
 import { ThreeNodes } from './three-nodes-kit.js';
 
 const PORT = 31_060;
-/** One replica each, on node 3, 1, 2, …: node n is in `rack-n`. */
+/** Each partition has one replica, on node 3, 1, 2, …. Node n is in `rack-n`. */
 const ALONE = [[3], [1], [2], [3], [1], [2]];
 
 describeUnless(ownKafkaLeftOut, 'racks on three nodes of Apache Kafka', () => {
@@ -16,7 +16,7 @@ describeUnless(ownKafkaLeftOut, 'racks on three nodes of Apache Kafka', () => {
   afterAll(() => nodes?.close());
 
   it.each([rangeAssignor, stickyAssignor, cooperativeStickyAssignor])(
-    'members of a group read what is in their rack, with $name',
+    '$name assigns each member the partitions in its rack',
     async (assignor) => {
       const topic = await nodes.topic(ALONE);
       const groupId = nodes.name('group');
@@ -33,7 +33,7 @@ describeUnless(ownKafkaLeftOut, 'racks on three nodes of Apache Kafka', () => {
             .toSorted((left, right) => left - right)
             .join(' '),
         );
-      await until('each reads two', () => shared().every((partitions) => partitions.length === 3));
+      await until('each member has two partitions', () => shared().every((partitions) => partitions.length === 3));
       expect(shared()).toEqual(['1 4', '2 5', '0 3']);
       await Promise.all(consumers.map((consumer) => consumer.close()));
     },

@@ -6,7 +6,7 @@ import { ownKafkaLeftOut } from './brokers.js';
 import { Reading, SAFE, THREE, ThreeNodes, Writing } from './three-nodes-kit.js';
 
 const PORT = 31_000;
-/** Where a node comes back that lost its address. */
+/** The port of a node that restarts at a new address. */
 const OTHER_PORT = 31_010;
 
 describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => {
@@ -28,13 +28,13 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     return new Reading([consumer]);
   }
 
-  it('writes once and in order while the leader is killed, and reads on', async () => {
+  it('writes each record once and in order, and keeps reading, when the leader is killed', async () => {
     const topic = await nodes.topic(THREE, SAFE);
     const reading = await reader(topic, 3);
     const writing = new Writing(nodes.newClient().producer(), topic, 3);
     await writing.goesOn();
     await nodes.cluster.node(1).kill();
-    await until('another leads', async () => ![-1, 1].includes(await nodes.leader(topic)));
+    await until('another node leads', async () => ![-1, 1].includes(await nodes.leader(topic)));
     await writing.goesOn();
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
@@ -44,7 +44,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await holds(topic, 3, values);
   });
 
-  it('follows a leader back to its preferred node', async () => {
+  it('follows the leadership back to the preferred replica', async () => {
     const topic = await nodes.topic([[1, 2, 3]], SAFE);
     const reading = await reader(topic, 1);
     const writing = new Writing(nodes.newClient().producer(), topic, 1);
@@ -55,7 +55,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     expect(await nodes.leader(topic)).not.toBe(1);
     const elected = await nodes.client.admin().cluster.electLeaders('preferred', [{ topic, partition: 0 }]);
     elected.check();
-    await until('the first leads again', async () => (await nodes.leader(topic)) === 1);
+    await until('node 1 leads again', async () => (await nodes.leader(topic)) === 1);
     await writing.goesOn(50);
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
@@ -65,7 +65,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await holds(topic, 1, values);
   });
 
-  it('finds a broker that comes back on another port', async () => {
+  it('finds a broker that restarts on another port', async () => {
     const topic = await nodes.topic([[3]]);
     const client = nodes.newClient({ metadataMaxAgeMs: 300_000 });
     const writing = new Writing(client.producer(), topic, 1);
@@ -82,7 +82,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await holds(topic, 1, values);
   });
 
-  it('reads from the replica in its rack, and from the leader when that dies', async () => {
+  it('reads from the replica in its rack, and from the leader when that replica is killed', async () => {
     const topic = await nodes.topic([[1, 2, 3]], SAFE);
     const served = new Set<number>();
     const observer = {
@@ -100,7 +100,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
       await producer.send({ topic, partition: 0, value: values.at(-1)! });
       await reading.reaches(values.at(-1)!, 1);
     };
-    await until('the replica serves', async () => {
+    await until('the follower serves fetches', async () => {
       await says('a');
       return served.has(3);
     });
@@ -115,13 +115,13 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     expect(reading.values).toEqual([values]);
   });
 
-  it('repeats what finds not enough replicas until the node is back', async () => {
+  it('retries after NOT_ENOUGH_REPLICAS until the node has restarted', async () => {
     const topic = await nodes.topic([[1, 2, 3]], { 'min.insync.replicas': '3' });
     const client = nodes.newClient();
     const producer = client.producer();
     await producer.send({ topic, value: 'first' });
     await nodes.cluster.node(3).kill();
-    await until('two are in sync', async () => (await nodes.isr(topic)).length === 2);
+    await until('two replicas are in sync', async () => (await nodes.isr(topic)).length === 2);
     const sent = producer.send({ topic, value: 'second' });
     const impatient = client.producer({ deliveryTimeoutMs: 1_000 }).send({ topic, value: 'never' });
     await expect(impatient).rejects.toThrow(/TIMED_OUT.*the last failure: \[NOT_ENOUGH_REPLICAS\]/);
@@ -130,7 +130,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await holds(topic, 1, ['first', 'second']);
   });
 
-  it('tells a reader that the log was cut below it (KIP-320)', async () => {
+  it('reports to a consumer that the log was truncated below its position (KIP-320)', async () => {
     const topic = await nodes.topic([[1, 2]], { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' });
     const client = nodes.newClient();
     const producer = client.producer();
@@ -140,21 +140,21 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await consumer.assign([{ topic, partition: 0, offset: 0 }]);
     const read: string[] = [];
     const reads = (count: number) =>
-      until(`${count} are read`, async () => {
+      until(`${count} records are read`, async () => {
         for (const { value } of await consumer.poll(100)) read.push(fromUtf8(value!));
         return read.length >= count;
       });
     await send('abc');
     await reads(3);
     await nodes.cluster.node(2).kill();
-    await until('one is in sync', async () => (await nodes.isr(topic)).length === 1);
+    await until('one replica is in sync', async () => (await nodes.isr(topic)).length === 1);
     await send('xyz');
     await reads(6);
     await nodes.cluster.node(1).kill();
     await nodes.cluster.node(2).start();
-    await until('the other leads', async () => (await nodes.leader(topic)) === 2, 40_000);
+    await until('node 2 leads', async () => (await nodes.leader(topic)) === 2, 40_000);
     await send('defghi');
-    const failure = await until('it is told', async () => {
+    const failure = await until('the consumer reports the truncation', async () => {
       try {
         for (const { value } of await consumer.poll(100)) read.push(fromUtf8(value!));
         return undefined;
@@ -185,7 +185,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await consumer.assign(Array.from({ length: count }, (_, partition) => ({ topic, partition, offset: 0 })));
     const read = Array.from({ length: count }, (): string[] => []);
     let total = 0;
-    await until('all are read', async () => {
+    await until('all records are read', async () => {
       for (const { partition, value } of await consumer.poll(500)) {
         read[partition]!.push(fromUtf8(value!));
         total += 1;
@@ -197,14 +197,14 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await nodes.deleteTopic(topic);
   });
 
-  it('goes on with a topic that is deleted and made again under traffic', async () => {
+  it('continues when a topic is deleted and re-created under load', async () => {
     const topic = await nodes.topic(THREE, SAFE);
     const reading = await reader(topic, 3);
     const writing = new Writing(nodes.newClient().producer(), topic, 3);
     await writing.goesOn();
     await nodes.deleteTopic(topic);
     await until(
-      'it is gone',
+      'the topic is deleted',
       async () => !(await nodes.client.admin().topics.list()).some(({ name }) => name === topic),
     );
     await nodes.topic(THREE, SAFE, topic);

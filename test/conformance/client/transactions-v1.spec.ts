@@ -5,7 +5,7 @@ import { until } from '@trunkline/testing';
 import { kafkaBrokersWith } from './brokers.js';
 import { ProducerKit } from './producer-kit.js';
 
-/** What was asked of a cluster whose features say nothing of transactions: as before Kafka 4. */
+/** A cluster that reports no transaction feature, like Kafka before version 4, and the requests sent through it. */
 interface Watched {
   readonly cluster: Cluster;
   readonly asked: { readonly api: string; readonly versionMax: number | undefined }[];
@@ -31,7 +31,7 @@ function ofVersion1(cluster: Cluster): Watched {
 }
 
 for (const tested of kafkaBrokersWith('transactions'))
-  describe(`transactions of version 1 with ${tested.name}`, () => {
+  describe(`transaction version 1 with ${tested.name}`, () => {
     let kit: ProducerKit;
     const producers: Producer[] = [];
     beforeAll(async () => {
@@ -52,7 +52,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       return { producer, asked };
     }
 
-    it('adds partitions before it writes to them, those of one turn together', async () => {
+    it('adds partitions before writing to them, batching those of one event-loop tick', async () => {
       const topic = await kit.topic(3);
       const { producer, asked } = await transactional();
       producer.beginTransaction();
@@ -64,7 +64,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       expect(asked.filter(({ api }) => api === 'Produce').every(({ versionMax }) => versionMax === 11)).toBe(true);
     });
 
-    it('adds a partition once a transaction', async () => {
+    it('adds a partition once per transaction', async () => {
       const topic = await kit.topic();
       const { producer, asked } = await transactional();
       const additions = (): number => asked.filter(({ api }) => api === AddPartitionsToTxn.name).length;
@@ -72,7 +72,7 @@ for (const tested of kafkaBrokersWith('transactions'))
         const before = additions();
         producer.beginTransaction();
         await producer.send({ topic, value: 'first' });
-        const added = additions(); // More than one where the transaction before was still being ended.
+        const added = additions(); // There is more than one request if the previous transaction was still completing.
         expect(added).toBeGreaterThan(before);
         for (let n = 0; n < 3; n++) await producer.send({ topic, value: `${n}` });
         await producer.commitTransaction();
@@ -80,7 +80,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       }
     });
 
-    it('keeps epoch and sequences over transactions', async () => {
+    it('keeps its epoch and sequence numbers across transactions', async () => {
       const topic = await kit.topic();
       const { producer } = await transactional();
       for (let round = 0; round < 3; round++) {
@@ -98,7 +98,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       ]);
     });
 
-    it('aborts, and goes on', async () => {
+    it('continues after an abort', async () => {
       const topic = await kit.topic();
       const { producer } = await transactional();
       producer.beginTransaction();
@@ -107,7 +107,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.send({ topic, value: 'stays' });
       await producer.commitTransaction();
-      await until('both ends show', async () => (await kit.batches(topic, 0, 1)).length === 4);
+      await until('both transaction markers are visible', async () => (await kit.batches(topic, 0, 1)).length === 4);
     });
 
     it('commits offsets after adding their group', async () => {
@@ -117,12 +117,12 @@ for (const tested of kafkaBrokersWith('transactions'))
       await producer.sendOffsetsToTransaction([{ topic, partition: 0, offset: 3 }], kit.name('group'));
       await producer.commitTransaction();
       const said = asked.map(({ api }) => api).filter((api) => /Offset|EndTxn/.test(api));
-      // Said again to a coordinator that is not ready yet, they are still said in this order.
+      // Requests to a coordinator that is not ready are retried, but their order stays the same.
       const names = said.filter((api, at) => api !== said[at - 1]);
       expect(names).toEqual(['AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn']);
     });
 
-    it('raises its epoch with an abort after a sequence was left open', async () => {
+    it('bumps its epoch on abort after a failed send left a sequence gap', async () => {
       const topic = await kit.topicWith({ 'max.message.bytes': '1000' });
       const { producer } = await transactional();
       producer.beginTransaction();
@@ -133,10 +133,10 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.send({ topic, value: 'c' });
       await producer.commitTransaction();
-      await until('the last shows', async () => (await kit.records(topic, 0, 1)).at(-1)?.value === 'c');
+      await until('the last record is visible', async () => (await kit.records(topic, 0, 1)).at(-1)?.value === 'c');
     });
 
-    it('is fenced when another takes over its transactional id', async () => {
+    it('is fenced when another producer takes over its transactional id', async () => {
       const topic = await kit.topic();
       const transactionalId = kit.name('txn1');
       const { producer: older } = await transactional(transactionalId);
@@ -148,7 +148,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       await expect(older.abortTransaction()).rejects.toThrow('PRODUCER_FENCED');
     });
 
-    it('takes back what was not added yet', async () => {
+    it('aborts records whose partition was not added to the transaction yet', async () => {
       const { producer } = await transactional();
       const topic = await kit.topic();
       producer.beginTransaction();

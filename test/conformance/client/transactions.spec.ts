@@ -26,11 +26,11 @@ for (const tested of kafkaBrokersWith('transactions'))
     }
 
     async function sees(topic: string, values: readonly string[], partition = 0): Promise<void> {
-      await until('it shows', async () => (await committedValues(topic, partition)).length >= values.length);
+      await until('the committed records are visible', async () => (await committedValues(topic, partition)).length >= values.length);
       expect(await committedValues(topic, partition)).toEqual(values);
     }
 
-    it('shows what was committed to readers of committed records', async () => {
+    it('makes committed records visible to read_committed consumers', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       producer.beginTransaction();
@@ -40,7 +40,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       await sees(topic, ['a', 'b']);
     });
 
-    it('never shows what was aborted', async () => {
+    it('ends an aborted and a committed transaction with one marker each', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       producer.beginTransaction();
@@ -49,7 +49,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.send({ topic, value: 'stays' });
       await producer.commitTransaction();
-      await until('it shows', async () => (await kit.batches(topic, 0, 1)).length === 4);
+      await until('both transactions and their markers are visible', async () => (await kit.batches(topic, 0, 1)).length === 4);
       const batches = await kit.batches(topic, 0, 1);
       expect(batches.map(({ isControl }) => isControl)).toEqual([false, true, false, true]);
       expect(batches.every(({ isTransactional }) => isTransactional)).toBe(true);
@@ -67,7 +67,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       for (const partition of [0, 1, 2]) await sees(topic, ['0', '1', '2', '3', '4'], partition);
     });
 
-    it('commits what was sent and not awaited', async () => {
+    it('commits sends that were not awaited', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       producer.beginTransaction();
@@ -80,7 +80,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       );
     });
 
-    itSinceFour(tested, 'raises the epoch with each end where the cluster has transactions of version 2', async () => {
+    itSinceFour(tested, 'bumps the epoch after each transaction when the cluster has transaction version 2', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       for (let round = 0; round < 3; round++) {
@@ -121,7 +121,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       }
     });
 
-    it('commits offsets of a group with the records', async () => {
+    it("commits a group's offsets together with the records", async () => {
       const topic = await kit.topic();
       const groupId = kit.name('group');
       const producer = await transactional();
@@ -129,10 +129,10 @@ for (const tested of kafkaBrokersWith('transactions'))
       await producer.send({ topic, value: 'a' });
       await producer.sendOffsetsToTransaction([{ topic, partition: 0, offset: 42, metadata: 'm' }], groupId);
       await producer.commitTransaction();
-      await until('it shows', async () => (await offsetOf(groupId, topic)) === 42);
+      await until('the offset is committed', async () => (await offsetOf(groupId, topic)) === 42);
     });
 
-    it('takes offsets back with an abort', async () => {
+    it('discards the offsets of an aborted transaction', async () => {
       const topic = await kit.topic();
       const groupId = kit.name('group');
       const producer = await transactional();
@@ -142,10 +142,10 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.sendOffsetsToTransaction([{ topic, partition: 0, offset: 99 }], groupId);
       await producer.abortTransaction();
-      await until('it shows', async () => (await offsetOf(groupId, topic)) === 7);
+      await until('the earlier offset is still committed', async () => (await offsetOf(groupId, topic)) === 7);
     });
 
-    it('fences offsets of one who is no member', async () => {
+    it('rejects offsets from a client that is not a member of the group', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       producer.beginTransaction();
@@ -174,10 +174,10 @@ for (const tested of kafkaBrokersWith('transactions'))
       newer.beginTransaction();
       await newer.send({ topic, value: 'newer' });
       await newer.commitTransaction();
-      await until('it shows', async () => (await kit.batches(topic, 0, 1)).length === 4);
+      await until('both transactions and their markers are visible', async () => (await kit.batches(topic, 0, 1)).length === 4);
     });
 
-    it('tells a fenced producer at its commit', async () => {
+    it('rejects the commit of a fenced producer', async () => {
       const topic = await kit.topic();
       const transactionalId = kit.name('txn');
       const older = await transactional({ transactionalId });
@@ -187,7 +187,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       expect(await codeOf(older.commitTransaction())).toBe('PRODUCER_FENCED');
     });
 
-    it('refuses a commit after a record failed, and goes on after an abort', async () => {
+    it('rejects a commit after a failed send, and continues after an abort', async () => {
       const topic = await kit.topicWith({ 'max.message.bytes': '1000' });
       const producer = await transactional();
       producer.beginTransaction();
@@ -198,10 +198,10 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.send({ topic, value: 'again' });
       await producer.commitTransaction();
-      await until('it shows', async () => (await kit.batches(topic, 0, 1)).length === 4);
+      await until('both transactions and their markers are visible', async () => (await kit.batches(topic, 0, 1)).length === 4);
     });
 
-    it('takes back what was not awaited when a transaction is aborted', async () => {
+    it('rejects unawaited sends when the transaction is aborted', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       producer.beginTransaction();
@@ -213,20 +213,20 @@ for (const tested of kafkaBrokersWith('transactions'))
       await producer.commitTransaction();
     });
 
-    it('commits what a function did, and aborts what failed', async () => {
+    it('commits when the transaction callback resolves and aborts when it throws', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       const sent = await producer.transaction((open) => open.send({ topic, value: 'done' }));
       expect(sent.offset).toBe(0);
       const failed = producer.transaction(async (open) => {
         await open.send({ topic, value: 'undone' });
-        throw new Error('changed my mind');
+        throw new Error('callback failed');
       });
-      await expect(failed).rejects.toThrow('changed my mind');
+      await expect(failed).rejects.toThrow('callback failed');
       await expect(producer.transaction(async () => 3)).resolves.toBe(3);
     });
 
-    it('says what is wrong when calls come in the wrong order', async () => {
+    it('explains the error when methods are called in the wrong order', async () => {
       const topic = await kit.topic();
       const early = kit.producer({ transactionalId: kit.name('txn') });
       expect(() => early.beginTransaction()).toThrow('await initTransactions() first');
@@ -241,34 +241,34 @@ for (const tested of kafkaBrokersWith('transactions'))
       await early.abortTransaction();
     });
 
-    it('needs a transactional id', async () => {
+    it('requires a transactional id', async () => {
       const plain = kit.producer();
       expect(() => plain.beginTransaction()).toThrow('give the producer a transactionalId');
       await expect(plain.initTransactions()).rejects.toThrow('[MISUSE]');
     });
 
-    it('refuses a transaction timeout that the broker does not allow', async () => {
+    it('rejects a transaction timeout that the broker does not allow', async () => {
       const producer = kit.producer({ transactionalId: kit.name('txn'), transactionTimeoutMs: 2_000_000_000 });
       expect(await codeOf(producer.initTransactions())).toBe('INVALID_TRANSACTION_TIMEOUT');
     });
 
-    it('takes an open transaction back when it is closed', async () => {
+    it('aborts an open transaction on close', async () => {
       const topic = await kit.topic();
       const producer = await transactional();
       producer.beginTransaction();
       await producer.send({ topic, value: 'open' });
       await producer.close();
-      await until('it shows', async () => (await kit.batches(topic, 0, 1)).length === 2);
+      await until('the abort marker is visible', async () => (await kit.batches(topic, 0, 1)).length === 2);
       expect((await kit.batches(topic, 0, 1)).map(({ isControl }) => isControl)).toEqual([false, true]);
     });
 
-    it('keeps partitions that nothing was written to out of the transaction', async () => {
+    it('does not add untouched partitions to the transaction', async () => {
       const topic = await kit.topic(2);
       const producer = await transactional();
       producer.beginTransaction();
       await producer.send({ topic, partition: 1, value: 'x' });
       await producer.commitTransaction();
-      await until('it shows', async () => (await kit.batches(topic, 1, 1)).length === 2);
+      await until('the commit marker is visible', async () => (await kit.batches(topic, 1, 1)).length === 2);
       expect(await kit.batches(topic, 0)).toEqual([]);
     });
 
