@@ -1,8 +1,8 @@
 import { CommanderError } from 'commander';
 import type { Host } from './core/host.js';
-import { makeProgram } from './program.js';
+import { createProgram } from './program.js';
 
-const WRONG_USAGE = 2;
+const EXIT_USAGE = 2;
 
 /** Runs the command line and exits with 0, with 1 if the command failed, or with 2 for a usage error. */
 export async function main(): Promise<void> {
@@ -15,13 +15,13 @@ export async function main(): Promise<void> {
 /** Runs one command and resolves with its exit code. */
 export async function run(args: readonly string[], host: Host): Promise<number> {
   try {
-    await makeProgram(host).parseAsync(args, { from: 'user' });
+    await createProgram(host).parseAsync(args, { from: 'user' });
     return Number(host.exitCode ?? 0);
   } catch (reason) {
     // Commander has printed the error, the help or the version already.
-    if (reason instanceof CommanderError) return reason.exitCode === 0 ? 0 : WRONG_USAGE;
-    const { lastWords } = await import('./core/fault.js');
-    const { text, exitCode } = lastWords(reason);
+    if (reason instanceof CommanderError) return reason.exitCode === 0 ? 0 : EXIT_USAGE;
+    const { describeFailure } = await import('./core/errors.js');
+    const { text, exitCode } = describeFailure(reason);
     host.stderr.write(`trunkline: ${text}\n`);
     return exitCode;
   }

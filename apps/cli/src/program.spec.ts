@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import type { Command } from 'commander';
 import { deadLetterGroup } from './dead/group-name.js';
 import { startCommand } from './in-process.js';
-import { makeProgram } from './program.js';
+import { createProgram } from './program.js';
 import { busTopics } from './topics/bus-topics.js';
 
 it('--version prints the version of the package', async () => {
@@ -13,14 +13,14 @@ it('--version prints the version of the package', async () => {
 
 it('no help text assumes a checkout', () => {
   const help = (command: Command): string => command.helpInformation() + command.commands.map(help).join('');
-  expect(help(makeProgram())).toContain('--contracts');
-  expect(help(makeProgram())).not.toMatch(/npx|npm run|apps\/|libs\//);
+  expect(help(createProgram())).toContain('--contracts');
+  expect(help(createProgram())).not.toMatch(/npx|npm run|apps\/|libs\//);
 });
 
-describe('names of the bus', () => {
+describe('topic and group names of the bus', () => {
   const topics = ['orders', 'orders.mail.dead', 'orders.paid', 'orders.paid.a.dead', 'orders.paid.b.dead'];
 
-  it('a topic stands for its only group with dead letters', () => {
+  it('a topic name resolves to its only group with dead letters', () => {
     expect(deadLetterGroup('orders', topics)).toBe('orders.mail');
     expect(deadLetterGroup('orders.paid.b', topics)).toBe('orders.paid.b');
     expect(() => deadLetterGroup('orders.paid', topics)).toThrow('name one of orders.paid.a, orders.paid.b');

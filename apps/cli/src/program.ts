@@ -16,8 +16,8 @@ import { VERSION } from './version.js';
 
 const TIMEOUT_MS = 30_000;
 
-/** In the order of the help. */
-const PARTS = [
+/** The commands, in the order in which the help lists them. */
+const COMMANDS = [
   addDev,
   addTopics,
   addGroups,
@@ -31,12 +31,12 @@ const PARTS = [
   addCompletion,
 ];
 
-/** The whole command line. Only words: what commands do is loaded when they run. */
-export function makeProgram(host: Host = process): Command {
+/** Defines all commands and options. A command's implementation is loaded only when it runs. */
+export function createProgram(host: Host = process): Command {
   const program = new Command('trunkline');
   attachHost(program, host);
   program
-    .description('Topics, groups, queues and calls of a Trunkline or Kafka cluster, or of the bus on Redis')
+    .description('Manage the topics, groups, queues and calls of a Trunkline or Kafka cluster, or of a bus on Redis')
     .version(VERSION, '--version', 'print the version')
     .exitOverride()
     .showHelpAfterError('(add --help for usage)')
@@ -53,6 +53,6 @@ export function makeProgram(host: Host = process): Command {
         .default(TIMEOUT_MS, '30s'),
     )
     .option('-y, --yes', 'do not ask before deleting or permanently changing something');
-  for (const add of PARTS) add(program);
+  for (const add of COMMANDS) add(program);
   return program;
 }

@@ -19,11 +19,14 @@ const asyncapi = (...args: string[]) => startCommand(['asyncapi', ...args]).resu
 describe('asyncapi --diff', () => {
   it('compares before it writes, and keeps the baseline when something breaks', async () => {
     const file = save('messages.json', (await asyncapi(one)).stdout);
-    expect(await asyncapi(both, '--diff', file, '--out', file)).toMatchObject({ code: 0, stdout: 'Nothing breaks.\n' });
+    expect(await asyncapi(both, '--diff', file, '--out', file)).toMatchObject({
+      code: 0,
+      stdout: 'No breaking changes.\n',
+    });
     const baseline = readFileSync(file, 'utf8');
     expect(baseline).toContain('"paid"');
     const broken = await asyncapi(one, '--diff', file, '--out', `${dir}/./messages.json`);
-    expect(broken).toMatchObject({ code: 1, stdout: expect.stringContaining('paid: the channel is') });
+    expect(broken).toMatchObject({ code: 1, stdout: expect.stringContaining('paid: the channel was removed') });
     expect(readFileSync(file, 'utf8')).toBe(baseline);
   });
 

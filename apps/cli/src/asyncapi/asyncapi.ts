@@ -2,7 +2,7 @@ import { stat, writeFile } from 'node:fs/promises';
 import { type AsyncApiDocument, asyncApi, breakingChanges } from '@trunkline/bus';
 import { TextFileError, readJsonFile } from '@trunkline/platform';
 import { loadContracts } from '../contracts/load.js';
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 import { isRecord } from '../core/json.js';
 import type { Session } from '../core/session.js';
 
@@ -28,17 +28,17 @@ export async function asyncapi({ print }: Session, modules: string[], flags: Asy
   // Replacing the baseline after a failed check would make the next run pass.
   const keepsBaseline = changes.length > 0 && out !== undefined && (await isSameFile(out, diff));
   if (out !== undefined && !keepsBaseline) await writeFile(out, text);
-  print.result({ breaking: changes }, () => (changes.length === 0 ? 'Nothing breaks.' : changes.join('\n')));
+  print.result({ breaking: changes }, () => (changes.length === 0 ? 'No breaking changes.' : changes.join('\n')));
   if (changes.length === 0) return;
   const advice = keepsBaseline ? '; the file was not changed. To accept the changes, run again without --diff' : '';
-  throw new Fault(`${changes.length} breaking changes since ${diff}${advice}`);
+  throw new CliError(`${changes.length} breaking changes since ${diff}${advice}`);
 }
 
 async function changesSince(path: string, document: AsyncApiDocument): Promise<readonly string[]> {
   const baseline = await readJsonFile(path).catch((reason: unknown) => {
-    throw reason instanceof TextFileError ? new UsageFault(reason.message) : reason;
+    throw reason instanceof TextFileError ? new UsageError(reason.message) : reason;
   });
-  const invalid = new UsageFault(`${path} is not a document that "trunkline asyncapi" wrote`);
+  const invalid = new UsageError(`${path} is not a document that "trunkline asyncapi" wrote`);
   if (!isRecord(baseline) || !isRecord(baseline['channels']) || !isRecord(baseline['operations'])) throw invalid;
   try {
     return breakingChanges(baseline as unknown as AsyncApiDocument, document);

@@ -1,12 +1,12 @@
 import { RemoteError, type RequestOptions, TrunklineError, bytes, call } from '@trunkline/bus';
 import { utf8 } from '@trunkline/kernel';
 import { type ContractsOption, PayloadConverter, findContract } from '../contracts/payloads.js';
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 import { prettyJson } from '../core/json.js';
 import { payloadText } from '../core/payload.js';
 import type { Session } from '../core/session.js';
-import { plainText } from '../core/table.js';
-import { mustBeThere } from '../records/there.js';
+import { escapeControls } from '../core/table.js';
+import { requireTopic } from '../records/require-topic.js';
 
 export interface RequestFlags extends ContractsOption {
   readonly key?: string;
@@ -31,12 +31,12 @@ export async function request(
   const payloads = await callPayloads(name, options);
   const { key, header = {}, contentType = payloads?.request.contentType ?? 'application/json' } = options;
   // Protobuf has no null, so its empty request is the message without fields.
-  const typed = utf8(value ?? (contentType.startsWith('application/protobuf') && payloads ? '{}' : 'null'));
-  const payload = (await payloads?.request.encode(typed)) ?? typed;
-  await mustBeThere(session, name);
+  const input = utf8(value ?? (contentType.startsWith('application/protobuf') && payloads ? '{}' : 'null'));
+  const payload = (await payloads?.request.encode(input)) ?? input;
+  await requireTopic(session, name);
   const bus = await session.bus();
   const codec = { ...bytes(), contentType };
-  const how: RequestOptions = {
+  const requestOptions: RequestOptions = {
     timeoutMs: session.timeoutMs,
     signal: session.signal,
     headers: header,
@@ -45,45 +45,45 @@ export async function request(
   const show = async (reply: Uint8Array): Promise<void> => {
     const warn = (problem: string): void => session.print.note(`response ${problem}`);
     const text = payloadText(payloads?.response.display(reply, [], warn) ?? reply) ?? '';
-    await session.print.item({ reply: text }, () => plainText(options.pretty ? prettyJson(text) : text, true));
+    await session.print.item({ reply: text }, () => escapeControls(options.pretty ? prettyJson(text) : text, true));
   };
   try {
     if (payloads?.isStream ?? options.stream === true) {
       const contract = call.stream(name, { request: codec, item: bytes() });
-      for await (const item of bus.requestStream(contract, payload, how)) await show(item);
+      for await (const item of bus.requestStream(contract, payload, requestOptions)) await show(item);
     } else {
-      await show(await bus.request(call(name, { request: codec, reply: bytes() }), payload, how));
+      await show(await bus.request(call(name, { request: codec, reply: bytes() }), payload, requestOptions));
     }
   } catch (reason) {
-    throw await explained(session, name, reason);
+    throw await explainError(session, name, reason);
   }
 }
 
 async function callPayloads(name: string, options: RequestFlags): Promise<CallPayloads | undefined> {
   const contract = await findContract(name, options);
   if (contract === undefined) return undefined;
-  if ('codec' in contract) throw new UsageFault(`${name} is a ${contract.kind}, not a call; use "trunkline produce"`);
-  if (contract.kind === 'upload') throw new UsageFault(`${name} is an upload call, which "request" does not support`);
+  if ('codec' in contract) throw new UsageError(`${name} is a ${contract.kind}, not a call; use "trunkline produce"`);
+  if (contract.kind === 'upload') throw new UsageError(`${name} is an upload call, which "request" does not support`);
   const isStream = contract.kind === 'stream';
-  if (options.stream === true && !isStream) throw new UsageFault(`${name} has a single response; remove --stream`);
+  if (options.stream === true && !isStream) throw new UsageError(`${name} has a single response; remove --stream`);
   const response = new PayloadConverter(name, isStream ? contract.item : contract.reply);
   return { request: new PayloadConverter(name, contract.request), response, isStream };
 }
 
-async function explained(session: Session, name: string, reason: unknown): Promise<unknown> {
+async function explainError(session: Session, name: string, reason: unknown): Promise<unknown> {
   if (reason instanceof RemoteError) {
     const { code, text, details } = reason.remote;
     if (session.print.isJson) session.print.result({ error: { code, text, details } }, () => '');
-    return new Fault(plainText(`${name} answered ${code}: ${text}`));
+    return new CliError(escapeControls(`${name} responded with ${code}: ${text}`));
   }
   if (!(reason instanceof TrunklineError && reason.code === 'TIMED_OUT')) return reason;
   const group = `${name}.responders`;
-  return (await membersOf(session, name, group)) === 0
-    ? new Fault(`nobody answers ${name}: the group ${group} has no members; start the service`)
+  return (await countMembers(session, name, group)) === 0
+    ? new CliError(`no responder for ${name}: the group ${group} has no members; start the service that handles it`)
     : reason;
 }
 
-async function membersOf(session: Session, name: string, group: string): Promise<number> {
+async function countMembers(session: Session, name: string, group: string): Promise<number> {
   const redis = await session.redis();
   if (redis !== undefined) return await redis.members(name, group);
   const found = (await (await session.admin()).groups.describe([group])).get(group);

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { running } from './run.js';
+import { lazyAction } from './run.js';
 
 export function addAsyncApi(program: Command): void {
   program
@@ -10,5 +10,5 @@ export function addAsyncApi(program: Command): void {
     .option('--diff <file>', 'list the breaking changes since this document; exits with 1 if there are any')
     .option('--title <text>', 'title of the document', 'Messages')
     .option('--document-version <text>', 'version of the document', '1.0.0')
-    .action(running(async () => (await import('../asyncapi/asyncapi.js')).asyncapi));
+    .action(lazyAction(async () => (await import('../asyncapi/asyncapi.js')).asyncapi));
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { contractsOption, pairs, running } from './run.js';
+import { contractsOption, pairs, lazyAction } from './run.js';
 
 export function addCalls(program: Command): void {
   program
@@ -11,5 +11,5 @@ export function addCalls(program: Command): void {
     .option('--content-type <type>', 'content type of the value (default: application/json)')
     .addOption(contractsOption().conflicts('contentType'))
     .option('--pretty', 'indent JSON responses')
-    .action(running(async () => (await import('../calls/request.js')).request));
+    .action(lazyAction(async () => (await import('../calls/request.js')).request));
 }

@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import { running } from './run.js';
+import { lazyAction } from './run.js';
 
 export function addCompletion(program: Command): void {
   program
@@ -7,10 +7,10 @@ export function addCompletion(program: Command): void {
     .description('print a shell completion script: source <(trunkline completion bash)')
     .addArgument(new Argument('<shell>').choices(['bash', 'zsh', 'fish']))
     .action(
-      running(async () => {
-        const { completionScript, wordsOf } = await import('../completion/script.js');
+      lazyAction(async () => {
+        const { completionScript, completionTree } = await import('../completion/script.js');
         return async ({ print }, shell: 'bash' | 'zsh' | 'fish') => {
-          await print.write(completionScript(shell, wordsOf(program)));
+          await print.write(completionScript(shell, completionTree(program)));
         };
       }),
     );

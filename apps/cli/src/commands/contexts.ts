@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { running } from './run.js';
+import { lazyAction } from './run.js';
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const;
 const load = () => import('../contexts/contexts.js');
@@ -9,7 +9,7 @@ export function addContexts(program: Command): void {
   contexts
     .command('list')
     .description('list the contexts')
-    .action(running(async () => (await load()).list));
+    .action(lazyAction(async () => (await load()).list));
   contexts
     .command('set <name>')
     .description('create or replace a context for the given --brokers')
@@ -18,13 +18,13 @@ export function addContexts(program: Command): void {
     .option('--username <name>', 'user name')
     .option('--password-stdin', 'read the password from standard input')
     .addOption(new Option('--mechanism <name>', 'SASL mechanism').choices(MECHANISMS).default('SCRAM-SHA-512'))
-    .action(running(async () => (await load()).set));
+    .action(lazyAction(async () => (await load()).set));
   contexts
     .command('use <name>')
     .description('set the current context')
-    .action(running(async () => (await load()).use));
+    .action(lazyAction(async () => (await load()).use));
   contexts
     .command('delete <name>')
     .description('delete a context')
-    .action(running(async () => (await load()).remove));
+    .action(lazyAction(async () => (await load()).remove));
 }

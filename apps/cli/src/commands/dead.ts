@@ -1,40 +1,40 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type Condition, WHERE, parseCondition } from '../dead/where.js';
-import { contractsOption, count, running } from './run.js';
+import { type Condition, WHERE_HELP, parseCondition } from '../dead/where.js';
+import { contractsOption, integer, lazyAction } from './run.js';
 
 const load = () => import('../dead/dead.js');
-const NAME = 'a queue, a topic or a group';
-const SHOWN = 20;
-const RATE_MAX = 1_000_000;
+const NAME_HELP = 'a queue, a topic or a group';
+const DEFAULT_LIMIT = 20;
+const MAX_RATE = 1_000_000;
 
 export function addDead(program: Command): void {
   const dead = program.command('dead').description('list, show and redrive dead letters');
   dead
     .command('list')
     .description('count the dead letters of each group')
-    .action(running(async () => (await load()).list));
+    .action(lazyAction(async () => (await load()).list));
   dead
     .command('show')
-    .argument('<name>', NAME)
+    .argument('<name>', NAME_HELP)
     .description('print dead letters, oldest first')
-    .option('-w, --where <condition>', WHERE, condition)
-    .option('-n, --limit <number>', 'maximum number of dead letters, 0 for all', count(0), SHOWN)
+    .option('-w, --where <condition>', WHERE_HELP, condition)
+    .option('-n, --limit <number>', 'maximum number of dead letters, 0 for all', integer(0), DEFAULT_LIMIT)
     .option('--all', 'include those that were redriven')
     .addOption(contractsOption())
-    .action(running(async () => (await load()).show));
+    .action(lazyAction(async () => (await load()).show));
   dead
     .command('redrive')
-    .argument('<name>', NAME)
-    .description('send dead letters back to the group in which they failed')
-    .option('-w, --where <condition>', WHERE, condition)
-    .option('-n, --limit <number>', 'maximum number of dead letters', count(1))
-    .option('--rate <number>', 'maximum number per second', count(1, RATE_MAX))
-    .option('--dry-run', 'only count them')
-    .action(running(async () => (await load()).redrive));
+    .argument('<name>', NAME_HELP)
+    .description('redeliver dead letters to the group in which they failed')
+    .option('-w, --where <condition>', WHERE_HELP, condition)
+    .option('-n, --limit <number>', 'maximum number of dead letters', integer(1))
+    .option('--rate <number>', 'maximum number per second', integer(1, MAX_RATE))
+    .option('--dry-run', 'count the matching dead letters without redriving them')
+    .action(lazyAction(async () => (await load()).redrive));
 }
 
-function condition(text: string, before: readonly Condition[] = []): readonly Condition[] {
+function condition(text: string, previous: readonly Condition[] = []): readonly Condition[] {
   const found = parseCondition(text);
-  if (found === undefined) throw new InvalidArgumentError(`Expected ${WHERE}.`);
-  return [...before, found];
+  if (found === undefined) throw new InvalidArgumentError(`Expected ${WHERE_HELP}.`);
+  return [...previous, found];
 }

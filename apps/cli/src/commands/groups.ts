@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { PLACES } from '../core/time.js';
-import { many, place, running } from './run.js';
+import { POSITION_HELP } from '../core/time.js';
+import { collect, position, lazyAction } from './run.js';
 
 const load = () => import('../groups/groups.js');
 
@@ -9,20 +9,20 @@ export function addGroups(program: Command): void {
   groups
     .command('list')
     .description('list the groups and their lag')
-    .action(running(async () => (await load()).list));
+    .action(lazyAction(async () => (await load()).list));
   groups
     .command('describe <group>')
-    .description('members, offsets and lag of a group')
-    .action(running(async () => (await load()).describe));
+    .description('show the members, offsets and lag of a group')
+    .action(lazyAction(async () => (await load()).describe));
   groups
     .command('reset <group>')
-    .description('move the offsets of a group that has no members')
-    .requiredOption('--to <position>', PLACES, place)
-    .option('-t, --topic <topic>', 'only this topic; repeatable (default: all topics of the group)', many)
+    .description('reset the offsets of a group that has no members')
+    .requiredOption('--to <position>', POSITION_HELP, position)
+    .option('-t, --topic <topic>', 'only this topic; repeatable (default: all topics of the group)', collect)
     .option('--dry-run', 'only show what would change')
-    .action(running(async () => (await load()).reset));
+    .action(lazyAction(async () => (await load()).reset));
   groups
     .command('delete <groups...>')
     .description('delete groups without members, with their offsets')
-    .action(running(async () => (await load()).remove));
+    .action(lazyAction(async () => (await load()).remove));
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { running } from './run.js';
+import { lazyAction } from './run.js';
 
 const load = () => import('../queues/paused.js');
 
@@ -7,22 +7,22 @@ export function addQueues(program: Command): void {
   const queues = program.command('queues').description('list, pause, resume and drain queues');
   queues
     .command('list', { isDefault: true })
-    .description('list the queues with their open, delayed and dead jobs and their workers')
-    .action(running(async () => (await import('../queues/queues.js')).queues));
+    .description('list the queues with their pending, delayed and dead-lettered jobs and their workers')
+    .action(lazyAction(async () => (await import('../queues/queues.js')).queues));
   queues
     .command('pause <queue>')
     .description('stop all workers from starting jobs until the queue is resumed')
-    .action(running(async () => (await load()).pause));
+    .action(lazyAction(async () => (await load()).pause));
   queues
     .command('resume <queue>')
     .description('resume a paused queue')
-    .action(running(async () => (await load()).resume));
+    .action(lazyAction(async () => (await load()).resume));
   queues
     .command('drain <queue>')
     .description('pause a queue and wait for its running jobs')
-    .action(running(async () => (await load()).drain));
+    .action(lazyAction(async () => (await load()).drain));
   program
     .command('schedules')
     .description('list the schedules with their last and next run')
-    .action(running(async () => (await import('../queues/schedules.js')).schedules));
+    .action(lazyAction(async () => (await import('../queues/schedules.js')).schedules));
 }

@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { PLACES } from '../core/time.js';
+import { POSITION_HELP } from '../core/time.js';
 import { FORMAT_HELP, type Template, parseTemplate } from '../records/template.js';
-import { contractsOption, count, duration, pairList, place, running } from './run.js';
+import { contractsOption, integer, duration, pairList, position, lazyAction } from './run.js';
 
-const LAST = 10;
+const DEFAULT_TAIL_LIMIT = 10;
 
 const INPUT_HELP = `
 Input formats:
@@ -19,7 +19,7 @@ export function addRecords(program: Command): void {
     .option('-k, --key <key>', 'key of the messages')
     .option('-K, --key-separator <text>', 'split each line into key and value at this text')
     .option('-H, --header <name=value>', 'add a header; repeatable', pairList)
-    .option('-p, --partition <number>', 'partition to send to (default: chosen by the key)', count(0))
+    .option('-p, --partition <number>', 'partition to send to (default: chosen by the key)', integer(0))
     .option('-f, --file <path>', 'read the messages from a file')
     .addOption(
       new Option('--input <format>', 'how the input is split into messages')
@@ -38,34 +38,34 @@ export function addRecords(program: Command): void {
     .option('--content-type <type>', 'set the content-type header (default: none; application/json with --delay)')
     .addOption(contractsOption().conflicts('contentType'))
     .addHelpText('after', INPUT_HELP)
-    .action(running(async () => (await import('../records/produce.js')).produce));
+    .action(lazyAction(async () => (await import('../records/produce.js')).produce));
   withReadOptions(program.command('consume <topic>').description('print the messages of a topic, oldest first'))
-    .option('--from <position>', `where to start: ${PLACES}`, place, 'earliest')
+    .option('--from <position>', `where to start: ${POSITION_HELP}`, position, 'earliest')
     .addOption(
       new Option('--until <position>', 'where to stop, in the same notation (default: latest)')
-        .argParser(place)
+        .argParser(position)
         .conflicts(['follow', 'for']),
     )
     .option(
       '-n, --limit <number>',
       'maximum number of messages, 0 for all (default: 100; all with --group, --follow, --value-only, --format or --export)',
-      count(0),
+      integer(0),
     )
     .addOption(
       new Option('-g, --group <group>', 'consume in this group: resume at its offsets and commit what was printed')
         // A filter would commit messages that were not printed.
         .conflicts(['key', 'partition', 'until']),
     )
-    .action(running(async () => (await import('../records/consume.js')).consume));
+    .action(lazyAction(async () => (await import('../records/consume.js')).consume));
   withReadOptions(program.command('tail <topic>').description('print the last messages of a topic'))
-    .option('-n, --limit <number>', 'number of messages', count(0, 100_000), LAST)
-    .action(running(async () => (await import('../records/tail.js')).tail));
+    .option('-n, --limit <number>', 'number of messages', integer(0, 100_000), DEFAULT_TAIL_LIMIT)
+    .action(lazyAction(async () => (await import('../records/tail.js')).tail));
 }
 
 function withReadOptions(command: Command): Command {
   return command
     .option('-k, --key <key>', 'only messages with this key')
-    .option('-p, --partition <number>', 'only this partition', count(0))
+    .option('-p, --partition <number>', 'only this partition', integer(0))
     .option('-f, --follow', 'keep printing new messages until Ctrl-C')
     .addOption(new Option('--for <duration>', 'follow for this long').argParser(duration).implies({ follow: true }))
     .option('--pretty', 'indent JSON values')

@@ -1,10 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Host } from '../core/host.js';
 import type { CommonOptions, Session } from '../core/session.js';
-import { PLACES, type Place, parseDuration, parsePlace } from '../core/time.js';
+import { POSITION_HELP, type Position, parseDuration, parsePosition } from '../core/time.js';
 
-/** What a command does, once it is known which one it is. */
-export type Run<Given extends readonly unknown[]> = (session: Session, ...given: Given) => Promise<void>;
+/** The implementation of a command. */
+export type CommandHandler<Args extends readonly unknown[]> = (session: Session, ...args: Args) => Promise<void>;
 
 const hosts = new WeakMap<Command, Host>();
 
@@ -21,38 +21,38 @@ function hostOf(command: Command): Host {
   return command.parent === null ? (hosts.get(command) ?? process) : hostOf(command.parent);
 }
 
-/** An action for commander: everything that a command needs is loaded when it runs, and closed when it is through. */
-export function running<Given extends readonly unknown[]>(
-  load: () => Promise<Run<Given>>,
-): (...given: [...Given, Command]) => Promise<void> {
-  return async (...given) => {
-    const command = given.at(-1) as Command;
-    const [{ Session }, { Ending }, run] = await Promise.all([
+/** Creates a commander action that loads the command on demand, runs it, and closes everything that it opened. */
+export function lazyAction<Args extends readonly unknown[]>(
+  load: () => Promise<CommandHandler<Args>>,
+): (...args: [...Args, Command]) => Promise<void> {
+  return async (...args) => {
+    const command = args.at(-1) as Command;
+    const [{ Session }, { Shutdown }, run] = await Promise.all([
       import('../core/session.js'),
-      import('../core/ending.js'),
+      import('../core/shutdown.js'),
       load(),
     ]);
-    const ending = new Ending();
+    const shutdown = new Shutdown();
     const host = hostOf(command);
-    ending.listen(host);
+    shutdown.listen(host);
     try {
       await run(
-        new Session(command.optsWithGlobals<CommonOptions>(), ending, host),
-        ...(given.slice(0, -1) as unknown as Given),
+        new Session(command.optsWithGlobals<CommonOptions>(), shutdown, host),
+        ...(args.slice(0, -1) as unknown as Args),
       );
     } catch (reason) {
-      // What fails because the process is ending has nothing to say.
-      if (ending.signal.aborted) await new Promise(() => {});
+      // Errors caused by the shutdown are not reported. The signal handler exits the process.
+      if (shutdown.signal.aborted) await new Promise(() => {});
       throw reason;
     } finally {
-      await ending.tidy();
+      await shutdown.cleanup();
     }
   };
 }
 
 export function contractsOption(): Option {
   const description = 'compiled module that exports contracts; protobuf payloads are then JSON; repeatable';
-  return new Option('--contracts <module>', description).argParser(many);
+  return new Option('--contracts <module>', description).argParser(collect);
 }
 
 export function duration(text: string): number {
@@ -61,37 +61,37 @@ export function duration(text: string): number {
   return durationMs;
 }
 
-export function place(text: string): Place {
-  const found = parsePlace(text, Date.now());
-  if (found === undefined) throw new InvalidArgumentError(`Expected ${PLACES}.`);
+export function position(text: string): Position {
+  const found = parsePosition(text, Date.now());
+  if (found === undefined) throw new InvalidArgumentError(`Expected ${POSITION_HELP}.`);
   return found;
 }
 
-/** A whole number from `least` up. */
-export function count(least: number, most = 1_000_000_000): (text: string) => number {
+/** Creates a parser for integers from `min` to `max`. */
+export function integer(min: number, max = 1_000_000_000): (text: string) => number {
   return (text) => {
     const value = Number(text);
-    if (/^\d{1,10}$/.test(text) && value >= least && value <= most) return value;
-    throw new InvalidArgumentError(`Expected an integer from ${least} to ${most}.`);
+    if (/^\d{1,10}$/.test(text) && value >= min && value <= max) return value;
+    throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
   };
 }
 
-/** `name=value`, as often as it is said. */
-export function pairs(text: string, before: Readonly<Record<string, string>> = {}): Record<string, string> {
-  return { ...before, ...Object.fromEntries(pairList(text)) };
+/** Collects repeated `name=value` options. The last value for a name wins. */
+export function pairs(text: string, previous: Readonly<Record<string, string>> = {}): Record<string, string> {
+  return { ...previous, ...Object.fromEntries(pairList(text)) };
 }
 
-/** Like `pairs`, but a name may repeat. */
+/** Collects repeated `name=value` options in order, and keeps duplicate names. */
 export function pairList(
   text: string,
-  before: readonly (readonly [string, string])[] = [],
+  previous: readonly (readonly [string, string])[] = [],
 ): (readonly [string, string])[] {
   const at = text.indexOf('=');
   if (at < 1) throw new InvalidArgumentError('Expected name=value.');
-  return [...before, [text.slice(0, at), text.slice(at + 1)]];
+  return [...previous, [text.slice(0, at), text.slice(at + 1)]];
 }
 
-/** As often as it is said. */
-export function many(text: string, before: readonly string[] = []): string[] {
-  return [...before, text];
+/** Collects the values of a repeated option. */
+export function collect(text: string, previous: readonly string[] = []): string[] {
+  return [...previous, text];
 }

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { count, many, pairs, running } from './run.js';
+import { integer, collect, pairs, lazyAction } from './run.js';
 
 const load = () => import('../topics/topics.js');
 
@@ -15,27 +15,27 @@ export function addTopics(program: Command): void {
         "hide the bus's own topics, such as inboxes and dead letters (default on a terminal)",
       ).conflicts('internal'),
     )
-    .action(running(async () => (await load()).list));
+    .action(lazyAction(async () => (await load()).list));
   topics
     .command('describe <topic>')
-    .description('partitions, replicas and settings of a topic')
-    .action(running(async () => (await load()).describe));
+    .description('show the partitions, replicas and settings of a topic')
+    .action(lazyAction(async () => (await load()).describe));
   topics
     .command('create <topic>')
     .description('create a topic')
-    .option('-p, --partitions <number>', "number of partitions (default: the broker's)", count(1, 10_000))
-    .option('-r, --replicas <number>', "replication factor (default: the broker's)", count(1, 100))
+    .option('-p, --partitions <number>', "number of partitions (default: the broker's)", integer(1, 10_000))
+    .option('-r, --replicas <number>', "replication factor (default: the broker's)", integer(1, 100))
     .option('--set <name=value>', 'a setting by its Kafka name, such as retention.ms=3600000; repeatable', pairs)
-    .action(running(async () => (await load()).create));
+    .action(lazyAction(async () => (await load()).create));
   topics
     .command('alter <topic>')
     .description('change settings, or add partitions')
-    .option('-p, --partitions <number>', 'new total number of partitions', count(1, 10_000))
+    .option('-p, --partitions <number>', 'new total number of partitions', integer(1, 10_000))
     .option('--set <name=value>', 'change a setting; repeatable', pairs)
-    .option('--unset <name>', 'reset a setting to its default; repeatable', many)
-    .action(running(async () => (await load()).alter));
+    .option('--unset <name>', 'reset a setting to its default; repeatable', collect)
+    .action(lazyAction(async () => (await load()).alter));
   topics
     .command('delete <topics...>')
     .description('delete topics and their messages')
-    .action(running(async () => (await load()).remove));
+    .action(lazyAction(async () => (await load()).remove));
 }

@@ -8,14 +8,14 @@ import {
   readContexts,
   writeContexts,
 } from '../core/context-file.js';
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 import type { Host } from '../core/host.js';
 import type { Session } from '../core/session.js';
 import { brokerList } from '../core/target.js';
-import { contextsTable, shownContexts } from './show.js';
+import { contextsTable, toContextViews } from './format.js';
 
 export async function list({ print, host }: Session): Promise<void> {
-  const shown = shownContexts(await readContexts(contextFile(host.env)));
+  const shown = toContextViews(await readContexts(contextFile(host.env)));
   print.result(shown, () => contextsTable(shown));
 }
 
@@ -27,49 +27,49 @@ export interface SetOptions {
   readonly mechanism: (typeof MECHANISMS)[number];
 }
 
-export async function set(session: Session, name: string, given: SetOptions): Promise<void> {
+export async function set(session: Session, name: string, options: SetOptions): Promise<void> {
   const brokers = brokerList(session.options.brokers ?? '');
-  const { tls, ca, username, passwordStdin, mechanism } = given;
-  if (brokers.length === 0) throw new UsageFault('say which brokers: --brokers host:port,host:port');
+  const { tls, ca, username, passwordStdin, mechanism } = options;
+  if (brokers.length === 0) throw new UsageError('a context needs brokers; pass --brokers host:port,host:port');
   if ((username === undefined) !== (passwordStdin === undefined)) {
-    throw new UsageFault('--username and --password-stdin belong together: trunkline context set ... < file');
+    throw new UsageError('--username and --password-stdin must be used together: trunkline context set ... < file');
   }
   const context: BrokerContext = {
     brokers,
     ...((tls === true || ca !== undefined) && { tls: ca === undefined ? {} : { ca: resolve(ca) } }),
     ...(username !== undefined && { sasl: { mechanism, username, password: await readPassword(session.host) } }),
   };
-  await change(session.host, ({ current, contexts }) => ({
+  await updateContexts(session.host, ({ current, contexts }) => ({
     current: current ?? name,
     contexts: { ...contexts, [name]: context },
   }));
-  session.print.result({ set: name }, () => `context ${name} is set`);
+  session.print.result({ set: name }, () => `saved context ${name}`);
 }
 
 export async function use({ print, host }: Session, name: string): Promise<void> {
-  await change(host, ({ contexts }) => ({ current: known(contexts, name), contexts }));
-  print.result({ current: name }, () => `context ${name} is the current one`);
+  await updateContexts(host, ({ contexts }) => ({ current: requireContext(contexts, name), contexts }));
+  print.result({ current: name }, () => `switched to context ${name}`);
 }
 
 export async function remove(session: Session, name: string): Promise<void> {
-  await change(session.host, ({ current, contexts }) => {
-    const { [known(contexts, name)]: _gone, ...others } = contexts;
+  await updateContexts(session.host, ({ current, contexts }) => {
+    const { [requireContext(contexts, name)]: _removed, ...others } = contexts;
     return { ...(current !== undefined && current !== name && { current }), contexts: others };
   });
-  session.print.result({ deleted: name }, () => `context ${name} is forgotten`);
+  session.print.result({ deleted: name }, () => `deleted context ${name}`);
 }
 
-async function change(host: Host, how: (before: Contexts) => Contexts): Promise<void> {
+async function updateContexts(host: Host, update: (before: Contexts) => Contexts): Promise<void> {
   const path = contextFile(host.env);
-  await writeContexts(path, how(await readContexts(path)));
+  await writeContexts(path, update(await readContexts(path)));
 }
 
-function known(contexts: Contexts['contexts'], name: string): string {
+function requireContext(contexts: Contexts['contexts'], name: string): string {
   if (Object.hasOwn(contexts, name)) return name;
-  throw new Fault(`there is no context ${name}; "trunkline context list" shows those that are there`);
+  throw new CliError(`context ${name} does not exist; "trunkline context list" shows the saved contexts`);
 }
 
 async function readPassword({ stdin }: Host): Promise<string> {
   for await (const { text } of readTextLines(stdin)) return text;
-  throw new Fault('standard input has no password; try: trunkline context set ... --password-stdin < file');
+  throw new CliError('standard input has no password; try: trunkline context set ... --password-stdin < file');
 }

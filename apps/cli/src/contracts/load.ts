@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Contract } from '@trunkline/bus';
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 
 const KINDS: readonly unknown[] = ['topic', 'queue', 'call', 'stream', 'upload'];
 /** Deep enough for `export default { Orders }` compiled to CommonJS: namespace, `module.exports`, its `default`. */
@@ -13,7 +13,7 @@ export async function loadContracts(paths: readonly string[]): Promise<ReadonlyM
   const contracts = new Map<string, Contract>();
   for (const path of paths) {
     const found = contractsIn(await loadModule(path), MAX_DEPTH);
-    if (found.length === 0) throw new Fault(`${path} exports no contract: no topic(...), queue(...) or call(...)`);
+    if (found.length === 0) throw new CliError(`${path} exports no contract: no topic(...), queue(...) or call(...)`);
     for (const contract of found) contracts.set(contract.name, contract);
   }
   return contracts;
@@ -23,13 +23,13 @@ async function loadModule(path: string): Promise<unknown> {
   const file = resolve(path);
   const stats = await stat(file).catch(() => undefined);
   if (stats?.isFile() !== true) {
-    throw new UsageFault(`${path} is not a file; pass a compiled module that exports contracts`);
+    throw new UsageError(`${path} is not a file; pass a compiled module that exports contracts`);
   }
   try {
     return await import(pathToFileURL(file).href);
   } catch (reason) {
     const advice = /\.[cm]?ts$/.test(path) ? '; compile it and pass the JavaScript file' : '';
-    throw new Fault(`${path} cannot be loaded: ${String(reason)}${advice}`, { cause: reason });
+    throw new CliError(`${path} cannot be loaded: ${String(reason)}${advice}`, { cause: reason });
   }
 }
 

@@ -1,8 +1,8 @@
 import type { Codec, Contract } from '@trunkline/bus';
 import { asError, utf8 } from '@trunkline/kernel';
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import { textOf } from '../core/payload.js';
-import { plainText } from '../core/table.js';
+import { escapeControls } from '../core/table.js';
 import { topicOfGroup } from '../topics/bus-topics.js';
 import { loadContracts } from './load.js';
 
@@ -21,7 +21,9 @@ export class PayloadConverter {
     private readonly codec: Codec<unknown, never>,
   ) {
     if (codec.jsonMapping === undefined && codec.contentType.startsWith('application/protobuf')) {
-      throw new Fault(`the protobuf codec of ${name} has no JSON mapping; upgrade the library that the module imports`);
+      throw new CliError(
+        `the protobuf codec of ${name} has no JSON mapping; upgrade the library that the module imports`,
+      );
     }
   }
 
@@ -42,7 +44,9 @@ export class PayloadConverter {
       await codec.decode(payload);
       return payload;
     } catch (reason) {
-      throw new Fault(`invalid payload for ${this.name}: ${plainText(asError(reason).message)}`, { cause: reason });
+      throw new CliError(`invalid payload for ${this.name}: ${escapeControls(asError(reason).message)}`, {
+        cause: reason,
+      });
     }
   }
 
@@ -57,7 +61,7 @@ export class PayloadConverter {
       if (type !== codec.contentType && codec.accepts?.(type) === false) throw new Error(`its content type is ${type}`);
       return utf8(codec.jsonMapping.toJson(value));
     } catch (reason) {
-      warn(plainText(`not decoded with the contract ${this.name}: ${asError(reason).message}`));
+      warn(escapeControls(`not decoded with the contract ${this.name}: ${asError(reason).message}`));
       return value;
     }
   }
@@ -78,7 +82,7 @@ export async function findContract(topic: string, options: ContractsOption): Pro
     contracts.get(topic) ?? contracts.get(suffix === 'dead' ? (topicOfGroup(base, contracts) ?? '') : base);
   if (contract !== undefined) return contract;
   const known = [...contracts.keys()].toSorted().join(', ');
-  throw new Fault(`${options.contracts.join(', ')} exports no contract for ${topic}; it exports ${known}`);
+  throw new CliError(`${options.contracts.join(', ')} exports no contract for ${topic}; it exports ${known}`);
 }
 
 export function isTextType(contentType: string): boolean {

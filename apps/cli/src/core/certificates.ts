@@ -1,5 +1,5 @@
 import { readTextFile } from '@trunkline/platform';
-import { Fault } from './fault.js';
+import { CliError } from './errors.js';
 
 /** Reads a PEM file of certificate authorities. Node would silently ignore a file that has no certificate. */
 export async function readCertificates(path: string): Promise<string> {
@@ -10,5 +10,7 @@ export async function readCertificates(path: string): Promise<string> {
   });
   // OpenSSL skips a certificate whose first line is indented.
   if (/-----BEGIN (X509 |TRUSTED )?CERTIFICATE-----/.test(pem)) return pem.replace(/^[ \t]+|[ \t]+$/gm, '');
-  throw new Fault(`${path} contains no PEM certificate; convert a DER file with "openssl x509 -inform der -in FILE"`);
+  throw new CliError(
+    `${path} contains no PEM certificate; convert a DER file with "openssl x509 -inform der -in FILE"`,
+  );
 }

@@ -2,16 +2,16 @@ import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { TextFileError, parseJsonText, readTextFile } from '@trunkline/platform';
-import { Fault } from './fault.js';
+import { CliError } from './errors.js';
 import { isRecord } from './json.js';
 
 export const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const;
 
-/** Brokers under a name, and who we are there. */
+/** Saved broker addresses and credentials. */
 export interface BrokerContext {
   /** `host:port`, or `unix:/path`. */
   readonly brokers: readonly string[];
-  /** `ca`: path of the authorities' certificates; missing: those that Node knows. */
+  /** `ca` is the path of a PEM file of certificate authorities. Default: the authorities that Node trusts. */
   readonly tls?: { readonly ca?: string };
   readonly sasl?: {
     readonly mechanism: (typeof MECHANISMS)[number];
@@ -30,7 +30,7 @@ export function contextFile(environment: Readonly<Record<string, string | undefi
   return join(environment['XDG_CONFIG_HOME'] || join(homedir(), '.config'), 'trunkline', 'config.json');
 }
 
-/** None when there is no file. Throws Fault when it is not what this program writes. */
+/** Reads the context file. A missing or empty file has no contexts. Throws CliError if the content is invalid. */
 export async function readContexts(path: string): Promise<Contexts> {
   const text = await readTextFile(path).catch((reason: unknown) => {
     if (reason instanceof TextFileError && reason.code === 'NOT_FOUND') return undefined;
@@ -40,45 +40,45 @@ export async function readContexts(path: string): Promise<Contexts> {
 }
 
 export function parseContexts(text: string, path: string): Contexts {
-  const wrong = (what: string): Fault =>
-    new Fault(`${path}: ${what}; fix the file, or delete it and set the contexts again`);
-  const read = parseJsonText(text, path);
-  if (!isRecord(read) || !isRecord(read['contexts'])) throw wrong('it has no "contexts"');
-  const { current, contexts } = read;
-  if (current !== undefined && typeof current !== 'string') throw wrong('"current" is not a name');
+  const invalid = (problem: string): CliError =>
+    new CliError(`${path}: ${problem}; fix the file, or delete it and set the contexts again`);
+  const parsed = parseJsonText(text, path);
+  if (!isRecord(parsed) || !isRecord(parsed['contexts'])) throw invalid('the "contexts" object is missing');
+  const { current, contexts } = parsed;
+  if (current !== undefined && typeof current !== 'string') throw invalid('"current" must be a string');
   for (const [name, context] of Object.entries(contexts)) {
-    const fault = contextFault(context);
-    if (fault !== undefined) throw wrong(`context ${name}: ${fault}`);
+    const problem = contextProblem(context);
+    if (problem !== undefined) throw invalid(`context ${name}: ${problem}`);
   }
-  return read as unknown as Contexts;
+  return parsed as unknown as Contexts;
 }
 
-function contextFault(context: unknown): string | undefined {
-  if (!isRecord(context)) return 'it is not an object';
+function contextProblem(context: unknown): string | undefined {
+  if (!isRecord(context)) return 'must be an object';
   const { brokers, tls, sasl } = context;
   if (!Array.isArray(brokers) || brokers.length === 0 || !brokers.every((broker) => typeof broker === 'string')) {
-    return '"brokers" is not a list of host:port';
+    return '"brokers" must be a non-empty list of host:port';
   }
   if (tls !== undefined && !(isRecord(tls) && ['string', 'undefined'].includes(typeof tls['ca']))) {
-    return '"tls" is neither {} nor { "ca": path }';
+    return '"tls" must be {} or { "ca": path }';
   }
   if (sasl === undefined) return undefined;
-  const isWhole = isRecord(sasl) && typeof sasl['username'] === 'string' && typeof sasl['password'] === 'string';
-  if (!isWhole) return '"sasl" lacks username or password';
+  const hasCredentials = isRecord(sasl) && typeof sasl['username'] === 'string' && typeof sasl['password'] === 'string';
+  if (!hasCredentials) return '"sasl" requires a username and a password';
   return MECHANISMS.some((mechanism) => mechanism === sasl['mechanism'])
     ? undefined
-    : `"mechanism" is none of ${MECHANISMS.join(', ')}`;
+    : `"mechanism" must be one of ${MECHANISMS.join(', ')}`;
 }
 
-/** Written beside it and put in its place: readable for its owner alone at every moment. */
+/** Writes a temporary file and renames it, so that the file is never readable by anyone but its owner. */
 export async function writeContexts(path: string, contexts: Contexts): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  const beside = `${path}.${process.pid}`;
+  const temporaryPath = `${path}.${process.pid}`;
   try {
-    await writeFile(beside, `${JSON.stringify(contexts, null, 2)}\n`, { mode: 0o600 });
-    await chmod(beside, 0o600); // Where it was there already.
-    await rename(beside, path);
+    await writeFile(temporaryPath, `${JSON.stringify(contexts, null, 2)}\n`, { mode: 0o600 });
+    await chmod(temporaryPath, 0o600); // `mode` has no effect if the file already existed.
+    await rename(temporaryPath, path);
   } finally {
-    await rm(beside, { force: true });
+    await rm(temporaryPath, { force: true });
   }
 }

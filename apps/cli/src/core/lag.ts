@@ -1,14 +1,14 @@
 import type { Admin, TopicPartition } from '@trunkline/client';
 
-/** How far a group is in a partition. */
+/** The progress of a group in one partition. */
 export interface PartitionLag extends TopicPartition {
   readonly committed: number;
   readonly end: number;
-  /** Between them; of what is missing, offsets without a record count too. */
+  /** `end - committed`. Offsets without a record, such as transaction markers, are counted too. */
   readonly lag: number;
 }
 
-/** What groups have committed and what is behind it, by group. Partitions of topics that are gone are left out. */
+/** Returns the committed offsets and lag of each group. Partitions of deleted topics are omitted. */
 export async function lagsOf(
   admin: Admin,
   groupIds: readonly string[],
@@ -18,13 +18,15 @@ export async function lagsOf(
   const committed = new Map<string, readonly (TopicPartition & { readonly offset: number })[]>();
   for (const [groupId, outcome] of groups) {
     if (!outcome.ok) throw outcome.error;
-    const known = [...outcome.value].flatMap(([place, at]) => (at.ok && at.value ? [{ ...place, ...at.value }] : []));
+    const known = [...outcome.value].flatMap(([topicPartition, at]) =>
+      at.ok && at.value ? [{ ...topicPartition, ...at.value }] : [],
+    );
     committed.set(groupId, known);
   }
-  const ends = await endsOf(admin, [...committed.values()].flat());
+  const ends = await listOffsets(admin, [...committed.values()].flat());
   const lags = new Map<string, readonly PartitionLag[]>();
-  for (const [groupId, places] of committed) {
-    const lagging = places.flatMap(({ topic, partition, offset }) => {
+  for (const [groupId, topicPartitions] of committed) {
+    const lagging = topicPartitions.flatMap(({ topic, partition, offset }) => {
       const end = ends.get(`${topic}/${partition}`);
       if (end === undefined) return [];
       return [{ topic, partition, committed: offset, end, lag: Math.max(0, end - offset) }];
@@ -34,17 +36,21 @@ export async function lagsOf(
   return lags;
 }
 
-/** Where partitions end, by `topic/partition`; those that nobody leads, and of topics that are gone, are missing. */
-export async function endsOf(
+/**
+ * Returns the latest or earliest offsets by `topic/partition`. Leaderless partitions and deleted topics are omitted.
+ */
+export async function listOffsets(
   admin: Pick<Admin, 'offsets'>,
-  places: readonly TopicPartition[],
+  topicPartitions: readonly TopicPartition[],
   at: 'earliest' | 'latest' = 'latest',
   isolationLevel: 'read_committed' | 'read_uncommitted' = 'read_uncommitted',
 ): Promise<ReadonlyMap<string, number>> {
   const ends = new Map<string, number>();
-  if (places.length === 0) return ends;
-  const once = new Map(places.map(({ topic, partition }) => [`${topic}/${partition}`, { topic, partition, at }]));
-  for (const [{ topic, partition }, outcome] of await admin.offsets.list([...once.values()], { isolationLevel })) {
+  if (topicPartitions.length === 0) return ends;
+  const unique = new Map(
+    topicPartitions.map(({ topic, partition }) => [`${topic}/${partition}`, { topic, partition, at }]),
+  );
+  for (const [{ topic, partition }, outcome] of await admin.offsets.list([...unique.values()], { isolationLevel })) {
     if (outcome.ok && outcome.value.offset !== undefined) ends.set(`${topic}/${partition}`, outcome.value.offset);
   }
   return ends;

@@ -1,6 +1,6 @@
-import { type TableView, tableText } from './table.js';
+import { type TableView, formatTable } from './table.js';
 
-/** What of a stream is needed here. */
+/** The part of a writable stream that the printer uses. */
 export interface Sink {
   write(chunk: string | Uint8Array, done?: (error?: Error | null) => void): unknown;
   readonly isTTY?: boolean;
@@ -13,7 +13,7 @@ export interface PrinterOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** Results go to stdout, as tables or as JSON; what is said about them goes to stderr. */
+/** Writes results to stdout, as tables or JSON, and notes to stderr. */
 export class Printer {
   readonly isJson: boolean;
   readonly isColored: boolean;
@@ -27,14 +27,14 @@ export class Printer {
     this.isColored = !isJson && this.isTerminal && !isDumb;
   }
 
-  /** One result: a JSON value in a line, or `view` for people. */
+  /** Prints the result of a command: `value` as one line of JSON, or else the table or text of `view`. */
   result(value: unknown, view: () => TableView | string): void {
     if (this.isJson) return void this.options.stdout.write(`${JSON.stringify(value)}\n`);
     const shown = view();
-    this.options.stdout.write(`${typeof shown === 'string' ? shown : tableText(shown, this.isColored)}\n`);
+    this.options.stdout.write(`${typeof shown === 'string' ? shown : formatTable(shown, this.isColored)}\n`);
   }
 
-  /** One of many results. Resolves as {@link write} does. */
+  /** Prints one item of a streamed result. Resolves as {@link write} does. */
   item(value: unknown, view: () => string): Promise<void> {
     return this.write(`${this.isJson ? JSON.stringify(value) : view()}\n`);
   }
@@ -50,7 +50,7 @@ export class Printer {
     });
   }
 
-  /** For people, beside the result. */
+  /** Prints a message for the user to stderr. */
   note(text: string): void {
     this.options.stderr.write(`${text}\n`);
   }

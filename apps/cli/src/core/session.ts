@@ -15,8 +15,8 @@ import {
 import { readCertificates } from './certificates.js';
 import { confirm } from './confirm.js';
 import { contextFile, readContexts } from './context-file.js';
-import type { Ending } from './ending.js';
-import { Fault } from './fault.js';
+import type { Shutdown } from './shutdown.js';
+import { CliError } from './errors.js';
 import type { Host } from './host.js';
 import { Printer } from './printer.js';
 import { isRedis } from '../redis/target.js';
@@ -32,12 +32,12 @@ export interface CommonOptions {
   readonly yes?: boolean;
 }
 
-const CONNECT_MS_MAX = 5_000;
-/** Refused so often at each address: nobody is there. */
-const TRIES = 3;
+const MAX_CONNECT_MS = 5_000;
+/** Connecting is abandoned after this many failed attempts per broker address. */
+const CONNECT_ATTEMPTS = 3;
 const CLIENT_ID = 'trunkline-cli';
 
-/** What a command works with. Whatever it opens is closed when the process ends. */
+/** The connections, options and output of one command. Everything it opens is closed on shutdown. */
 export class Session {
   readonly print: Printer;
   readonly timeoutMs: number;
@@ -47,7 +47,7 @@ export class Session {
 
   constructor(
     readonly options: CommonOptions,
-    readonly ending: Ending,
+    readonly shutdown: Shutdown,
     readonly host: Host,
   ) {
     const { stdout, stderr, env: environment } = host;
@@ -56,10 +56,10 @@ export class Session {
   }
 
   get signal(): AbortSignal {
-    return this.ending.signal;
+    return this.shutdown.signal;
   }
 
-  /** Reads the contexts only when they can matter. */
+  /** Resolves the brokers to use. The context file is read only if it can affect the result. */
   async target(): Promise<Target> {
     const { brokers, context } = this.options;
     const isGiven = brokers !== undefined || (context === undefined && this.host.env['TRUNKLINE_BROKERS']);
@@ -67,14 +67,14 @@ export class Session {
     return chooseTarget({ brokers, context }, this.host.env, contexts);
   }
 
-  /** The engine of {@link bus} where the target is Redis; undefined where it is a cluster of Kafka's protocol. */
+  /** Returns the engine of {@link bus} if the target is Redis, and undefined if it is a Kafka-protocol cluster. */
   async redis(): Promise<RedisEngine | undefined> {
     if (!isRedis(await this.target())) return undefined;
     await this.bus();
     return this.#redis;
   }
 
-  /** Rejects with a Fault when no broker answers, and when the target is Redis. */
+  /** Connects on first use. Rejects with CliError if no broker is reachable or the target is Redis. */
   client(): Promise<KafkaClient> {
     this.#client ??= this.#connect();
     return this.#client;
@@ -85,13 +85,13 @@ export class Session {
     return client.admin({ timeoutMs: this.timeoutMs });
   }
 
-  /** A bus of its own for this process, started. */
+  /** Starts a bus for this process on first use. */
   bus(): Promise<Bus> {
     this.#bus ??= this.#startBus();
     return this.#bus;
   }
 
-  /** Asks on a terminal; elsewhere only `--yes` will do. Throws Fault when it is not to be. */
+  /** Asks for confirmation on a terminal, and requires `--yes` elsewhere. Throws CliError without confirmation. */
   async confirm(what: string): Promise<void> {
     if (this.options.yes !== true) await confirm(what, this.host, this.signal);
   }
@@ -100,13 +100,13 @@ export class Session {
     const target = await this.target();
     const { brokers, chosenBy } = target;
     if (isRedis(target)) {
-      const what = `this needs a cluster of Kafka's protocol, and ${chosenBy} names Redis`;
-      throw new Fault(`${what}; there are queues, schedules, dead, request, produce, consume and tail for it`);
+      const what = `this command needs a Kafka-protocol cluster, but ${chosenBy} names Redis`;
+      throw new CliError(`${what}; Redis supports queues, schedules, dead, request, produce, consume and tail`);
     }
     const { tls, sasl } = await credentialsOf(target);
-    const givingUp = new AbortController();
+    const abortConnect = new AbortController();
     let failures = 0;
-    let why: KafkaError | undefined;
+    let lastError: KafkaError | undefined;
     const client = new KafkaClient(
       {
         bootstrap: brokers,
@@ -114,10 +114,10 @@ export class Session {
         requestTimeoutMs: Math.min(this.timeoutMs, 30_000),
         ...(sasl !== undefined && { sasl }),
         observer: {
-          connectFailed: (_node, _lane, reason) => {
-            why = reason;
+          connectFailed: (_node, _connection, reason) => {
+            lastError = reason;
             failures += 1;
-            if (failures >= TRIES * brokers.length) givingUp.abort();
+            if (failures >= CONNECT_ATTEMPTS * brokers.length) abortConnect.abort();
           },
         },
       },
@@ -131,14 +131,17 @@ export class Session {
         logger: silentLogger,
       },
     );
-    this.ending.before(() => client.close({ timeoutMs: 1_000 }));
-    const timeoutMs = Math.min(this.timeoutMs, CONNECT_MS_MAX);
+    this.shutdown.addCleanup(() => client.close({ timeoutMs: 1_000 }));
+    const timeoutMs = Math.min(this.timeoutMs, MAX_CONNECT_MS);
     try {
-      await client.cluster.features(undefined, { timeoutMs, signal: AbortSignal.any([givingUp.signal, this.signal]) });
+      await client.cluster.features(undefined, {
+        timeoutMs,
+        signal: AbortSignal.any([abortConnect.signal, this.signal]),
+      });
     } catch (reason) {
-      const { detail } = why ?? KafkaError.from(reason, 'UNREACHABLE');
-      throw new Fault(
-        `no broker answers at ${brokers.join(', ')} (from ${chosenBy}): ${detail}; start one with "trunkline dev", or name others with --brokers`,
+      const { detail } = lastError ?? KafkaError.from(reason, 'UNREACHABLE');
+      throw new CliError(
+        `cannot connect to a broker at ${brokers.join(', ')} (from ${chosenBy}): ${detail}; start one with "trunkline dev", or pass other addresses with --brokers`,
         { cause: reason },
       );
     }
@@ -148,7 +151,7 @@ export class Session {
   async #startBus(): Promise<Bus> {
     const target = await this.target();
     if (isRedis(target)) return await this.#startRedisBus(target);
-    await this.client(); // Says best what is wrong when no broker answers.
+    await this.client(); // The client gives the clearest error if no broker is reachable.
     const [{ Bus }, { kafka }] = await Promise.all([import('@trunkline/bus'), import('@trunkline/engine-kafka')]);
     const { tls, sasl } = await credentialsOf(target);
     const engine = kafka({
@@ -158,27 +161,27 @@ export class Session {
       ...(sasl !== undefined && { sasl }),
     });
     const bus = new Bus({ service: CLIENT_ID, engine, clock: nodeClock, random: nodeRandom });
-    this.ending.before(() => bus.drain(1_000));
+    this.shutdown.addCleanup(() => bus.drain(1_000));
     await bus.start();
     return bus;
   }
 
   async #startRedisBus(target: Target): Promise<Bus> {
-    const [{ redisBus }, ca] = await Promise.all([import('../redis/bus.js'), authoritiesOf(target)]);
-    const { bus, engine } = redisBus(CLIENT_ID, target, ca, Math.min(this.timeoutMs, CONNECT_MS_MAX));
+    const [{ redisBus }, ca] = await Promise.all([import('../redis/bus.js'), readCa(target)]);
+    const { bus, engine } = redisBus(CLIENT_ID, target, ca, Math.min(this.timeoutMs, MAX_CONNECT_MS));
     this.#redis = engine;
-    this.ending.before(() => bus.drain(1_000));
+    this.shutdown.addCleanup(() => bus.drain(1_000));
     await bus.start();
     return bus;
   }
 }
 
-async function authoritiesOf({ tls }: Target): Promise<string | undefined> {
+async function readCa({ tls }: Target): Promise<string | undefined> {
   return tls?.ca === undefined ? undefined : await readCertificates(tls.ca);
 }
 
 async function credentialsOf(target: Target): Promise<{ tls?: TlsOptions; sasl?: SaslOptions }> {
   const { tls, sasl } = target;
-  const ca = await authoritiesOf(target);
+  const ca = await readCa(target);
   return { ...(tls && { tls: ca === undefined ? {} : { ca } }), ...(sasl && { sasl }) };
 }

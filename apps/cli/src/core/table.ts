@@ -1,20 +1,20 @@
 import { styleText } from 'node:util';
 
-/** A table as it is meant; numbers stand to the right. undefined: nothing is known. */
+/** The content of a table. Numeric columns are right-aligned, and undefined is printed as `-`. */
 export interface TableView {
   readonly head: readonly string[];
   readonly rows: readonly (readonly (string | number | undefined)[])[];
-  /** Said instead of a table without rows. */
+  /** Printed instead of the table if there are no rows. */
   readonly empty?: string;
 }
 
-const BETWEEN = '  ';
+const COLUMN_GAP = '  ';
 
-/** Columns two spaces apart and no lines: to be read, and to be cut by other programs. */
-export function tableText({ head, rows, empty = 'none' }: TableView, color = false): string {
+/** Renders columns two spaces apart and without borders, so that both people and scripts can read them. */
+export function formatTable({ head, rows, empty = 'none' }: TableView, color = false): string {
   if (rows.length === 0) return empty;
   const titles = head.map((title) => title.toUpperCase());
-  const lines = [titles, ...rows.map((row) => row.map((cell) => plainText(String(cell ?? '-'))))];
+  const lines = [titles, ...rows.map((row) => row.map((cell) => escapeControls(String(cell ?? '-'))))];
   const columns = titles.map((_, column) => ({
     width: Math.max(...lines.map((line) => line[column]!.length)),
     isNumeric: rows.every((row) => typeof (row[column] ?? 0) === 'number'),
@@ -23,14 +23,16 @@ export function tableText({ head, rows, empty = 'none' }: TableView, color = fal
     const cells = columns.map(({ width, isNumeric }, column) => {
       return isNumeric ? line[column]!.padStart(width) : line[column]!.padEnd(width);
     });
-    return cells.join(BETWEEN).trimEnd();
+    return cells.join(COLUMN_GAP).trimEnd();
   });
   if (color) shown[0] = styleText('bold', shown[0]!, { validateStream: false });
   return shown.join('\n');
 }
 
-/** Without what a terminal would obey: names, keys and values come from others. Line ends and tabs may stay. */
-export function plainText(text: string, keepLines = false): string {
+/**
+ * Escapes control characters, because names, keys and values are untrusted. `keepLines` preserves line feeds and tabs.
+ */
+export function escapeControls(text: string, keepLines = false): string {
   return text.replace(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, (found) => {
     if (keepLines && (found === '\n' || found === '\t')) return found;
     return `\\u${found.codePointAt(0)!.toString(16).padStart(4, '0')}`;

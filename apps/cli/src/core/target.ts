@@ -1,42 +1,45 @@
 import { type BrokerContext, type Contexts } from './context-file.js';
-import { Fault } from './fault.js';
+import { CliError } from './errors.js';
 
-export const BROKER_DEFAULT = '127.0.0.1:9092';
+export const DEFAULT_BROKER = '127.0.0.1:9092';
 
-/** The brokers that a command speaks to, and how they were chosen. */
+/** The brokers that a command connects to, and where that choice came from. */
 export interface Target extends BrokerContext {
-  /** For people: `--brokers`, `context production`. */
+  /** For error messages, such as `--brokers` or `context production`. */
   readonly chosenBy: string;
 }
 
-export interface Choice {
+export interface TargetOptions {
   readonly brokers?: string | undefined;
   readonly context?: string | undefined;
 }
 
-/** What was typed counts before TRUNKLINE_BROKERS, that before the file's current context, and the local broker is last. */
+/** Precedence: `--brokers`, `--context`, TRUNKLINE_BROKERS, the current context, the local broker. */
 export function chooseTarget(
-  { brokers, context }: Choice,
+  { brokers, context }: TargetOptions,
   environment: Readonly<Record<string, string | undefined>>,
   { current, contexts }: Contexts,
 ): Target {
   if (brokers !== undefined) return { brokers: brokerList(brokers), chosenBy: '--brokers' };
-  const given = environment['TRUNKLINE_BROKERS'] ?? '';
-  if (context === undefined && given !== '') return { brokers: brokerList(given), chosenBy: 'TRUNKLINE_BROKERS' };
+  const fromEnvironment = environment['TRUNKLINE_BROKERS'] ?? '';
+  if (context === undefined && fromEnvironment !== '')
+    return { brokers: brokerList(fromEnvironment), chosenBy: 'TRUNKLINE_BROKERS' };
   const name = context ?? current;
-  if (name === undefined) return { brokers: [BROKER_DEFAULT], chosenBy: 'the default' };
+  if (name === undefined) return { brokers: [DEFAULT_BROKER], chosenBy: 'the default' };
   const found = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (found !== undefined) return { ...found, chosenBy: `context ${name}` };
   const known = Object.keys(contexts).join(', ') || 'none';
-  throw new Fault(`there is no context ${name} (known: ${known}); make it with "trunkline context set ${name}"`);
+  throw new CliError(
+    `context ${name} does not exist (known: ${known}); create it with "trunkline context set ${name}"`,
+  );
 }
 
-/** An address as people may see it: without who we are there. */
-export function withoutSecrets(broker: string): string {
+/** Removes the user name and password from an address, for display. */
+export function withoutCredentials(broker: string): string {
   return broker.replace(/^(\w+:\/\/).*@/, '$1');
 }
 
-/** `host:port,host:port` as a list; what is empty is left out. */
+/** Splits `host:port,host:port` and drops empty entries. */
 export function brokerList(text: string): readonly string[] {
   return text
     .split(',')

@@ -1,6 +1,6 @@
 const UNITS_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** `500ms`, `30s`, `5m`, `2h`, `7d` as milliseconds; undefined for anything else. */
+/** Parses `500ms`, `30s`, `5m`, `2h` or `7d` into milliseconds. Returns undefined for anything else. */
 export function parseDuration(text: string): number | undefined {
   const [, number, unit] = /^(\d{1,12}(?:\.\d{1,3})?)(ms|s|m|h|d)$/.exec(text.trim()) ?? [];
   if (number === undefined) return undefined;
@@ -8,26 +8,26 @@ export function parseDuration(text: string): number | undefined {
   return Number.isSafeInteger(durationMs) ? durationMs : undefined;
 }
 
-/** The two largest units that say something: `2d 3h`, `45s`, `120ms`. */
-export function showDuration(durationMs: number): string {
+/** Formats a duration with its two largest non-zero units: `2d 3h`, `45s`, `120ms`. */
+export function formatDuration(durationMs: number): string {
   if (durationMs < UNITS_MS.s) return `${Math.max(0, Math.round(durationMs))}ms`;
   const parts: string[] = [];
-  let leftMs = Math.round(durationMs / UNITS_MS.s) * UNITS_MS.s;
+  let remainingMs = Math.round(durationMs / UNITS_MS.s) * UNITS_MS.s;
   for (const unit of ['d', 'h', 'm', 's'] as const) {
-    const count = Math.floor(leftMs / UNITS_MS[unit]);
-    leftMs -= count * UNITS_MS[unit];
+    const count = Math.floor(remainingMs / UNITS_MS[unit]);
+    remainingMs -= count * UNITS_MS[unit];
     if (count > 0) parts.push(`${count}${unit}`);
   }
   return parts.slice(0, 2).join(' ');
 }
 
-/** A place in a topic: one of its ends, an offset, or a time (milliseconds since 1970). */
-export type Place = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestampMs: number };
+/** A position in a topic: its start, its end, an offset, or a Unix timestamp in milliseconds. */
+export type Position = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestampMs: number };
 
-/** What may be typed for a {@link Place}, for help and for mistakes. */
-export const PLACES = 'earliest, latest, an offset (42), how long ago (15m) or a time (2026-01-31T12:00:00Z)';
+/** The notation of a {@link Position}, for help texts and error messages. */
+export const POSITION_HELP = 'earliest, latest, an offset (42), an age (15m) or a time (2026-01-31T12:00:00Z)';
 
-export function parsePlace(text: string, nowMs: number): Place | undefined {
+export function parsePosition(text: string, nowMs: number): Position | undefined {
   if (text === 'earliest' || text === 'latest') return text;
   if (/^\d{1,15}$/.test(text)) return { offset: Number(text) };
   const agoMs = parseDuration(text);
@@ -37,7 +37,7 @@ export function parsePlace(text: string, nowMs: number): Place | undefined {
   return Number.isFinite(timestampMs) && timestampMs >= 0 ? { timestampMs } : undefined;
 }
 
-/** ISO 8601 in UTC; a time that no calendar has stays a number. */
-export function showTime(timestampMs: number): string {
+/** Formats a timestamp as ISO 8601 in UTC. A value outside the range of `Date` is printed as a number. */
+export function formatTime(timestampMs: number): string {
   return Math.abs(timestampMs) <= 8.64e15 ? new Date(timestampMs).toISOString() : String(timestampMs);
 }

@@ -1,10 +1,10 @@
 import type { Admin } from '@trunkline/client';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
-import { endsOf } from '../core/lag.js';
+import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
-import { deadOf } from '../redis/lists.js';
+import { deadLetterCounts } from '../redis/lists.js';
 import { deadLetterGroup } from './group-name.js';
-import { type ListedDead, deadTable, letterText, redriveText, shownLetter } from './show.js';
+import { type DeadLetterCount, deadTable, formatDeadLetter, formatRedriveReport, toDeadLetterView } from './format.js';
 import { type Condition, satisfies } from './where.js';
 
 const DEAD = '.dead';
@@ -14,21 +14,24 @@ export async function list(session: Session): Promise<void> {
   const listed =
     redis === undefined
       ? await deadLetters(await session.admin())
-      : deadOf(await redis.overview((channel) => /\.(dead|redriven)$/.test(channel)));
+      : deadLetterCounts(await redis.overview((channel) => /\.(dead|redriven)$/.test(channel)));
   session.print.result(listed, () => deadTable(listed));
 }
 
-/** Of all groups that have some. */
-export async function deadLetters(admin: Admin): Promise<readonly ListedDead[]> {
+/** Counts the dead letters of every group that has any. */
+export async function deadLetters(admin: Admin): Promise<readonly DeadLetterCount[]> {
   const topics = await admin.topics.list();
   const groups = topics.flatMap(({ name }) => (name.endsWith(DEAD) ? [name.slice(0, -DEAD.length)] : []));
-  const places = topics
+  const topicPartitions = topics
     .filter(({ name }) => name.endsWith(DEAD) || name.endsWith('.redriven'))
-    .map(({ name }) => ({ topic: name, partition: 0 })); // The bus makes them with one.
-  const [begins, ends] = await Promise.all([endsOf(admin, places, 'earliest'), endsOf(admin, places)]);
-  const held = (topic: string): number => (ends.get(`${topic}/0`) ?? 0) - (begins.get(`${topic}/0`) ?? 0);
+    .map(({ name }) => ({ topic: name, partition: 0 })); // The bus creates these topics with one partition.
+  const [startOffsets, ends] = await Promise.all([
+    listOffsets(admin, topicPartitions, 'earliest'),
+    listOffsets(admin, topicPartitions),
+  ]);
+  const messageCount = (topic: string): number => (ends.get(`${topic}/0`) ?? 0) - (startOffsets.get(`${topic}/0`) ?? 0);
   return groups
-    .map((group) => ({ group, letters: held(`${group}${DEAD}`), redriven: held(`${group}.redriven`) }))
+    .map((group) => ({ group, letters: messageCount(`${group}${DEAD}`), redriven: messageCount(`${group}.redriven`) }))
     .filter(({ letters }) => letters > 0);
 }
 
@@ -43,9 +46,9 @@ export async function show(session: Session, name: string, options: ShowOptions)
   const group = await findGroup(session, name);
   if (group === undefined) return session.print.note(`${name} has no dead letters`);
   const converter = await messageConverter(`${group}${DEAD}`, options);
-  const box = (await session.bus()).deadLetters(group);
+  const deadLetterBox = (await session.bus()).deadLetters(group);
   let shown = 0;
-  for await (const letter of box.list()) {
+  for await (const letter of deadLetterBox.list()) {
     if ((letter.isRedriven && !all) || !satisfies(letter, where, Date.now())) continue;
     if (limit > 0 && shown === limit) {
       session.print.note(`showing the first ${limit} dead letters; --limit 0 shows all`);
@@ -55,7 +58,7 @@ export async function show(session: Session, name: string, options: ShowOptions)
     const headers = [...letter.headers].map(([key, value]) => ({ key, value }));
     const warn = (problem: string): void => session.print.note(`${letter.offset}: ${problem}`);
     const readable = { ...letter, value: converter?.display(letter.value, headers, warn) ?? letter.value };
-    await session.print.item(shownLetter(readable), () => letterText(readable));
+    await session.print.item(toDeadLetterView(readable), () => formatDeadLetter(readable));
   }
   if (shown === 0) session.print.note('no matching dead letters');
 }
@@ -74,17 +77,17 @@ export async function redrive(session: Session, name: string, options: RedriveOp
     const empty = { matched: 0, redriven: 0, quarantined: 0, isDryRun: dryRun };
     return session.print.result(empty, () => `${name} has no dead letters`);
   }
-  const box = (await session.bus()).deadLetters(group);
-  if (!dryRun) await session.confirm(`send dead letters of ${group} back to their handlers`);
+  const deadLetterBox = (await session.bus()).deadLetters(group);
+  if (!dryRun) await session.confirm(`redeliver the dead letters of ${group} to their handlers`);
   const nowMs = Date.now();
-  const report = await box.redrive({
+  const report = await deadLetterBox.redrive({
     where: (letter) => satisfies(letter, where, nowMs),
     dryRun,
     signal: session.signal,
     ...(limit !== undefined && { limit }),
     ...(rate !== undefined && { perSecond: rate }),
   });
-  session.print.result(report, () => redriveText(report));
+  session.print.result(report, () => formatRedriveReport(report));
 }
 
 async function findGroup(session: Session, name: string): Promise<string | undefined> {

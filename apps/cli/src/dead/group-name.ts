@@ -1,4 +1,4 @@
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 import { topicOfGroup } from '../topics/bus-topics.js';
 
 const DEAD = '.dead';
@@ -14,9 +14,9 @@ export function deadLetterGroup(name: string, topics: readonly string[]): string
   if (groups.includes(`${name}.workers`)) return `${name}.workers`;
   const existing = new Set(topics);
   if (!existing.has(name)) {
-    throw new Fault(`no group ${name} has dead letters; "trunkline dead list" shows the groups that do`);
+    throw new CliError(`no group ${name} has dead letters; "trunkline dead list" shows the groups that do`);
   }
   const candidates = groups.filter((group) => topicOfGroup(group, existing) === name).toSorted();
   if (candidates.length <= 1) return candidates[0];
-  throw new UsageFault(`several groups of ${name} have dead letters; name one of ${candidates.join(', ')}`);
+  throw new UsageError(`several groups of ${name} have dead letters; name one of ${candidates.join(', ')}`);
 }

@@ -2,8 +2,8 @@ import type { DeadLetter } from '@trunkline/bus';
 import { textOf } from '../core/payload.js';
 import { parseDuration } from '../core/time.js';
 
-/** What may be typed, for help and for mistakes. */
-export const WHERE = 'code=HANDLER_FAILED, key=ada, older=1h or newer=1h; repeat it to combine conditions';
+/** The notation of `--where`, for help texts and error messages. */
+export const WHERE_HELP = 'code=HANDLER_FAILED, key=ada, older=1h or newer=1h; repeat it to combine conditions';
 
 export type Condition =
   | { readonly kind: 'code' | 'key'; readonly text: string }
@@ -17,7 +17,7 @@ export function parseCondition(text: string): Condition | undefined {
   return ageMs === undefined ? undefined : { kind: kind as 'older' | 'newer', ageMs };
 }
 
-/** Whether a letter satisfies all conditions. */
+/** Whether a dead letter satisfies all conditions. */
 export function satisfies(letter: DeadLetter, conditions: readonly Condition[], nowMs: number): boolean {
   return conditions.every((condition) => {
     switch (condition.kind) {

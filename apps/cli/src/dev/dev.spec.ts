@@ -28,7 +28,9 @@ describe('trunkline dev', () => {
 
   it('finds dead letters by the name of their queue', async () => {
     await cli.output('produce', 'sample.jobs', '{"fail":true}', '-k', 'bob');
-    await until('the job is dead', async () => (await cli.output('dead', 'show', 'sample.jobs')).includes('key bob'));
+    await until('the job is dead-lettered', async () =>
+      (await cli.output('dead', 'show', 'sample.jobs')).includes('key bob'),
+    );
     expect(await cli.json('dead', 'redrive', 'sample.jobs', '-w', 'key=bob', '--dry-run')).toMatchObject([
       { matched: 1 },
     ]);

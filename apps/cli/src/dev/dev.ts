@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { plainText } from '../core/table.js';
-import { BROKER_DEFAULT } from '../core/target.js';
+import { escapeControls } from '../core/table.js';
+import { DEFAULT_BROKER } from '../core/target.js';
 import { startSample } from './sample.js';
 
 export interface DevOptions {
@@ -11,14 +11,14 @@ export interface DevOptions {
   readonly dataDir?: string;
 }
 
-export async function dev({ ending, print, signal }: Session, options: DevOptions): Promise<void> {
-  ending.interruptedCode = 0; // Ctrl-C is the normal way to stop.
+export async function dev({ shutdown, print, signal }: Session, options: DevOptions): Promise<void> {
+  shutdown.interruptedCode = 0; // Ctrl-C is the normal way to stop.
   const broker = await startBroker(options);
-  ending.before(() => broker.close());
-  const sample = await startSample(broker.engine(), (line) => print.note(plainText(line)));
-  ending.before(() => sample.close());
+  shutdown.addCleanup(() => broker.close());
+  const sample = await startSample(broker.engine(), (line) => print.note(escapeControls(line)));
+  shutdown.addCleanup(() => sample.close());
   const { bootstrap } = broker;
-  print.result({ brokers: bootstrap }, () => `ready ${bootstrap}\n\n${whatToTry(bootstrap)}`);
+  print.result({ brokers: bootstrap }, () => `ready ${bootstrap}\n\n${exampleCommands(bootstrap)}`);
   if (!signal.aborted) await once(signal, 'abort');
 }
 
@@ -28,7 +28,7 @@ async function startBroker({ port, dataDir }: DevOptions): Promise<EmbeddedBroke
     return await EmbeddedBroker.start({ listeners, ...(dataDir === undefined ? { memory: true } : { dataDir }) });
   } catch (reason) {
     if (!isAddressInUse(reason)) throw reason;
-    throw new Fault(`port ${port} is in use; choose another with --port, or any free port with --port 0`);
+    throw new CliError(`port ${port} is in use; choose another with --port, or any free port with --port 0`);
   }
 }
 
@@ -38,9 +38,9 @@ function isAddressInUse(reason: unknown): boolean {
 }
 
 /** Example commands for each messaging pattern. */
-export function whatToTry(bootstrap: string): string {
-  const setup = bootstrap === BROKER_DEFAULT ? '' : `\n  export TRUNKLINE_BROKERS=${bootstrap}\n`;
-  return `A sample service is running and logs here what it handles. Try these in another terminal.
+export function exampleCommands(bootstrap: string): string {
+  const setup = bootstrap === DEFAULT_BROKER ? '' : `\n  export TRUNKLINE_BROKERS=${bootstrap}\n`;
+  return `A sample service is running and logs each message here. Try these in another terminal.
 If trunkline is not on your PATH, put "npm exec --no --" before each.
 ${setup}
 Topic: every subscribing service gets each event

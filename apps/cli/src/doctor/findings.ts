@@ -1,87 +1,95 @@
 import type { BrokerDescription, TopicDescription } from '@trunkline/client';
-import type { ListedDead } from '../dead/show.js';
-import { showDuration } from '../core/time.js';
+import type { DeadLetterCount } from '../dead/format.js';
+import { formatDuration } from '../core/time.js';
 
 export type Level = 'fine' | 'notice' | 'broken';
 
-/** A sentence, and what to do where something is to be done. */
+/** The result of one check, with advice if the user should act. */
 export interface Finding {
   readonly level: Level;
   readonly text: string;
   readonly advice?: string;
 }
 
-/** What a broker said at the address that it tells clients. */
-export interface Visit {
+/** The result of contacting a broker at its advertised address. */
+export interface BrokerProbe {
   readonly broker: BrokerDescription;
-  /** Why it cannot be reached there. */
+  /** Why the broker is unreachable at that address. */
   readonly error?: string;
-  /** Which requests it knows in which versions, as one text: equal for equal software. */
-  readonly speaks?: string;
+  /** The supported APIs and version ranges as one string, which is equal for brokers of the same release. */
+  readonly apiVersions?: string;
 }
 
-export function brokerFindings(visits: readonly Visit[]): readonly Finding[] {
-  const findings: Finding[] = visits.map(({ broker: { nodeId, host, port }, error }) => {
-    if (error === undefined) return { level: 'fine', text: `broker ${nodeId} answers at ${host}:${port}` };
+export function brokerFindings(probes: readonly BrokerProbe[]): readonly Finding[] {
+  const findings: Finding[] = probes.map(({ broker: { nodeId, host, port }, error }) => {
+    if (error === undefined) return { level: 'fine', text: `broker ${nodeId} is reachable at ${host}:${port}` };
     return {
       level: 'broken',
-      text: `broker ${nodeId} tells clients to come to ${host}:${port}, and is not reached there: ${error}`,
+      text: `broker ${nodeId} is unreachable at its advertised address ${host}:${port}: ${error}`,
       advice: 'start it, or set its advertised.listeners to an address that clients can reach',
     };
   });
-  const heard = visits.filter(({ speaks }) => speaks !== undefined);
-  if (heard.length < 2) return findings;
-  const isAlike = new Set(heard.map(({ speaks }) => speaks)).size === 1;
-  const alike: Finding = { level: 'fine', text: 'all brokers speak the same versions of the protocol' };
+  const reachable = probes.filter(({ apiVersions }) => apiVersions !== undefined);
+  if (reachable.length < 2) return findings;
+  const sameVersions = new Set(reachable.map(({ apiVersions }) => apiVersions)).size === 1;
+  const uniform: Finding = { level: 'fine', text: 'all brokers support the same protocol versions' };
   const mixed: Finding = {
     level: 'notice',
-    text: 'brokers speak different versions of the protocol',
-    advice: 'fine while they are being upgraded; else bring all to one version',
+    text: 'brokers support different protocol versions',
+    advice: 'this is expected during a rolling upgrade; otherwise upgrade all brokers to the same release',
   };
-  return [...findings, isAlike ? alike : mixed];
+  return [...findings, sameVersions ? uniform : mixed];
 }
 
-/** What is taken for a difference of clocks, and not for the way there and back. */
-const SKEW_MS_MAX = 500;
+/** Smaller differences between clocks may be network latency. */
+const MAX_SKEW_MS = 500;
 
-/** `leaderMs`: the time at the metadata leader when it was `nowMs` here; undefined: it was not told. */
+/**
+ * `leaderMs` is the metadata leader's time at the local time `nowMs`, or undefined if the cluster does not report it.
+ */
 export function clockFinding(leaderMs: number | undefined, nowMs: number): Finding {
   if (leaderMs === undefined) {
-    return { level: 'notice', text: 'clocks were not compared: this cluster does not tell its time' };
+    return { level: 'notice', text: 'clocks were not compared: this cluster does not report its time' };
   }
   const skewMs = Math.abs(leaderMs - nowMs);
-  const others = "the other brokers' clocks cannot be asked";
-  if (skewMs <= SKEW_MS_MAX) {
+  const others = 'other brokers do not report their time';
+  if (skewMs <= MAX_SKEW_MS) {
     return { level: 'fine', text: `the clock of the metadata leader agrees with this machine's; ${others}` };
   }
   return {
     level: 'notice',
-    text: `the clock of the metadata leader is ${showDuration(skewMs)} ${leaderMs > nowMs ? 'ahead of' : 'behind'} this machine's; ${others}`,
-    advice: 'let NTP set both: deadlines, delays and retention go by them',
+    text: `the clock of the metadata leader is ${formatDuration(skewMs)} ${leaderMs > nowMs ? 'ahead of' : 'behind'} this machine's; ${others}`,
+    advice: 'synchronize both with NTP: deadlines, delays and retention depend on them',
   };
 }
 
-const NAMED_MAX = 5;
+const MAX_LISTED_PARTITIONS = 5;
 
 export function replicaFindings(topics: readonly TopicDescription[]): readonly Finding[] {
   const all = topics.flatMap(({ name, partitions }) => partitions.map((each) => ({ ...each, name })));
-  const places = (some: typeof all): string => {
-    const named = some.slice(0, NAMED_MAX).map(({ name, partition }) => `${name}/${partition}`);
-    return `${named.join(', ')}${some.length > NAMED_MAX ? ` and ${some.length - NAMED_MAX} more` : ''}`;
+  const topicPartitions = (some: typeof all): string => {
+    const named = some.slice(0, MAX_LISTED_PARTITIONS).map(({ name, partition }) => `${name}/${partition}`);
+    return `${named.join(', ')}${some.length > MAX_LISTED_PARTITIONS ? ` and ${some.length - MAX_LISTED_PARTITIONS} more` : ''}`;
   };
   const leaderless = all.filter(({ leader }) => leader === undefined);
-  const behind = all.filter(({ leader, isr, replicas }) => leader !== undefined && isr.length < replicas.length);
-  if (leaderless.length + behind.length === 0) {
-    return [{ level: 'fine', text: `all ${all.length} partitions have a leader and all their replicas` }];
+  const underReplicated = all.filter(
+    ({ leader, isr, replicas }) => leader !== undefined && isr.length < replicas.length,
+  );
+  if (leaderless.length + underReplicated.length === 0) {
+    return [{ level: 'fine', text: `all ${all.length} partitions have a leader and all replicas in sync` }];
   }
   const findings: Finding[] = [];
   if (leaderless.length > 0) {
-    const advice = 'start the brokers that hold them: "trunkline topics describe" names them';
-    findings.push({ level: 'broken', text: `partitions without a leader: ${places(leaderless)}`, advice });
+    const advice = 'start the brokers that host them; "trunkline topics describe" lists their replicas';
+    findings.push({ level: 'broken', text: `partitions without a leader: ${topicPartitions(leaderless)}`, advice });
   }
-  if (behind.length > 0) {
+  if (underReplicated.length > 0) {
     const advice = 'start the brokers that are missing, or wait until they have caught up';
-    findings.push({ level: 'notice', text: `partitions with replicas that are behind: ${places(behind)}`, advice });
+    findings.push({
+      level: 'notice',
+      text: `under-replicated partitions: ${topicPartitions(underReplicated)}`,
+      advice,
+    });
   }
   return findings;
 }
@@ -91,27 +99,27 @@ export interface IdleGroup {
   readonly lag: number;
 }
 
-/** `idle`: groups without members that have something left to read. */
-export function groupFindings(idle: readonly IdleGroup[], dead: readonly ListedDead[]): readonly Finding[] {
+/** `idle` lists the groups that have lag and no members. */
+export function groupFindings(idle: readonly IdleGroup[], dead: readonly DeadLetterCount[]): readonly Finding[] {
   const open = dead.filter(({ letters, redriven }) => letters > redriven);
   return [
     ...idle.map(({ group, lag }): Finding => {
-      const advice = `start its service; if it is gone for good: trunkline groups delete ${group}`;
-      return { level: 'notice', text: `nobody reads for group ${group}, and ${lag} messages wait for it`, advice };
+      const advice = `start its service, or delete the group if it is no longer used: trunkline groups delete ${group}`;
+      return { level: 'notice', text: `group ${group} has no members and a lag of ${lag}`, advice };
     }),
     ...open.map(({ group, letters, redriven }): Finding => {
       const advice = `trunkline dead show ${group}, then trunkline dead redrive ${group}`;
       return { level: 'notice', text: `group ${group} has ${letters - redriven} dead letters`, advice };
     }),
-    ...(idle.length === 0 ? [{ level: 'fine', text: 'no group without members is behind' } as const] : []),
-    ...(open.length === 0 ? [{ level: 'fine', text: 'there are no dead letters' } as const] : []),
+    ...(idle.length === 0 ? [{ level: 'fine', text: 'every group with lag has members' } as const] : []),
+    ...(open.length === 0 ? [{ level: 'fine', text: 'no dead letters' } as const] : []),
   ];
 }
 
-const MARKS: Readonly<Record<Level, string>> = { fine: 'ok    ', notice: 'notice', broken: 'BROKEN' };
+const LABELS: Readonly<Record<Level, string>> = { fine: 'ok    ', notice: 'notice', broken: 'BROKEN' };
 
-export function findingsText(findings: readonly Finding[]): string {
+export function formatFindings(findings: readonly Finding[]): string {
   return findings
-    .map(({ level, text, advice }) => `${MARKS[level]}  ${text}${advice === undefined ? '' : `\n        → ${advice}`}`)
+    .map(({ level, text, advice }) => `${LABELS[level]}  ${text}${advice === undefined ? '' : `\n        → ${advice}`}`)
     .join('\n');
 }

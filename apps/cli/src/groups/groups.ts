@@ -1,9 +1,17 @@
 import type { Admin, TopicPartition } from '@trunkline/client';
-import { Fault } from '../core/fault.js';
-import { endsOf, lagsOf } from '../core/lag.js';
+import { CliError } from '../core/errors.js';
+import { listOffsets, lagsOf } from '../core/lag.js';
 import type { Session } from '../core/session.js';
-import type { Place } from '../core/time.js';
-import { type DescribedGroup, type Move, groupText, groupsTable, listedGroups, membersOf, movesTable } from './show.js';
+import type { Position } from '../core/time.js';
+import {
+  type DescribedGroup,
+  type OffsetChange,
+  formatGroup,
+  groupsTable,
+  listedGroups,
+  membersOf,
+  offsetChangesTable,
+} from './format.js';
 
 export async function list(session: Session): Promise<void> {
   const admin = await session.admin();
@@ -24,11 +32,11 @@ export async function describe(session: Session, groupId: string): Promise<void>
     members: membersOf(group),
     partitions: lags?.get(groupId) ?? [],
   };
-  session.print.result(described, () => groupText(described, session.print.isColored));
+  session.print.result(described, () => formatGroup(described, session.print.isColored));
 }
 
 export interface ResetOptions {
-  readonly to: Place;
+  readonly to: Position;
   readonly topic?: readonly string[];
   readonly dryRun?: boolean;
 }
@@ -36,26 +44,27 @@ export interface ResetOptions {
 export async function reset(session: Session, groupId: string, options: ResetOptions): Promise<void> {
   const admin = await session.admin();
   const committed = new Map<string, number>();
-  const read: TopicPartition[] = [];
-  for (const [place, outcome] of (await admin.groups.listOffsets([{ groupId }])).value(groupId)) {
+  const committedPartitions: TopicPartition[] = [];
+  for (const [topicPartition, outcome] of (await admin.groups.listOffsets([{ groupId }])).value(groupId)) {
     if (!outcome.ok || outcome.value === undefined) continue;
-    committed.set(`${place.topic}/${place.partition}`, outcome.value.offset);
-    read.push(place);
+    committed.set(`${topicPartition.topic}/${topicPartition.partition}`, outcome.value.offset);
+    committedPartitions.push(topicPartition);
   }
-  const places = options.topic === undefined ? read : await partitionsOf(admin, options.topic);
-  if (places.length === 0) throw new Fault(`group ${groupId} has read nothing yet; name its topics with --topic`);
-  const targets = await offsetsAt(admin, places, options.to);
-  const moves: Move[] = places.flatMap(({ topic, partition }) => {
-    const place = `${topic}/${partition}`;
-    const to = targets.get(place);
-    return to === undefined ? [] : [{ topic, partition, from: committed.get(place), to }];
+  const topicPartitions = options.topic === undefined ? committedPartitions : await partitionsOf(admin, options.topic);
+  if (topicPartitions.length === 0)
+    throw new CliError(`group ${groupId} has no committed offsets; name its topics with --topic`);
+  const targets = await offsetsAt(admin, topicPartitions, options.to);
+  const moves: OffsetChange[] = topicPartitions.flatMap(({ topic, partition }) => {
+    const topicPartition = `${topic}/${partition}`;
+    const to = targets.get(topicPartition);
+    return to === undefined ? [] : [{ topic, partition, from: committed.get(topicPartition), to }];
   });
   if (options.dryRun !== true) {
-    await session.confirm(`move group ${groupId} in ${moves.length} partitions`);
+    await session.confirm(`reset the offsets of group ${groupId} in ${moves.length} partitions`);
     const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to }));
     (await admin.groups.alterOffsets(groupId, offsets)).check();
   }
-  session.print.result({ group: groupId, isDryRun: options.dryRun ?? false, moves }, () => movesTable(moves));
+  session.print.result({ group: groupId, isDryRun: options.dryRun ?? false, moves }, () => offsetChangesTable(moves));
 }
 
 async function partitionsOf(admin: Admin, topics: readonly string[]): Promise<readonly TopicPartition[]> {
@@ -63,20 +72,26 @@ async function partitionsOf(admin: Admin, topics: readonly string[]): Promise<re
   return described.flatMap(({ name, partitions }) => partitions.map(({ partition }) => ({ topic: name, partition })));
 }
 
-/** The offsets of a place, held between each partition's ends. */
+/** Resolves a position to an offset in each partition, clamped to the partition's start and end. */
 export async function offsetsAt(
   admin: Pick<Admin, 'offsets'>,
-  places: readonly TopicPartition[],
-  at: Place,
+  topicPartitions: readonly TopicPartition[],
+  at: Position,
 ): Promise<ReadonlyMap<string, number>> {
-  if (typeof at === 'string') return await endsOf(admin, places, at);
-  const [begins, ends] = await Promise.all([endsOf(admin, places, 'earliest'), endsOf(admin, places)]);
+  if (typeof at === 'string') return await listOffsets(admin, topicPartitions, at);
+  const [startOffsets, ends] = await Promise.all([
+    listOffsets(admin, topicPartitions, 'earliest'),
+    listOffsets(admin, topicPartitions),
+  ]);
   if ('offset' in at) {
-    const held = [...ends].map(([place, end]) => [place, Math.min(end, Math.max(begins.get(place) ?? 0, at.offset))]);
-    return new Map(held as [string, number][]);
+    const clamped = [...ends].map(([topicPartition, end]) => [
+      topicPartition,
+      Math.min(end, Math.max(startOffsets.get(topicPartition) ?? 0, at.offset)),
+    ]);
+    return new Map(clamped as [string, number][]);
   }
-  const found = await admin.offsets.list(places.map(({ topic, partition }) => ({ topic, partition, at })));
-  const offsets = new Map(ends); // Where nothing was written since, it is the end.
+  const found = await admin.offsets.list(topicPartitions.map(({ topic, partition }) => ({ topic, partition, at })));
+  const offsets = new Map(ends); // A partition with no record since the timestamp uses its end offset.
   for (const [{ topic, partition }, outcome] of found) {
     if (outcome.ok && outcome.value.offset !== undefined) offsets.set(`${topic}/${partition}`, outcome.value.offset);
   }
@@ -85,7 +100,7 @@ export async function offsetsAt(
 
 export async function remove(session: Session, groupIds: readonly string[]): Promise<void> {
   const admin = await session.admin();
-  await session.confirm(`delete ${groupIds.join(', ')} with all offsets`);
+  await session.confirm(`delete ${groupIds.join(', ')} and all committed offsets`);
   (await admin.groups.delete(groupIds)).check();
   session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);
 }

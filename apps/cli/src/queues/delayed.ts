@@ -1,22 +1,22 @@
 import { HEADER } from '@trunkline/bus';
 import type { FetchedRecord } from '@trunkline/client';
 import { textOf } from '../core/payload.js';
-import { endsOf, sum } from '../core/lag.js';
+import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 
-/** The shared delay log, and those of single queues. */
+/** Matches the shared delay log and the per-queue delay logs. */
 const DELAY_LOG = /^trunkline\.delays$|\.tl-delays$/;
-/** More is not read: it would no longer be quick. */
-const READ_MAX = 20_000;
+/** A delay log with more pending records is not read, because that would take too long. */
+const MAX_RECORDS_TO_READ = 20_000;
 
 export interface Delayed {
   readonly count: number;
-  /** When the first one is due, milliseconds since 1970. */
+  /** The earliest due time, as a Unix timestamp in milliseconds. */
   readonly nextMs: number;
 }
 
-/** What is due later, by the topic it goes to; undefined: too many to be counted quickly. */
+/** Counts delayed messages by destination topic. Returns undefined if there are too many to count quickly. */
 export async function delayedByTopic(session: Session): Promise<ReadonlyMap<string, Delayed> | undefined> {
   const admin = await session.admin();
   const logs = (await admin.topics.list()).map(({ name }) => name).filter((name) => DELAY_LOG.test(name));
@@ -36,38 +36,43 @@ async function delayedIn(session: Session, log: string): Promise<ReadonlyMap<str
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
   const topic = (await admin.topics.describe([log])).get(log);
   if (topic?.ok !== true) return new Map();
-  const places = topic.value.partitions.map(({ partition }) => ({ topic: log, partition }));
+  const topicPartitions = topic.value.partitions.map(({ partition }) => ({ topic: log, partition }));
   const [oldest, ends, offsets, group] = await Promise.all([
-    endsOf(admin, places, 'earliest'),
-    endsOf(admin, places),
+    listOffsets(admin, topicPartitions, 'earliest'),
+    listOffsets(admin, topicPartitions),
     admin.groups.listOffsets([{ groupId }]),
     admin.groups.describe([groupId]),
   ]);
   const committed = offsets.get(groupId);
-  const begins = new Map(oldest);
+  const startOffsets = new Map(oldest);
   for (const [{ partition }, at] of committed?.ok === true ? committed.value : []) {
-    if (at.ok && at.value !== undefined) begins.set(`${log}/${partition}`, at.value.offset);
+    if (at.ok && at.value !== undefined) startOffsets.set(`${log}/${partition}`, at.value.offset);
   }
-  if (sum([...ends].map(([place, end]) => end - (begins.get(place) ?? 0))) > READ_MAX) return undefined;
-  const keepers = group.get(groupId);
-  const isKept = keepers?.ok === true && keepers.value.members.length > 0;
+  if (
+    sum([...ends].map(([topicPartition, end]) => end - (startOffsets.get(topicPartition) ?? 0))) > MAX_RECORDS_TO_READ
+  )
+    return undefined;
+  const delayGroup = group.get(groupId);
+  const hasConsumers = delayGroup?.ok === true && delayGroup.value.members.length > 0;
   const records: FetchedRecord[] = [];
-  const range = { begins, ends, silenceMs: session.timeoutMs, signal: session.signal };
-  for await (const record of readRecords(client, places, range)) records.push(record);
-  return countDelayed(records, isKept ? Date.now() : 0);
+  const range = { startOffsets, ends, idleTimeoutMs: session.timeoutMs, signal: session.signal };
+  for await (const record of readRecords(client, topicPartitions, range)) records.push(record);
+  return countDelayed(records, hasConsumers ? Date.now() : 0);
 }
 
-/** Counts those that wait beyond `readyMs`; what was ready before has been sent on by whoever looks after them. */
+/**
+ * Counts the records whose ready time is `readyMs` or later. The log's consumers have already forwarded earlier ones.
+ */
 export function countDelayed(
   records: readonly Pick<FetchedRecord, 'headers'>[],
   readyMs: number,
 ): ReadonlyMap<string, Delayed> {
   const counted = new Map<string, Delayed>();
   for (const { headers } of records) {
-    const said = new Map(headers.map(({ key, value }) => [key, value === null ? '' : (textOf(value) ?? '')]));
-    const topic = said.get(HEADER.delayFor);
-    const dueMs = Number(said.get(HEADER.notBefore));
-    if (topic === undefined || !(dueMs > 0) || Number(said.get(HEADER.delayReady) ?? 0) < readyMs) continue;
+    const headerValues = new Map(headers.map(({ key, value }) => [key, value === null ? '' : (textOf(value) ?? '')]));
+    const topic = headerValues.get(HEADER.delayFor);
+    const dueMs = Number(headerValues.get(HEADER.notBefore));
+    if (topic === undefined || !(dueMs > 0) || Number(headerValues.get(HEADER.delayReady) ?? 0) < readyMs) continue;
     const { count, nextMs } = counted.get(topic) ?? { count: 0, nextMs: Infinity };
     counted.set(topic, { count: count + 1, nextMs: Math.min(nextMs, dueMs) });
   }

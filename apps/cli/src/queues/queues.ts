@@ -1,10 +1,10 @@
-import { sum, endsOf } from '../core/lag.js';
+import { sum, listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { deadLetters } from '../dead/dead.js';
 import { delayedByTopic } from './delayed.js';
 import { queuesOf } from '../redis/lists.js';
-import { pausedAmong, pausedGroups } from './paused.js';
-import { type ListedQueue, queuesTable } from './show.js';
+import { pausedWorkerGroups, pausedGroups } from './paused.js';
+import { type ListedQueue, queuesTable } from './format.js';
 
 const WORKERS = '.workers';
 
@@ -13,7 +13,7 @@ export async function queues(session: Session): Promise<void> {
   if (redis === undefined) return await queuesOfCluster(session);
   const channels = await redis.overview();
   const names = queuesOf(channels).map(({ queue }) => queue);
-  const listed = queuesOf(channels, await pausedAmong(await session.bus(), names));
+  const listed = queuesOf(channels, await pausedWorkerGroups(await session.bus(), names));
   session.print.result(listed, () => queuesTable(listed));
 }
 
@@ -21,17 +21,17 @@ async function queuesOfCluster(session: Session): Promise<void> {
   const admin = await session.admin();
   const [groups, topics] = await Promise.all([admin.groups.list(), admin.topics.list()]);
   const partitionsOf = new Map(topics.map(({ name, partitions }) => [name, partitions]));
-  // A topic is a queue when somebody has worked on it: its group says so.
+  // A topic counts as a queue once its `.workers` group exists.
   const names = groups
     .flatMap(({ groupId }) => (groupId.endsWith(WORKERS) ? [groupId.slice(0, -WORKERS.length)] : []))
     .filter((name) => partitionsOf.has(name) && !name.endsWith('.schedule'));
-  const places = names.flatMap((name) =>
+  const topicPartitions = names.flatMap((name) =>
     Array.from({ length: partitionsOf.get(name)! }, (_, partition) => ({ topic: name, partition })),
   );
   const ids = names.map((name) => `${name}${WORKERS}`);
-  const [begins, ends, offsets, described, dead, delayed, paused] = await Promise.all([
-    endsOf(admin, places, 'earliest'),
-    endsOf(admin, places),
+  const [startOffsets, ends, offsets, described, dead, delayed, paused] = await Promise.all([
+    listOffsets(admin, topicPartitions, 'earliest'),
+    listOffsets(admin, topicPartitions),
     ids.length === 0 ? undefined : admin.groups.listOffsets(ids.map((groupId) => ({ groupId }))),
     ids.length === 0 ? undefined : admin.groups.describe(ids),
     deadLetters(admin),
@@ -43,12 +43,12 @@ async function queuesOfCluster(session: Session): Promise<void> {
     const committed = offsets?.get(group);
     const members = described?.get(group);
     const letters = dead.find((each) => each.group === group);
-    const open = places
+    const open = topicPartitions
       .filter(({ topic }) => topic === name)
-      .map((place) => {
-        const at = `${name}/${place.partition}`;
-        const known = committed?.ok === true ? committed.value.get(place) : undefined;
-        return Math.max(0, (ends.get(at) ?? 0) - (known?.value?.offset ?? begins.get(at) ?? 0));
+      .map((topicPartition) => {
+        const at = `${name}/${topicPartition.partition}`;
+        const known = committed?.ok === true ? committed.value.get(topicPartition) : undefined;
+        return Math.max(0, (ends.get(at) ?? 0) - (known?.value?.offset ?? startOffsets.get(at) ?? 0));
       });
     return {
       queue: name,
@@ -60,5 +60,5 @@ async function queuesOfCluster(session: Session): Promise<void> {
     };
   });
   session.print.result(listed, () => queuesTable(listed));
-  if (delayed === undefined) session.print.note('too many jobs are delayed to count them by queue');
+  if (delayed === undefined) session.print.note('delayed jobs were not counted, because there are too many');
 }

@@ -1,19 +1,19 @@
 import type { Session } from '../core/session.js';
-import type { Place } from '../core/time.js';
+import type { Position } from '../core/time.js';
 import { offsetsAt } from '../groups/groups.js';
 import { consumeInGroup } from './group.js';
 import { recordPrinter } from './output.js';
 import { type ReadOptions, withStopSignal } from './read-options.js';
-import { placesOf, readRecords, requireOffsets, stableEnds } from './read.js';
-import { type ReadRecord, hasKey } from './show.js';
-import { mustBeThere } from './there.js';
+import { topicPartitionsOf, readRecords, requireOffsets, stableEnds } from './read.js';
+import { type ReadRecord, hasKey } from './format.js';
+import { requireTopic } from './require-topic.js';
 
 /** Applies only to the formats that people read; output for other programs is not cut off. */
 const DEFAULT_LIMIT = 100;
 
 export interface ConsumeOptions extends ReadOptions {
-  readonly from: Place;
-  readonly until?: Place;
+  readonly from: Position;
+  readonly until?: Position;
   readonly limit?: number;
   readonly group?: string;
 }
@@ -52,27 +52,27 @@ async function recordsBetween(
 ): Promise<AsyncIterable<ReadRecord>> {
   const redis = await session.redis();
   if (redis !== undefined) {
-    await mustBeThere(session, topic, partition);
+    await requireTopic(session, topic, partition);
     const { readBetween, readAndFollow } = await import('../redis/read.js');
     return follow
       ? readAndFollow(redis, topic, from, partition, stop)
       : readBetween(redis, topic, { from, until, partition });
   }
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const places = await placesOf(admin, topic, partition);
+  const topicPartitions = await topicPartitionsOf(admin, topic, partition);
   const range = {
-    begins: await offsetsAt(admin, places, from),
-    silenceMs: session.timeoutMs,
+    startOffsets: await offsetsAt(admin, topicPartitions, from),
+    idleTimeoutMs: session.timeoutMs,
     signal: stop,
     committedOnly,
   };
-  requireOffsets(places, range.begins);
-  if (follow) return readRecords(client, places, range);
-  const ends = new Map(await offsetsAt(admin, places, until));
-  requireOffsets(places, ends);
+  requireOffsets(topicPartitions, range.startOffsets);
+  if (follow) return readRecords(client, topicPartitions, range);
+  const ends = new Map(await offsetsAt(admin, topicPartitions, until));
+  requireOffsets(topicPartitions, ends);
   // An export leaves out aborted transactions, and stops at the first open one.
-  for (const [place, end] of committedOnly ? await stableEnds(admin, places) : []) {
-    ends.set(place, Math.min(end, ends.get(place) ?? end));
+  for (const [topicPartition, end] of committedOnly ? await stableEnds(admin, topicPartitions) : []) {
+    ends.set(topicPartition, Math.min(end, ends.get(topicPartition) ?? end));
   }
-  return readRecords(client, places, { ...range, ends });
+  return readRecords(client, topicPartitions, { ...range, ends });
 }

@@ -1,8 +1,8 @@
 import { fromUtf8 } from '@trunkline/kernel';
 import type { RedisEngine } from '@trunkline/engine-redis';
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { showDuration } from '../core/time.js';
+import { formatDuration } from '../core/time.js';
 import type { ImportedRecord } from './export-format.js';
 
 /** What `produce` prints for a message that was stored. */
@@ -13,7 +13,7 @@ export interface Receipt {
 
 /** Where `produce` sends messages. */
 export interface Destination {
-  /** Throws Fault if the message cannot be stored here as it is. */
+  /** Throws CliError if the destination cannot store the message unchanged. */
   check(message: ImportedRecord): void;
   send(message: ImportedRecord): Promise<Receipt>;
 }
@@ -35,11 +35,12 @@ export function redisDestination(redis: RedisEngine, topic: string): Destination
       const names = new Set<string>();
       for (const { key, value: header } of headers) {
         const problem = header === null ? 'null' : names.has(key) ? 'repeated' : undefined;
-        if (problem !== undefined) throw new Fault(`Redis cannot store the ${problem} header ${JSON.stringify(key)}`);
+        if (problem !== undefined)
+          throw new CliError(`Redis cannot store the ${problem} header ${JSON.stringify(key)}`);
         names.add(key);
       }
       if (value !== null && value.byteLength > redis.messageBytesMax) {
-        throw new Fault(`the value has ${value.byteLength} bytes, and the limit is ${redis.messageBytesMax}`);
+        throw new CliError(`the value has ${value.byteLength} bytes, and the limit is ${redis.messageBytesMax}`);
       }
     },
     send: async ({ key, value, headers, partition }) => {
@@ -59,7 +60,7 @@ export async function delayDestination(
   contentType: string,
 ): Promise<Destination> {
   const [known] = (await (await session.redis())?.overview((channel) => channel === topic)) ?? [];
-  if (known?.isWork === false) throw new UsageFault(`${topic} is not a queue; --delay is for jobs`);
+  if (known?.isWork === false) throw new UsageError(`${topic} is not a queue; --delay is for jobs`);
   const { bytes, queue } = await import('@trunkline/bus');
   const bus = await session.bus();
   const jobs = queue(topic, { ...bytes(), contentType });
@@ -73,7 +74,7 @@ export async function delayDestination(
         headers: Object.fromEntries(own.map((header) => [header.key, header.value!])),
         ...(key !== null && { key: fromUtf8(key) }),
       });
-      return { json: { topic, dueAt }, text: `due in ${showDuration(delayMs)}, at ${dueAt.toISOString()}` };
+      return { json: { topic, dueAt }, text: `due in ${formatDuration(delayMs)}, at ${dueAt.toISOString()}` };
     },
   };
 }

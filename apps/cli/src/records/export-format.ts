@@ -1,8 +1,8 @@
 import type { HeaderList } from '../contracts/payloads.js';
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import { isRecord } from '../core/json.js';
 import { textOf } from '../core/payload.js';
-import type { ReadRecord } from './show.js';
+import type { ReadRecord } from './format.js';
 
 /** UTF-8 is a string and other bytes are an object, so no text can be mistaken for encoded bytes. */
 type ExportedBytes = string | { readonly base64: string } | null;
@@ -39,13 +39,13 @@ export function isExportedRecord(value: unknown): boolean {
 
 /** Reads a parsed line of `--export`. Only `value` is required. */
 export function importRecord(record: unknown): ImportedRecord {
-  if (!isRecord(record)) throw new Fault('expected an object, as written by "trunkline consume --export"');
+  if (!isRecord(record)) throw new CliError('expected an object, as written by "trunkline consume --export"');
   const unknown = Object.keys(record).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined) {
-    throw new Fault(`unknown field ${JSON.stringify(unknown)}; expected the output of "trunkline consume --export"`);
+    throw new CliError(`unknown field ${JSON.stringify(unknown)}; expected the output of "trunkline consume --export"`);
   }
   const { key = null, value, headers = [], partition, timestamp } = record;
-  if (!Array.isArray(headers)) throw new Fault('"headers" must be an array of { "key", "value" }');
+  if (!Array.isArray(headers)) throw new CliError('"headers" must be an array of { "key", "value" }');
   return {
     key: importBytes(key, '"key"'),
     value: importBytes(value, '"value"'),
@@ -63,20 +63,20 @@ function importBytes(value: unknown, field: string): Uint8Array | null {
   if (value === null) return null;
   if (typeof value === 'string') return Buffer.from(value);
   if (!isRecord(value) || typeof value['base64'] !== 'string' || Object.keys(value).length > 1) {
-    throw new Fault(`${field} must be a string, null or { "base64": "..." }`);
+    throw new CliError(`${field} must be a string, null or { "base64": "..." }`);
   }
   const bytes = Buffer.from(value['base64'], 'base64');
   // Buffer skips invalid characters instead of rejecting them.
-  if (bytes.toString('base64') !== value['base64']) throw new Fault(`${field} is not valid base64`);
+  if (bytes.toString('base64') !== value['base64']) throw new CliError(`${field} is not valid base64`);
   return bytes;
 }
 
 function importHeader(header: unknown): HeaderList[number] {
-  if (!isRecord(header) || typeof header['key'] !== 'string') throw new Fault('each header needs a string "key"');
+  if (!isRecord(header) || typeof header['key'] !== 'string') throw new CliError('each header needs a string "key"');
   return { key: header['key'], value: importBytes(header['value'], `header ${JSON.stringify(header['key'])}`) };
 }
 
 function importInteger(value: unknown, field: string, min: number): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min) return value;
-  throw new Fault(`"${field}" must be an integer of at least ${min}`);
+  throw new CliError(`"${field}" must be an integer of at least ${min}`);
 }

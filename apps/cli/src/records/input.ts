@@ -2,8 +2,8 @@ import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { utf8 } from '@trunkline/kernel';
 import { type TextLine, type TextOptions, decodeText, readTextLines } from '@trunkline/platform';
-import { Fault } from '../core/fault.js';
-import { plainText } from '../core/table.js';
+import { CliError } from '../core/errors.js';
+import { escapeControls } from '../core/table.js';
 import { type ImportedRecord, importRecord } from './export-format.js';
 import { JsonSplitter, type JsonValueText, MAX_MESSAGE_BYTES } from './json-splitter.js';
 import { checkedLines } from './line-check.js';
@@ -38,7 +38,7 @@ export async function* readMessages(
 ): AsyncGenerator<InputMessage, void, undefined> {
   const { file, input, key, keySeparator, encoding } = options;
   const message = (text: string, origin: string): InputMessage => {
-    const split = at(origin, () => keyed(text, options));
+    const split = at(origin, () => splitKey(text, options));
     return { origin, key: split.key === undefined ? null : utf8(split.key), value: utf8(split.value), headers: [] };
   };
   if (values.length > 0) {
@@ -67,17 +67,20 @@ export async function* readMessages(
   }
 }
 
-/** Splits the key off the text if there is a key separator. Throws Fault if the separator is missing. */
-export function keyed(text: string, { key, keySeparator }: InputOptions): { key?: string; value: string } {
+/** Splits the key off the text if there is a key separator. Throws CliError if the separator is missing. */
+export function splitKey(text: string, { key, keySeparator }: InputOptions): { key?: string; value: string } {
   if (keySeparator === undefined) return { value: text, ...(key !== undefined && { key }) };
   const index = text.indexOf(keySeparator);
-  if (index < 0) throw new Fault(`a message without ${JSON.stringify(keySeparator)} has no key: ${text.slice(0, 60)}`);
+  if (index < 0)
+    throw new CliError(`a message without ${JSON.stringify(keySeparator)} has no key: ${text.slice(0, 60)}`);
   return { key: text.slice(0, index), value: text.slice(index + keySeparator.length) };
 }
 
-/** Adds the position in the input to a Fault. Other errors are returned unchanged. */
+/** Adds the position in the input to a CliError. Other errors are returned unchanged. */
 export function withOrigin(origin: string, reason: unknown): unknown {
-  return reason instanceof Fault ? new Fault(plainText(`${origin}: ${reason.message}`), { cause: reason }) : reason;
+  return reason instanceof CliError
+    ? new CliError(escapeControls(`${origin}: ${reason.message}`), { cause: reason })
+    : reason;
 }
 
 function at<T>(origin: string, parse: () => T): T {
@@ -99,7 +102,7 @@ async function* jsonValues(
     origin = `${name}, line ${number}`;
     yield* at(origin, () => [...splitter.push(text, number)]);
   }
-  if (splitter.isIncomplete) throw new Fault(`${origin}: not valid JSON: unexpected end of input`);
+  if (splitter.isIncomplete) throw new CliError(`${origin}: not valid JSON: unexpected end of input`);
 }
 
 /** The input may be binary, so it is decoded only if something says that it is text. */
@@ -115,7 +118,7 @@ async function readWhole(
   for await (const chunk of source) {
     chunks.push(chunk);
     sizeBytes += chunk.byteLength;
-    if (sizeBytes > MAX_MESSAGE_BYTES) throw new Fault(`${name}: a message exceeds ${MAX_MESSAGE_BYTES} bytes`);
+    if (sizeBytes > MAX_MESSAGE_BYTES) throw new CliError(`${name}: a message exceeds ${MAX_MESSAGE_BYTES} bytes`);
   }
   const bytes = Buffer.concat(chunks);
   const hasBom = /^(efbbbf|fffe|feff)/.test(bytes.toString('hex', 0, 3));

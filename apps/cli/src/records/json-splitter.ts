@@ -1,4 +1,4 @@
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import { isJson, jsonTokens } from '../core/json.js';
 
 export interface JsonValueText {
@@ -35,19 +35,19 @@ export class JsonSplitter {
     return this.#open.length > 0;
   }
 
-  /** Yields the values that this line completes. Throws Fault at the first invalid token. */
+  /** Yields the values that this line completes. Throws CliError at the first invalid token. */
   *push(text: string, line: number): Generator<JsonValueText, void, undefined> {
     for (const token of jsonTokens(text)) {
       const before = this.#open.length;
       if (before < this.#depth && token !== '[') {
-        throw new Fault('expected a JSON array; use --input json to send each JSON document as one message');
+        throw new CliError('expected a JSON array; use --input json to send each JSON document as one message');
       }
       this.#accept(token);
       const after = this.#open.length;
       if (Math.min(before, after) < this.#depth || (token === ',' && after === this.#depth)) continue;
       if (this.#text === '') this.#line = line;
       this.#text += token;
-      if (this.#text.length > MAX_MESSAGE_BYTES) throw new Fault(`a message exceeds ${MAX_MESSAGE_BYTES} bytes`);
+      if (this.#text.length > MAX_MESSAGE_BYTES) throw new CliError(`a message exceeds ${MAX_MESSAGE_BYTES} bytes`);
       if (after > this.#depth) continue;
       yield { text: this.#text, line: this.#line };
       this.#text = '';
@@ -73,7 +73,7 @@ export class JsonSplitter {
     } else if (expected === 'a value' && isJson(token)) {
       this.#endValue();
     } else {
-      throw new Fault(`not valid JSON: ${this.#describe(token)}`);
+      throw new CliError(`not valid JSON: ${this.#describe(token)}`);
     }
     this.#previous = token;
   }

@@ -1,10 +1,10 @@
 import type { Admin, Consumer, TopicPartition } from '@trunkline/client';
 import { asError } from '@trunkline/kernel';
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import { lagsOf } from '../core/lag.js';
 import type { Session } from '../core/session.js';
-import type { GroupRead } from './group.js';
-import { placesOf, requireOffsets, stableEnds } from './read.js';
+import type { GroupRead } from './group-read.js';
+import { topicPartitionsOf, requireOffsets, stableEnds } from './read.js';
 
 const POLL_MS = 250;
 const COMMIT_INTERVAL_MS = 1_000;
@@ -23,12 +23,12 @@ interface Progress extends TopicPartition {
 export async function consumeKafkaGroup(session: Session, read: GroupRead): Promise<number> {
   const { topic, group, limit, follow, stop } = read;
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const places = await placesOf(admin, topic);
-  const ends = await stableEnds(admin, places);
-  if (!follow) requireOffsets(places, ends);
+  const topicPartitions = await topicPartitionsOf(admin, topic);
+  const ends = await stableEnds(admin, topicPartitions);
+  if (!follow) requireOffsets(topicPartitions, ends);
   const consumer = client.consumer({ reset: read.from, autoCommitIntervalMs: 0, isolationLevel: 'read_committed' });
   const member = new Member(consumer, session, read);
-  session.ending.before(() => member.close());
+  session.shutdown.addCleanup(() => member.close());
   member.join();
 
   let printed = 0;
@@ -61,7 +61,7 @@ export async function consumeKafkaGroup(session: Session, read: GroupRead): Prom
     if (await isAtEnd(member, admin, read, ends)) break;
     if (Date.now() - activeMs > session.timeoutMs) {
       const problem = member.assigned.size === 0 ? 'the group assigned no partition to this member' : 'no response';
-      throw new Fault(`timed out reading ${topic} in group ${group}: ${consumer.trouble ?? problem}`);
+      throw new CliError(`timed out reading ${topic} in group ${group}: ${consumer.lastError ?? problem}`);
     }
   }
   await member.commit();
@@ -80,7 +80,7 @@ async function isAtEnd(
   if (assigned.size > 0) return [...assigned.values()].every(({ partition, offset }) => offset >= endOf(partition));
   const lags = (await lagsOf(admin, [group])).get(group) ?? [];
   const committed = new Map(lags.map((lag) => [`${lag.topic}/${lag.partition}`, lag.committed]));
-  return [...ends].every(([place, end]) => (committed.get(place) ?? 0) >= end);
+  return [...ends].every(([topicPartition, end]) => (committed.get(topicPartition) ?? 0) >= end);
 }
 
 /** Tracks the assigned partitions and commits their progress. */
@@ -129,7 +129,7 @@ class Member {
       await this.consumer.commit(offsets);
     } catch (cause) {
       const what = `committing the offsets of group ${this.read.group} failed, so printed messages may be delivered again`;
-      throw new Fault(`${what}: ${asError(cause).message}`, { cause });
+      throw new CliError(`${what}: ${asError(cause).message}`, { cause });
     }
     for (const [index, progress] of changed.entries()) progress.committed = offsets[index]!.offset;
   }

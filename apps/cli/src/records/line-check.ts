@@ -1,10 +1,10 @@
 import { TextFileError, type TextLine } from '@trunkline/platform';
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import { isJson } from '../core/json.js';
 import { isExportedRecord } from './export-format.js';
 import { JsonSplitter } from './json-splitter.js';
 
-/** Input that is still one unfinished JSON document after this many lines is taken for one. */
+/** Input that is still an unfinished JSON document after this many lines is assumed to be one multi-line document. */
 const MAX_HELD_LINES = 1_000;
 const OVERRIDE = '--input lines to send each line as it is';
 
@@ -37,7 +37,7 @@ export async function* checkedLines(
     } else if (/^[{[]/.test(text)) {
       jsonCount += 1;
       if (line === first && isExportedRecord(JSON.parse(text))) {
-        throw new Fault(`${source} is an export; use --input export to restore its messages, or ${OVERRIDE}`);
+        throw new CliError(`${source} is an export; use --input export to restore its messages, or ${OVERRIDE}`);
       }
     }
     if (held.length > 0 || (line === first && jsonCount === 0 && /^[{[]/.test(text))) {

@@ -1,12 +1,12 @@
 import { utf8 } from '@trunkline/kernel';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
-import { UsageFault } from '../core/fault.js';
+import { UsageError } from '../core/errors.js';
 import { prettyJson } from '../core/json.js';
 import { payloadText, textOf } from '../core/payload.js';
 import type { Printer } from '../core/printer.js';
-import { plainText } from '../core/table.js';
+import { escapeControls } from '../core/table.js';
 import { exportRecord } from './export-format.js';
-import { type ReadRecord, type RecordStyle, recordText, shownRecord } from './show.js';
+import { type ReadRecord, type RecordStyle, formatRecord, toRecordView } from './format.js';
 import { type Template, renderTemplate } from './template.js';
 
 export interface OutputOptions extends RecordStyle, ContractsOption {
@@ -25,19 +25,19 @@ export async function recordPrinter(print: Printer, topic: string, options: Outp
   if (options.export === true) return (record) => print.write(`${exportRecord(record)}\n`);
   const template = options.valueOnly === true ? VALUE_ONLY : options.format;
   if (template !== undefined && print.isJson) {
-    throw new UsageFault(`${options.valueOnly ? '--value-only' : '--format'} cannot be used with --output json`);
+    throw new UsageError(`${options.valueOnly ? '--value-only' : '--format'} cannot be used with --output json`);
   }
   const converter = await messageConverter(topic, options);
   // A pipe or a file gets the exact bytes. A terminal must not interpret control characters from a message.
   const escape = (field: Uint8Array): Uint8Array =>
-    print.isTerminal ? utf8(plainText(payloadText(field) ?? '', true)) : field;
+    print.isTerminal ? utf8(escapeControls(payloadText(field) ?? '', true)) : field;
   return ({ partition, offset, timestampMs, key, value: payload, headers }) => {
     const warn = (problem: string): void => print.note(`${partition}/${offset}: ${problem}`);
     const value = converter?.display(payload, headers, warn) ?? payload;
     const record = { topic, partition, offset, timestampMs, key, value, headers };
     if (template === undefined) {
-      const shown = shownRecord(record);
-      return print.item(shown, () => recordText(shown, options));
+      const shown = toRecordView(record);
+      return print.item(shown, () => formatRecord(shown, options));
     }
     const text = options.pretty === true && value !== null ? textOf(value) : undefined;
     const indented = text === undefined ? record : { ...record, value: utf8(prettyJson(text)) };

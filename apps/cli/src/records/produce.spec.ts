@@ -129,7 +129,7 @@ describe('produce from standard input', () => {
     expect(await stored()).toEqual(['1', '2']);
   });
 
-  it('fails if the reader of its output goes away', async () => {
+  it('fails if its standard output is closed', async () => {
     const stdin = new PassThrough();
     stdin.write('one\n');
     const result = await cli.run(['produce', topic], { stdin, closeAfterWrites: 0 });

@@ -1,12 +1,12 @@
 import { stat } from 'node:fs/promises';
 import { utf8 } from '@trunkline/kernel';
 import { type ContractsOption, isTextType, messageConverter } from '../contracts/payloads.js';
-import { Fault, UsageFault } from '../core/fault.js';
+import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { type Destination, delayDestination, kafkaDestination, redisDestination } from './destination.js';
 import { type InputMessage, type InputOptions, readMessages, withOrigin } from './input.js';
 import { failure, sendAll } from './send-all.js';
-import { mustBeThere } from './there.js';
+import { requireTopic } from './require-topic.js';
 
 export interface ProduceOptions extends InputOptions, ContractsOption {
   readonly header?: readonly (readonly [name: string, value: string])[];
@@ -31,20 +31,20 @@ export async function produce(
   const typeHeader = new Map(header).get('content-type');
   const contentType = options.contentType ?? converter?.contentType ?? typeHeader;
   if (contentType !== (typeHeader ?? contentType)) {
-    throw new UsageFault(`the header content-type=${typeHeader} contradicts the content type ${contentType}`);
+    throw new UsageError(`the header content-type=${typeHeader} contradicts the content type ${contentType}`);
   }
   const headers = header.map(([key, value]) => ({ key, value: utf8(value) }));
   if (typeHeader === undefined && contentType !== undefined)
     headers.push({ key: 'content-type', value: utf8(contentType) });
   const given = new Set(headers.map(({ key }) => key));
-  const partitions = await mustBeThere(session, topic, options.partition);
+  const partitions = await requireTopic(session, topic, options.partition);
   const destination = await destinationOf(session, topic, options, contentType);
 
   const prepare = async (read: InputMessage): Promise<InputMessage> => {
     const { origin, key, value, timestampMs = -1 } = read;
     const partition = options.keepPartitions === true ? read.partition : options.partition;
     if (partition !== undefined && partition >= partitions) {
-      throw new Fault(`${topic} has no partition ${partition}; add partitions or remove --keep-partitions`);
+      throw new CliError(`${topic} has no partition ${partition}; add partitions or remove --keep-partitions`);
     }
     const message = {
       origin,
@@ -71,7 +71,7 @@ export async function produce(
     print.note('reading messages from the terminal; finish with Ctrl-D');
   }
   const warn = (text: string): void => print.note(`warning: ${text}`);
-  session.ending.closedOutputCode = 1; // The rest of the input is not sent.
+  session.shutdown.closedOutputCode = 1; // The rest of the input is not sent.
   const sent = await sendAll(messages(warn), destination, session);
   if (sent === 0) warn(`${file ?? 'standard input'} contains no messages`);
   else if (options.delay !== undefined) print.note('a delayed job is delivered only while a queue worker is running');
@@ -81,7 +81,7 @@ function checkOptions(values: readonly string[], options: ProduceOptions): void 
   const { input } = options;
   const reject = (flags: Readonly<Record<string, unknown>>, problem: string): void => {
     const flag = Object.keys(flags).find((name) => flags[name] !== undefined);
-    if (flag !== undefined) throw new UsageFault(`${flag} ${problem}`);
+    if (flag !== undefined) throw new UsageError(`${flag} ${problem}`);
   };
   if (values.length > 0) {
     reject({ '--input': input, '--encoding': options.encoding }, 'applies to a file or standard input, not to values');
@@ -107,7 +107,7 @@ async function destinationOf(
   if (delay !== undefined) return await delayDestination(session, topic, delay, contentType);
   const redis = await session.redis();
   if (redis === undefined) return await kafkaDestination(session, topic);
-  if (keepTimestamps === true) throw new UsageFault('--keep-timestamps is not supported on Redis');
+  if (keepTimestamps === true) throw new UsageError('--keep-timestamps is not supported on Redis');
   return redisDestination(redis, topic);
 }
 

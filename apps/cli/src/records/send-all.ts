@@ -1,4 +1,4 @@
-import { Fault, lastWords } from '../core/fault.js';
+import { CliError, describeFailure } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Destination } from './destination.js';
 import type { InputMessage } from './input.js';
@@ -68,9 +68,9 @@ export async function sendAll(
 }
 
 /** Adds a summary of what was sent to an error, and keeps its exit code. */
-export function failure(reason: unknown, summary: string, origin?: string): Fault {
-  const { text, exitCode } = lastWords(reason);
-  return new Fault(`${origin === undefined ? '' : `${origin}: `}${text}\n${summary}`, { cause: reason, exitCode });
+export function failure(reason: unknown, summary: string, origin?: string): CliError {
+  const { text, exitCode } = describeFailure(reason);
+  return new CliError(`${origin === undefined ? '' : `${origin}: `}${text}\n${summary}`, { cause: reason, exitCode });
 }
 
 function count(messages: number): string {

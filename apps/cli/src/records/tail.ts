@@ -1,10 +1,10 @@
-import { endsOf } from '../core/lag.js';
+import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { recordPrinter } from './output.js';
 import { type ReadOptions, withStopSignal } from './read-options.js';
-import { placesOf, readRecords, stableEnds } from './read.js';
-import { type ReadRecord, hasKey } from './show.js';
-import { mustBeThere } from './there.js';
+import { topicPartitionsOf, readRecords, stableEnds } from './read.js';
+import { type ReadRecord, hasKey } from './format.js';
+import { requireTopic } from './require-topic.js';
 
 export interface TailOptions extends ReadOptions {
   readonly limit: number;
@@ -14,11 +14,16 @@ export function tail(session: Session, topic: string, options: TailOptions): Pro
   return withStopSignal(session, options, (stop) => printLast(session, topic, options, stop));
 }
 
-async function printLast(session: Session, topic: string, options: TailOptions, over: AbortSignal): Promise<void> {
+async function printLast(
+  session: Session,
+  topic: string,
+  options: TailOptions,
+  stopSignal: AbortSignal,
+): Promise<void> {
   const { key, limit } = options;
   const print = await recordPrinter(session.print, topic, options);
   const isOnRedis = (await session.redis()) !== undefined;
-  const { before, after } = await (isOnRedis ? endOnRedis : endOnCluster)(session, topic, options, over);
+  const { before, after } = await (isOnRedis ? tailOfRedis : tailOfCluster)(session, topic, options, stopSignal);
   const last: ReadRecord[] = [];
   for await (const record of before) if (hasKey(record, key)) last.push(record);
   last.sort((left, right) => left.timestampMs - right.timestampMs);
@@ -26,40 +31,44 @@ async function printLast(session: Session, topic: string, options: TailOptions, 
   for await (const record of after) if (hasKey(record, key)) await print(record);
 }
 
-/** The last messages of each partition, and what comes behind them if that is to be followed. */
-interface TopicEnd {
+/** The last messages of each partition, and the messages that arrive later if `--follow` is set. */
+interface TopicTail {
   readonly before: AsyncIterable<ReadRecord>;
   readonly after: AsyncIterable<ReadRecord> | readonly ReadRecord[];
 }
 
-async function endOnCluster(
+async function tailOfCluster(
   session: Session,
   topic: string,
   { limit, follow = false, partition, export: committedOnly = false }: TailOptions,
-  over: AbortSignal,
-): Promise<TopicEnd> {
+  stopSignal: AbortSignal,
+): Promise<TopicTail> {
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const places = await placesOf(admin, topic, partition);
+  const topicPartitions = await topicPartitionsOf(admin, topic, partition);
   const [oldest, ends] = await Promise.all([
-    endsOf(admin, places, 'earliest'),
-    (committedOnly ? stableEnds : endsOf)(admin, places),
+    listOffsets(admin, topicPartitions, 'earliest'),
+    (committedOnly ? stableEnds : listOffsets)(admin, topicPartitions),
   ]);
-  const begins = new Map([...ends].map(([place, end]) => [place, Math.max(oldest.get(place) ?? 0, end - limit)]));
-  const { signal, timeoutMs: silenceMs } = session;
-  const before = readRecords(client, places, { begins, ends, silenceMs, signal, committedOnly });
+  const startOffsets = new Map(
+    [...ends].map(([topicPartition, end]) => [topicPartition, Math.max(oldest.get(topicPartition) ?? 0, end - limit)]),
+  );
+  const { signal, timeoutMs: idleTimeoutMs } = session;
+  const before = readRecords(client, topicPartitions, { startOffsets, ends, idleTimeoutMs, signal, committedOnly });
   return {
     before,
-    after: follow ? readRecords(client, places, { begins: ends, silenceMs, signal: over, committedOnly }) : [],
+    after: follow
+      ? readRecords(client, topicPartitions, { startOffsets: ends, idleTimeoutMs, signal: stopSignal, committedOnly })
+      : [],
   };
 }
 
-async function endOnRedis(
+async function tailOfRedis(
   session: Session,
   topic: string,
   { limit, follow = false, partition }: TailOptions,
-  over: AbortSignal,
-): Promise<TopicEnd> {
-  await mustBeThere(session, topic, partition);
-  const [redis, { endOf }] = await Promise.all([session.redis(), import('../redis/read.js')]);
-  return await endOf(redis!, topic, { limit, partition, ...(follow && { over }) });
+  stopSignal: AbortSignal,
+): Promise<TopicTail> {
+  await requireTopic(session, topic, partition);
+  const [redis, { readTail }] = await Promise.all([session.redis(), import('../redis/read.js')]);
+  return await readTail(redis!, topic, { limit, partition, ...(follow && { stopSignal }) });
 }

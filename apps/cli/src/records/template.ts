@@ -1,5 +1,5 @@
-import { showTime } from '../core/time.js';
-import type { ReadRecord } from './show.js';
+import { formatTime } from '../core/time.js';
+import type { ReadRecord } from './format.js';
 
 export const FORMAT_HELP = String.raw`
 Placeholders of --format, as in '%p/%o %k %s\n':
@@ -28,7 +28,7 @@ const FIELDS: Readonly<Record<string, Field>> = {
   o: ({ offset }) => offset,
   T: ({ timestampMs }) => timestampMs,
   d: ({ timestampMs }) => timestampMs,
-  I: ({ timestampMs }) => showTime(timestampMs),
+  I: ({ timestampMs }) => formatTime(timestampMs),
   h: ({ headers }) =>
     Buffer.concat(
       headers.flatMap(({ key, value }, index) => [

@@ -1,8 +1,9 @@
 import type { RedisEngine } from '@trunkline/engine-redis';
+import { sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { Fault } from '../core/fault.js';
+import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import type { GroupRead } from '../records/group.js';
+import type { GroupRead } from '../records/group-read.js';
 import { recordOf } from './read.js';
 
 const POLL_MS = 100;
@@ -34,19 +35,19 @@ export async function consumeRedisGroup(session: Session, engine: RedisEngine, r
       if (printed >= limit || stop.aborted) subscription.pause();
     },
   );
-  session.ending.before(() => subscription.close(CLOSE_TIMEOUT_MS));
+  session.shutdown.addCleanup(() => subscription.close(CLOSE_TIMEOUT_MS));
   // The backlog at the start is the limit, or a busy topic would be read indefinitely.
   if (!follow) limit = Math.min(limit, await engine.lag(topic, group));
   const isDone = (): boolean => printed >= limit || stop.aborted;
   if (!isDone()) subscription.resume();
   while (!isDone()) {
-    await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
+    await sleep(nodeClock, POLL_MS);
     if (follow || isPrinting || isDone()) continue;
     // Other members may have consumed part of the backlog.
     if ((await engine.lag(topic, group)) === 0) break;
     if (Date.now() - activeMs > session.timeoutMs) {
       const { reason = 'the remaining messages are assigned to other members' } = subscription.status();
-      throw new Fault(`timed out reading ${topic} in group ${group}: ${reason}`);
+      throw new CliError(`timed out reading ${topic} in group ${group}: ${reason}`);
     }
   }
   await subscription.close(CLOSE_TIMEOUT_MS);

@@ -1,41 +1,43 @@
 import type { ChannelOverview } from '@trunkline/engine-redis';
 import { sum } from '../core/lag.js';
-import type { ListedDead } from '../dead/show.js';
-import type { ListedQueue, ListedSchedule } from '../queues/show.js';
+import type { DeadLetterCount } from '../dead/format.js';
+import type { ListedQueue, ListedSchedule } from '../queues/format.js';
 
 const DEAD = '.dead';
 const HIGH = '.high';
 const SCHEDULE = '.schedule';
 
-/** Of all groups that have some. */
-export function deadOf(channels: readonly ChannelOverview[]): readonly ListedDead[] {
-  const held = (name: string): number => channels.find(({ channel }) => channel === name)?.messages ?? 0;
+/** Counts the dead letters of every group that has any. */
+export function deadLetterCounts(channels: readonly ChannelOverview[]): readonly DeadLetterCount[] {
+  const messageCount = (name: string): number => channels.find(({ channel }) => channel === name)?.messages ?? 0;
   return channels
     .filter(({ channel, messages }) => channel.endsWith(DEAD) && messages > 0)
     .map(({ channel, messages }) => {
       const group = channel.slice(0, -DEAD.length);
-      return { group, letters: messages, redriven: held(`${group}.redriven`) };
+      return { group, letters: messages, redriven: messageCount(`${group}.redriven`) };
     });
 }
 
-/** Queues with their urgent jobs, which wait in a channel of their own. `paused`: groups. */
+/**
+ * Lists the queues. Each includes its high-priority jobs, which have a separate channel. `paused` holds group names.
+ */
 export function queuesOf(
   channels: readonly ChannelOverview[],
   paused: ReadonlySet<string> = new Set(),
 ): readonly ListedQueue[] {
-  const dead = deadOf(channels);
+  const dead = deadLetterCounts(channels);
   const queues = channels.filter(({ isWork, channel }) => isWork && !channel.endsWith(SCHEDULE));
   const names = new Set(queues.map(({ channel }) => channel));
-  const isUrgent = (name: string): boolean => name.endsWith(HIGH) && names.has(name.slice(0, -HIGH.length));
+  const isHighPriority = (name: string): boolean => name.endsWith(HIGH) && names.has(name.slice(0, -HIGH.length));
   return [...names]
-    .filter((name) => !isUrgent(name))
+    .filter((name) => !isHighPriority(name))
     .map((queue) => {
       const group = `${queue}.workers`;
       const own = queues.filter(({ channel }) => channel === queue || channel === `${queue}${HIGH}`);
       const letters = dead.find((each) => each.group === group);
       return {
         queue,
-        // Nobody has worked on it yet: all of it waits.
+        // If the worker group does not exist yet, every message is pending.
         open: sum(own.map(({ groups, messages }) => groups.find((each) => each.group === group)?.lag ?? messages)),
         workers: workersOf(own, queue),
         delayed: sum(own.map(({ delayed }) => delayed)),

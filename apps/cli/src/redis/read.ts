@@ -1,29 +1,32 @@
-import { type Delivery, type HistoryMode, readHistory } from '@trunkline/bus';
+import { type Delivery, type HistoryMode, readHistory } from '@trunkline/bus/engine';
 import type { RedisEngine } from '@trunkline/engine-redis';
 import { nodeClock } from '@trunkline/platform';
-import type { Place } from '../core/time.js';
-import type { ReadRecord } from '../records/show.js';
+import type { Position } from '../core/time.js';
+import type { ReadRecord } from '../records/format.js';
 
-/** Messages that came and were not shown yet. Redis is faster than a terminal: more wait in the engine. */
-const AHEAD = 100;
+/**
+ * Maximum number of messages received and not yet printed. Redis is faster than a terminal; the rest wait in the
+ * engine.
+ */
+const MAX_BUFFERED = 100;
 
-export interface Between {
-  readonly from: Place;
-  readonly until: Place;
-  /** Missing: all. */
+export interface ReadRange {
+  readonly from: Position;
+  readonly until: Position;
+  /** Default: all partitions. */
   readonly partition?: number | undefined;
 }
 
-/** What a channel holds between two places. */
+/** Yields the messages of a channel between two positions. */
 export async function* readBetween(
   engine: RedisEngine,
   channel: string,
-  { from, until, partition }: Between,
+  { from, until, partition }: ReadRange,
 ): AsyncGenerator<ReadRecord, void, undefined> {
   if (from === 'latest' || until === 'earliest') return;
   const mode: Omit<HistoryMode, 'kind'> = {
-    ...(from !== 'earliest' && { since: pointOf(from) }),
-    ...(until !== 'latest' && { until: pointOf(until) }),
+    ...(from !== 'earliest' && { since: toHistoryPoint(from) }),
+    ...(until !== 'latest' && { until: toHistoryPoint(until) }),
     ...(partition !== undefined && { partition }),
   };
   for await (const delivery of readHistory({ engine, clock: nodeClock }, channel, mode)) yield recordOf(delivery);
@@ -33,14 +36,14 @@ export async function* readBetween(
 export async function* readAndFollow(
   engine: RedisEngine,
   channel: string,
-  from: Place,
-  only: number | undefined,
+  from: Position,
+  onlyPartition: number | undefined,
   stop: AbortSignal,
 ): AsyncGenerator<ReadRecord, void, undefined> {
   // Subscribing first leaves no gap; the offsets in `next` remove the overlap.
-  const followed = await follow(engine, channel, only, stop);
+  const followed = await follow(engine, channel, onlyPartition, stop);
   const next = new Map<number, number>();
-  for await (const record of readBetween(engine, channel, { from, until: 'latest', partition: only })) {
+  for await (const record of readBetween(engine, channel, { from, until: 'latest', partition: onlyPartition })) {
     if (stop.aborted) break;
     next.set(record.partition, record.offset + 1);
     yield record;
@@ -48,27 +51,27 @@ export async function* readAndFollow(
   for await (const record of followed) if (record.offset >= (next.get(record.partition) ?? 0)) yield record;
 }
 
-export interface EndOptions {
-  /** Messages of each partition. */
+export interface TailOptions {
+  /** The number of messages per partition. */
   readonly limit: number;
   readonly partition: number | undefined;
-  /** Follows what comes until it is aborted. Missing: not at all. */
-  readonly over?: AbortSignal;
+  /** If set, new messages are yielded until this signal is aborted. */
+  readonly stopSignal?: AbortSignal;
 }
 
-/** The last messages of a channel, and what comes behind them: each once, and none is left out in between. */
-export async function endOf(
+/** Returns the last messages of a channel and the ones that follow, without duplicates or gaps between the two. */
+export async function readTail(
   engine: RedisEngine,
   channel: string,
-  { limit, partition: only, over }: EndOptions,
+  { limit, partition: onlyPartition, stopSignal }: TailOptions,
 ): Promise<{ readonly before: AsyncIterable<ReadRecord>; readonly after: AsyncIterable<ReadRecord> }> {
-  const followed = over && (await follow(engine, channel, only, over));
+  const followed = stopSignal && (await follow(engine, channel, onlyPartition, stopSignal));
   const [found] = await engine.overview((name) => name === channel);
   const ends = found?.ends ?? [];
   return {
     before: (async function* () {
       for (const [partition, end] of ends.entries()) {
-        if (limit === 0 || (only !== undefined && only !== partition)) continue;
+        if (limit === 0 || (onlyPartition !== undefined && onlyPartition !== partition)) continue;
         const from = { offset: Math.max(0, end - limit) };
         yield* readBetween(engine, channel, { from, until: { offset: end }, partition });
       }
@@ -79,20 +82,20 @@ export async function endOf(
   };
 }
 
-/** Receives the messages that are published after this resolves. The subscription closes when `over` is aborted. */
+/** Receives the messages that are published after this resolves. The subscription closes when `stopSignal` is aborted. */
 async function follow(
   engine: RedisEngine,
   channel: string,
   partition: number | undefined,
-  over: AbortSignal,
+  stopSignal: AbortSignal,
 ): Promise<AsyncIterable<ReadRecord>> {
-  const coming: { readonly delivery: Delivery; readonly taken: () => void }[] = [];
+  const buffered: { readonly delivery: Delivery; readonly acknowledge: () => void }[] = [];
   let wake = (): void => {};
   const mode = { kind: 'broadcast', ...(partition !== undefined && { partition }) } as const;
-  const options = { channels: [channel], mode, order: 'none', concurrency: AHEAD, from: 'latest' } as const;
+  const options = { channels: [channel], mode, order: 'none', concurrency: MAX_BUFFERED, from: 'latest' } as const;
   const subscription = await engine.subscribe(options, (delivery) => {
-    return new Promise((taken) => {
-      coming.push({ delivery, taken });
+    return new Promise((acknowledge) => {
+      buffered.push({ delivery, acknowledge });
       wake();
     });
   });
@@ -100,23 +103,25 @@ async function follow(
     void subscription.close(0);
     wake();
   };
-  if (over.aborted) close();
-  else over.addEventListener('abort', close, { once: true });
+  if (stopSignal.aborted) close();
+  else stopSignal.addEventListener('abort', close, { once: true });
   return (async function* () {
-    while (!over.aborted) {
-      const next = coming.shift();
+    while (!stopSignal.aborted) {
+      const next = buffered.shift();
       if (next === undefined) {
         await new Promise<void>((resolve) => (wake = resolve));
         continue;
       }
       yield recordOf(next.delivery);
-      next.taken();
+      next.acknowledge();
     }
   })();
 }
 
-function pointOf(place: Exclude<Place, string>): { readonly offset: number } | { readonly timeMs: number } {
-  return 'offset' in place ? place : { timeMs: place.timestampMs };
+function toHistoryPoint(
+  position: Exclude<Position, string>,
+): { readonly offset: number } | { readonly timeMs: number } {
+  return 'offset' in position ? position : { timeMs: position.timestampMs };
 }
 
 export function recordOf({ channel, partition, offset, timestampMs, key, value, headers }: Delivery): ReadRecord {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { withoutSecrets } from '../core/target.js';
+import { withoutCredentials } from '../core/target.js';
 import { isRedis, redisOptions } from './target.js';
 
 const at = (...brokers: string[]) => ({ brokers, chosenBy: '--brokers' });
 const ops = { mechanism: 'PLAIN', username: 'ops', password: 'secret' } as const;
 
-describe('an address of Redis', () => {
-  it('is told from those of brokers', () => {
+describe('a Redis address', () => {
+  it('is distinguished from a broker address', () => {
     expect([at('redis://a'), at('rediss://a', 'redis://b'), at('a:9092'), at('redis:9092')].map(isRedis)).toEqual([
       true,
       true,
@@ -27,9 +27,9 @@ describe('an address of Redis', () => {
     [at('redis://:x@a:1', 'redis://b:1'), { nodes: ['a:1', 'b:1'], password: 'x' }],
   ])('%j', (target, options) => expect(redisOptions(target)).toEqual(options));
 
-  it('that cannot be read is not repeated: it may hold a password', () => {
-    expect(() => redisOptions(at('redis://ops:secret@'))).toThrow(/^an address of Redis cannot be read; give redis:/);
-    expect(withoutSecrets('redis://ops:se@cret@a:1/2')).toBe('redis://a:1/2');
-    expect(withoutSecrets('a:9092')).toBe('a:9092');
+  it('is not echoed when invalid, because it may contain a password', () => {
+    expect(() => redisOptions(at('redis://ops:secret@'))).toThrow(/^invalid Redis address; use redis:/);
+    expect(withoutCredentials('redis://ops:se@cret@a:1/2')).toBe('redis://a:1/2');
+    expect(withoutCredentials('a:9092')).toBe('a:9092');
   });
 });

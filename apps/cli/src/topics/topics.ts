@@ -1,9 +1,9 @@
 import type { Admin, ConfigEntry } from '@trunkline/client';
-import { UsageFault } from '../core/fault.js';
-import { endsOf } from '../core/lag.js';
+import { UsageError } from '../core/errors.js';
+import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { busTopics } from './bus-topics.js';
-import { type DescribedTopic, listedTopics, ownSettings, topicText, topicsTable } from './show.js';
+import { type DescribedTopic, listedTopics, overriddenSettings, formatTopic, topicsTable } from './format.js';
 
 export interface ListOptions {
   readonly internal?: boolean;
@@ -23,14 +23,16 @@ export async function list(session: Session, { internal = false, hideBus }: List
       )
     : new Set<string>();
   const found = all.filter(({ name }) => !hidden.has(name));
-  const places = found.flatMap(({ name, partitions }) =>
+  const topicPartitions = found.flatMap(({ name, partitions }) =>
     Array.from({ length: partitions }, (_, partition) => ({ topic: name, partition })),
   );
-  const [begins, ends] = await Promise.all([endsOf(admin, places, 'earliest'), endsOf(admin, places)]);
-  const listed = listedTopics(found, begins, ends);
+  const [startOffsets, ends] = await Promise.all([
+    listOffsets(admin, topicPartitions, 'earliest'),
+    listOffsets(admin, topicPartitions),
+  ]);
+  const listed = listedTopics(found, startOffsets, ends);
   print.result(listed, () => topicsTable(listed));
-  if (hidden.size > 0 && hideBus === undefined)
-    print.note(`topics of the bus hidden: ${hidden.size}; --internal shows them`);
+  if (hidden.size > 0 && hideBus === undefined) print.note(`hidden bus topics: ${hidden.size}; --internal shows them`);
 }
 
 async function findBusTopics(admin: Admin, topics: readonly string[]): Promise<ReadonlySet<string>> {
@@ -45,11 +47,11 @@ async function findBusTopics(admin: Admin, topics: readonly string[]): Promise<R
 export async function describe(session: Session, name: string): Promise<void> {
   const { topics, configs, offsets } = await session.admin();
   const { topicId, partitions } = (await topics.describe([name])).value(name);
-  const places = partitions.map(({ partition }) => ({ topic: name, partition }));
+  const topicPartitions = partitions.map(({ partition }) => ({ topic: name, partition }));
   const resource = { type: 'topic', name } as const;
-  const [begins, ends, entries] = await Promise.all([
-    endsOf({ offsets }, places, 'earliest'),
-    endsOf({ offsets }, places),
+  const [startOffsets, ends, entries] = await Promise.all([
+    listOffsets({ offsets }, topicPartitions, 'earliest'),
+    listOffsets({ offsets }, topicPartitions),
     configs.describe([resource]),
   ]);
   const settings: ReadonlyMap<string, ConfigEntry> = entries.value(resource);
@@ -57,12 +59,12 @@ export async function describe(session: Session, name: string): Promise<void> {
     topic: name,
     topicId,
     partitions: partitions.map((partition) => {
-      const place = `${name}/${partition.partition}`;
-      return { ...partition, begin: begins.get(place), end: ends.get(place) };
+      const partitionKey = `${name}/${partition.partition}`;
+      return { ...partition, begin: startOffsets.get(partitionKey), end: ends.get(partitionKey) };
     }),
-    settings: ownSettings(settings),
+    settings: overriddenSettings(settings),
   };
-  session.print.result(described, () => topicText(described, session.print.isColored));
+  session.print.result(described, () => formatTopic(described, session.print.isColored));
 }
 
 export interface CreateOptions {
@@ -74,15 +76,18 @@ export interface CreateOptions {
 export async function create(session: Session, name: string, options: CreateOptions): Promise<void> {
   const { topics } = await session.admin();
   const { partitions, replicas, set = {} } = options;
-  const wanted = {
+  const newTopic = {
     name,
     configs: set,
     ...(partitions !== undefined && { partitions }),
     ...(replicas !== undefined && { replicationFactor: replicas }),
   };
-  const made = (await topics.create([wanted])).value(name);
-  const said = { topic: name, partitions: made.partitions, replicas: made.replicationFactor };
-  session.print.result(said, () => `${name} is made${said.partitions ? `, partitions: ${said.partitions}` : ''}`);
+  const created = (await topics.create([newTopic])).value(name);
+  const summary = { topic: name, partitions: created.partitions, replicas: created.replicationFactor };
+  session.print.result(
+    summary,
+    () => `created topic ${name}${summary.partitions ? `, partitions: ${summary.partitions}` : ''}`,
+  );
 }
 
 export interface AlterOptions {
@@ -94,20 +99,23 @@ export interface AlterOptions {
 export async function alter(session: Session, name: string, options: AlterOptions): Promise<void> {
   const { partitions: total, set = {}, unset = [] } = options;
   const hasSettings = Object.keys(set).length + unset.length > 0;
-  if (total === undefined && !hasSettings) throw new UsageFault('say what to change: --partitions, --set or --unset');
+  if (total === undefined && !hasSettings)
+    throw new UsageError('nothing to change; pass --partitions, --set or --unset');
   const { topics, configs } = await session.admin();
   if (total !== undefined) {
-    await session.confirm(`give ${name} ${total} partitions for good, and messages of some keys another partition`);
+    await session.confirm(
+      `permanently increase ${name} to ${total} partitions, which changes the partition of some keys`,
+    );
   }
   if (hasSettings) (await configs.alter([{ type: 'topic', name, set, remove: unset }])).check();
   if (total !== undefined) (await topics.createPartitions([{ topic: name, total }])).check();
-  session.print.result({ topic: name, partitions: total, set, unset }, () => `${name} is changed`);
+  session.print.result({ topic: name, partitions: total, set, unset }, () => `altered topic ${name}`);
 }
 
 export async function remove(session: Session, names: readonly string[]): Promise<void> {
   const { topics } = await session.admin();
-  (await topics.describe(names)).check(); // Nothing is deleted when a name is wrong.
-  await session.confirm(`delete ${names.join(', ')} with all that is in there`);
+  (await topics.describe(names)).check(); // Nothing is deleted if any topic does not exist.
+  await session.confirm(`delete ${names.join(', ')} and all stored messages`);
   (await topics.delete(names)).check();
   session.print.result({ deleted: names }, () => `deleted: ${names.join(', ')}`);
 }

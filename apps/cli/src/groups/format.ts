@@ -1,13 +1,13 @@
 import type { GroupDescription, GroupListing } from '@trunkline/client';
 import { type PartitionLag, sum } from '../core/lag.js';
-import { type TableView, tableText } from '../core/table.js';
+import { type TableView, formatTable } from '../core/table.js';
 
 export interface ListedGroup {
   readonly group: string;
-  /** `classic`, `consumer`, `share`, `streams`; undefined: the broker does not tell. */
+  /** `classic`, `consumer`, `share` or `streams`. Undefined if the broker does not report it. */
   readonly type: string | undefined;
   readonly state: string;
-  /** undefined: it has committed nothing. */
+  /** Undefined if the group has no committed offsets. */
   readonly lag: number | undefined;
 }
 
@@ -16,8 +16,13 @@ export function listedGroups(
   lags: ReadonlyMap<string, readonly PartitionLag[]>,
 ): readonly ListedGroup[] {
   return groups.map(({ groupId, type, state }) => {
-    const of = lags.get(groupId) ?? [];
-    return { group: groupId, type, state, lag: of.length === 0 ? undefined : sum(of.map(({ lag }) => lag)) };
+    const partitionLags = lags.get(groupId) ?? [];
+    return {
+      group: groupId,
+      type,
+      state,
+      lag: partitionLags.length === 0 ? undefined : sum(partitionLags.map(({ lag }) => lag)),
+    };
   });
 }
 
@@ -25,7 +30,7 @@ export function groupsTable(groups: readonly ListedGroup[]): TableView {
   return {
     head: ['group', 'type', 'state', 'lag'],
     rows: groups.map(({ group, type, state, lag }) => [group, type, state, lag]),
-    empty: 'there are no groups: nobody reads here',
+    empty: 'no consumer groups',
   };
 }
 
@@ -33,7 +38,7 @@ export interface DescribedMember {
   readonly memberId: string;
   readonly clientId: string;
   readonly host: string;
-  /** `topic/partition`; of groups of Kafka Streams it is not told here. */
+  /** The assigned partitions as `topic/partition`. Always empty for Kafka Streams groups. */
   readonly partitions: readonly string[];
 }
 
@@ -68,33 +73,35 @@ export function membersOf(group: GroupDescription): readonly DescribedMember[] {
   }
 }
 
-export function groupText({ group, type, state, members, partitions }: DescribedGroup, isColored = false): string {
-  const ownerOf = new Map(members.flatMap((member) => member.partitions.map((place) => [place, member] as const)));
-  const nobody = members.length === 0 ? 'nobody' : '?';
-  const table = tableText(
+export function formatGroup({ group, type, state, members, partitions }: DescribedGroup, isColored = false): string {
+  const ownerOf = new Map(
+    members.flatMap((member) => member.partitions.map((topicPartition) => [topicPartition, member] as const)),
+  );
+  const unassigned = members.length === 0 ? 'none' : '?';
+  const table = formatTable(
     {
-      head: ['topic', 'partition', 'committed', 'end', 'lag', 'read by'],
+      head: ['topic', 'partition', 'committed', 'end', 'lag', 'consumer'],
       rows: partitions.map(({ topic, partition, committed, end, lag }) => {
         const owner = ownerOf.get(`${topic}/${partition}`);
-        const reader = owner === undefined ? nobody : `${owner.clientId} at ${owner.host}`;
+        const reader = owner === undefined ? unassigned : `${owner.clientId} at ${owner.host}`;
         return [topic, partition, committed, end, lag, reader];
       }),
-      empty: type === 'share' ? 'a share group commits no offsets' : 'it has committed nothing yet',
+      empty: type === 'share' ? 'share groups do not commit offsets' : 'no committed offsets',
     },
     isColored,
   );
   return `${group}: ${type}, ${state}, members: ${members.length}\n\n${table}`;
 }
 
-/** One offset that a reset changes. `from` undefined: nothing was committed there. */
-export interface Move {
+/** One offset that a reset changes. `from` is undefined if no offset was committed. */
+export interface OffsetChange {
   readonly topic: string;
   readonly partition: number;
   readonly from: number | undefined;
   readonly to: number;
 }
 
-export function movesTable(moves: readonly Move[]): TableView {
+export function offsetChangesTable(moves: readonly OffsetChange[]): TableView {
   return {
     head: ['topic', 'partition', 'from', 'to'],
     rows: moves.map(({ topic, partition, from, to }) => [topic, partition, from, to]),

@@ -1,26 +1,26 @@
 import type { ConfigEntry, TopicDescription, TopicListing } from '@trunkline/client';
-import { type TableView, tableText } from '../core/table.js';
+import { type TableView, formatTable } from '../core/table.js';
 
-/** A topic of a list. `messages`: offsets between begin and end; undefined: a partition did not tell. */
+/** A row of `topics list`. `messages` is the sum of end minus start offsets, or undefined if one of them is unknown. */
 export interface ListedTopic {
   readonly topic: string;
   readonly partitions: number;
   readonly messages: number | undefined;
 }
 
-/** Adds up what partitions hold. Ends are by `topic/partition`. */
+/** Sums the messages of each topic's partitions. The offsets are keyed by `topic/partition`. */
 export function listedTopics(
   topics: readonly TopicListing[],
-  begins: ReadonlyMap<string, number>,
+  startOffsets: ReadonlyMap<string, number>,
   ends: ReadonlyMap<string, number>,
 ): readonly ListedTopic[] {
   return topics
     .map(({ name, partitions }) => {
       let messages: number | undefined = 0;
       for (let partition = 0; partition < partitions; partition++) {
-        const place = `${name}/${partition}`;
-        const held: number = (ends.get(place) ?? NaN) - (begins.get(place) ?? NaN);
-        messages = messages === undefined || Number.isNaN(held) ? undefined : messages + held;
+        const partitionKey = `${name}/${partition}`;
+        const partitionMessages: number = (ends.get(partitionKey) ?? NaN) - (startOffsets.get(partitionKey) ?? NaN);
+        messages = messages === undefined || Number.isNaN(partitionMessages) ? undefined : messages + partitionMessages;
       }
       return { topic: name, partitions, messages };
     })
@@ -31,11 +31,11 @@ export function topicsTable(topics: readonly ListedTopic[]): TableView {
   return {
     head: ['topic', 'partitions', 'messages'],
     rows: topics.map(({ topic, partitions, messages }) => [topic, partitions, messages]),
-    empty: 'there are no topics; make one with "trunkline topics create NAME"',
+    empty: 'no topics; create one with "trunkline topics create NAME"',
   };
 }
 
-/** A partition with its ends; undefined where nobody told. */
+/** A partition with its start and end offsets, which are undefined if they could not be fetched. */
 export type DescribedPartition = TopicDescription['partitions'][number] & {
   readonly begin: number | undefined;
   readonly end: number | undefined;
@@ -45,19 +45,19 @@ export interface DescribedTopic {
   readonly topic: string;
   readonly topicId: string | undefined;
   readonly partitions: readonly DescribedPartition[];
-  /** Those that are not the broker's default. */
+  /** The settings that override the broker's defaults. */
   readonly settings: Readonly<Record<string, string | undefined>>;
 }
 
-export function ownSettings(entries: ReadonlyMap<string, ConfigEntry>): DescribedTopic['settings'] {
+export function overriddenSettings(entries: ReadonlyMap<string, ConfigEntry>): DescribedTopic['settings'] {
   const own = [...entries.values()].filter(({ source }) => source === 'dynamic_topic');
   return Object.fromEntries(own.map(({ name, value }) => [name, value]));
 }
 
-export function topicText({ topic, topicId, partitions, settings }: DescribedTopic, isColored = false): string {
-  const table = tableText(
+export function formatTopic({ topic, topicId, partitions, settings }: DescribedTopic, isColored = false): string {
+  const table = formatTable(
     {
-      head: ['partition', 'leader', 'replicas', 'in sync', 'begin', 'end'],
+      head: ['partition', 'leader', 'replicas', 'in sync', 'start', 'end'],
       rows: partitions.map(({ partition, leader, replicas, isr, begin, end }) => [
         partition,
         leader ?? 'none',
@@ -70,6 +70,6 @@ export function topicText({ topic, topicId, partitions, settings }: DescribedTop
     isColored,
   );
   const own = Object.entries(settings).map(([name, value]) => `  ${name}=${value ?? '(hidden)'}`);
-  const said = own.length === 0 ? 'settings: the defaults of the broker' : ['settings:', ...own].join('\n');
-  return `${topic}${topicId === undefined ? '' : ` (id ${topicId})`}\n${said}\n\n${table}`;
+  const summary = own.length === 0 ? 'settings: broker defaults' : ['settings:', ...own].join('\n');
+  return `${topic}${topicId === undefined ? '' : ` (id ${topicId})`}\n${summary}\n\n${table}`;
 }

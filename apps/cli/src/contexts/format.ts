@@ -1,9 +1,9 @@
 import type { Contexts } from '../core/context-file.js';
 import type { TableView } from '../core/table.js';
-import { withoutSecrets } from '../core/target.js';
+import { withoutCredentials } from '../core/target.js';
 
 /** A context without its password. */
-export interface ShownContext {
+export interface ContextView {
   readonly name: string;
   readonly isCurrent: boolean;
   readonly brokers: readonly string[];
@@ -11,20 +11,20 @@ export interface ShownContext {
   readonly username: string | undefined;
 }
 
-export function shownContexts({ current, contexts }: Contexts): readonly ShownContext[] {
+export function toContextViews({ current, contexts }: Contexts): readonly ContextView[] {
   return Object.entries(contexts).map(([name, { brokers, tls, sasl }]) => {
     const isSecured = tls !== undefined || brokers.some((broker) => broker.startsWith('rediss:'));
-    const shown = brokers.map(withoutSecrets);
+    const shown = brokers.map(withoutCredentials);
     return { name, isCurrent: name === current, brokers: shown, isSecured, username: sasl?.username };
   });
 }
 
-export function contextsTable(contexts: readonly ShownContext[]): TableView {
+export function contextsTable(contexts: readonly ContextView[]): TableView {
   return {
     head: ['current', 'name', 'brokers', 'tls', 'user'],
     rows: contexts.map(({ name, isCurrent, brokers, isSecured, username }) => {
       return [isCurrent ? '*' : '', name, brokers.join(','), isSecured ? 'yes' : 'no', username];
     }),
-    empty: 'there are no contexts; make one with "trunkline context set NAME --brokers HOST:PORT"',
+    empty: 'no contexts; create one with "trunkline context set NAME --brokers HOST:PORT"',
   };
 }

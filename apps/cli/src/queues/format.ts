@@ -1,46 +1,46 @@
 import type { TableView } from '../core/table.js';
-import { showTime } from '../core/time.js';
+import { formatTime } from '../core/time.js';
 
 export interface ListedQueue {
   readonly queue: string;
-  /** Waiting or in work: groups do not tell which. */
+  /** Jobs that are waiting or running. Committed offsets do not distinguish the two. */
   readonly open: number;
-  /** Processes that work on it. */
+  /** The number of worker processes. */
   readonly workers: number;
-  /** Everywhere, by `trunkline queues pause` or the bus. */
+  /** Whether the queue is paused in every process, by `trunkline queues pause` or through the bus. */
   readonly paused: boolean;
-  /** undefined: too many to be counted. */
+  /** Undefined if there are too many to count. */
   readonly delayed: number | undefined;
-  /** Dead letters that were not sent back. */
+  /** Dead letters that have not been redriven. */
   readonly dead: number;
 }
 
 export function queuesTable(queues: readonly ListedQueue[]): TableView {
   return {
-    head: ['queue', 'waiting or in work', 'workers', 'delayed', 'dead'],
+    head: ['queue', 'pending', 'workers', 'delayed', 'dead'],
     rows: queues.map(({ queue, open, workers, paused, delayed, dead }) => {
       return [queue, open, paused ? `${workers} (paused)` : workers, delayed, dead];
     }),
-    empty: 'there are no queues: nobody has worked on one yet',
+    empty: 'no queues; a queue is listed once a worker has started on it',
   };
 }
 
 export interface ListedSchedule {
   /** `<service>.<name>`. */
   readonly schedule: string;
-  /** Milliseconds since 1970; undefined: it has not run, or that is forgotten. */
+  /** A Unix timestamp in milliseconds. Undefined if the schedule has not run, or its last run has expired. */
   readonly lastMs: number | undefined;
-  /** undefined: it is not known to run again. */
+  /** Undefined if no next run is known. */
   readonly nextMs: number | undefined;
-  /** Processes that may run it. */
+  /** The number of processes that can run the schedule. */
   readonly workers: number;
 }
 
 export function schedulesTable(schedules: readonly ListedSchedule[]): TableView {
-  const time = (atMs: number | undefined): string | undefined => (atMs === undefined ? undefined : showTime(atMs));
+  const time = (atMs: number | undefined): string | undefined => (atMs === undefined ? undefined : formatTime(atMs));
   return {
     head: ['schedule', 'last', 'next', 'workers'],
     rows: schedules.map(({ schedule, lastMs, nextMs, workers }) => [schedule, time(lastMs), time(nextMs), workers]),
-    empty: 'there are no schedules',
+    empty: 'no schedules',
   };
 }

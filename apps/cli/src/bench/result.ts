@@ -1,6 +1,6 @@
 import type { TableView } from '../core/table.js';
 
-export interface Figures {
+export interface BenchResult {
   readonly produce: Throughput;
   readonly consume: Throughput;
   readonly request: { readonly count: number; readonly p50Ms: number; readonly p99Ms: number };
@@ -21,22 +21,26 @@ export function throughput(messages: number, sizeBytes: number, tookMs: number):
   return { messages, tookMs: Math.round(tookMs), perSecond, mibPerSecond };
 }
 
-/** The value that this part (0 to 1) of all does not exceed. */
-export function percentile(values: readonly number[], part: number): number {
+/** Returns the nearest-rank percentile for a fraction between 0 and 1, rounded to two decimals. */
+export function percentile(values: readonly number[], fraction: number): number {
   const sorted = values.toSorted((left, right) => left - right);
-  const found = sorted[Math.max(0, Math.ceil(part * sorted.length) - 1)] ?? 0;
+  const found = sorted[Math.max(0, Math.ceil(fraction * sorted.length) - 1)] ?? 0;
   return Math.round(found * 100) / 100;
 }
 
-export function figuresTable({ produce, consume, request }: Figures): TableView {
-  const flow = (what: string, { messages, tookMs, perSecond, mibPerSecond }: Throughput): string[] => [
-    what,
+export function benchTable({ produce, consume, request }: BenchResult): TableView {
+  const throughputRow = (label: string, { messages, tookMs, perSecond, mibPerSecond }: Throughput): string[] => [
+    label,
     `${messages} in ${tookMs} ms`,
-    `${perSecond} a second, ${mibPerSecond} MiB/s`,
+    `${perSecond} messages/s, ${mibPerSecond} MiB/s`,
   ];
-  const asked = `p50 ${request.p50Ms} ms, p99 ${request.p99Ms} ms`;
+  const latency = `p50 ${request.p50Ms} ms, p99 ${request.p99Ms} ms`;
   return {
-    head: ['what', 'how many', 'figures'],
-    rows: [flow('produce', produce), flow('consume', consume), ['request', `${request.count} in turn`, asked]],
+    head: ['test', 'count', 'result'],
+    rows: [
+      throughputRow('produce', produce),
+      throughputRow('consume', consume),
+      ['request', `${request.count} sequential`, latency],
+    ],
   };
 }

@@ -1,0 +1,46 @@
+import type { DeadLetter, RedriveReport } from '@trunkline/bus';
+import { payloadText } from '../core/payload.js';
+import { type TableView, escapeControls } from '../core/table.js';
+import { formatTime } from '../core/time.js';
+
+/** The dead letters of one group. Redriven ones remain in the topic and are included in `letters`. */
+export interface DeadLetterCount {
+  readonly group: string;
+  readonly letters: number;
+  readonly redriven: number;
+}
+
+export function deadTable(groups: readonly DeadLetterCount[]): TableView {
+  return {
+    head: ['group', 'dead letters', 'redriven'],
+    rows: groups.map(({ group, letters, redriven }) => [group, letters, redriven]),
+    empty: 'no dead letters',
+  };
+}
+
+export function toDeadLetterView(letter: DeadLetter): object {
+  const { offset, key, value, diedAtMs, error, origin, attempts, redrives, isRedriven } = letter;
+  const texts = { key: payloadText(key), value: payloadText(value) };
+  return { offset, time: formatTime(diedAtMs), error, attempts, origin, ...texts, redrives, isRedriven };
+}
+
+/** Formats a dead letter with its error, origin, payload and stack trace. */
+export function formatDeadLetter(letter: DeadLetter): string {
+  const { offset, key, value, diedAtMs, error, origin, attempts, isRedriven } = letter;
+  const stack = error.stack?.split(/\r?\n/) ?? [];
+  const from = `${origin.channel} ${origin.partition}/${origin.offset}`;
+  const keySuffix = key === null ? '' : `, key ${escapeControls(payloadText(key) ?? '')}`;
+  return [
+    `${offset}  ${formatTime(diedAtMs)}  ${escapeControls(error.code)}: ${escapeControls(error.text.replace(`[${error.code}] `, ''))}${isRedriven ? ' (redriven)' : ''}`,
+    `  from ${escapeControls(from)}${keySuffix}, attempts: ${attempts}`,
+    `  ${escapeControls(payloadText(value) ?? '(tombstone)')}`,
+    ...stack.map((line) => `    ${escapeControls(line, true)}`),
+  ].join('\n');
+}
+
+export function formatRedriveReport({ matched, redriven, quarantined, isDryRun }: RedriveReport): string {
+  const quarantineNote = quarantined === 0 ? '' : `; quarantined after too many redrives: ${quarantined}`;
+  return isDryRun
+    ? `would redrive: ${matched - quarantined}${quarantineNote}`
+    : `redriven: ${redriven}${quarantineNote}`;
+}

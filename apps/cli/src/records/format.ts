@@ -1,0 +1,61 @@
+import type { FetchedRecord } from '@trunkline/client';
+import { prettyJson } from '../core/json.js';
+import { payloadText, textOf } from '../core/payload.js';
+import { escapeControls } from '../core/table.js';
+import { formatTime } from '../core/time.js';
+
+/** A message read from a Kafka-protocol cluster or from Redis. */
+export interface ReadRecord extends Pick<
+  FetchedRecord,
+  'topic' | 'partition' | 'timestampMs' | 'key' | 'value' | 'headers'
+> {
+  readonly offset: number;
+}
+
+/** A message as it is printed. Bytes that are not UTF-8 become `base64:...`. Null is a tombstone or a missing key. */
+export interface RecordView {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly time: string;
+  readonly key: string | null;
+  readonly value: string | null;
+  /** In their original order. Names may repeat. */
+  readonly headers: readonly { readonly key: string; readonly value: string | null }[];
+}
+
+export function toRecordView(record: ReadRecord): RecordView {
+  const { topic, partition, offset, timestampMs, key, value, headers } = record;
+  return {
+    topic,
+    partition,
+    offset,
+    time: formatTime(timestampMs),
+    key: payloadText(key),
+    value: payloadText(value),
+    headers: headers.map((header) => ({ key: header.key, value: payloadText(header.value) })),
+  };
+}
+
+export interface RecordStyle {
+  readonly pretty?: boolean;
+  readonly headers?: boolean;
+}
+
+/** Formats a message as `partition/offset time key value`. Headers and indented values go on the following lines. */
+export function formatRecord(record: RecordView, { pretty = false, headers = false }: RecordStyle): string {
+  const { partition, offset, time, key, value } = record;
+  const valueText = value === null ? '(tombstone)' : escapeControls(pretty ? prettyJson(value) : value, true);
+  const topicPartition = `${partition}/${offset}  ${time}  ${key === null ? '-' : escapeControls(key)}`;
+  const lines = headers
+    ? record.headers.map((header) => `  ${escapeControls(`${header.key}: ${header.value ?? ''}`)}`)
+    : [];
+  return pretty || lines.length > 0
+    ? [topicPartition, ...lines, valueText].join('\n')
+    : `${topicPartition}  ${valueText}`;
+}
+
+/** Whether a record has this key. An undefined key matches every record. */
+export function hasKey(record: ReadRecord, key: string | undefined): boolean {
+  return key === undefined || (record.key !== null && textOf(record.key) === key);
+}
