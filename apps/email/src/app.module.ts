@@ -21,8 +21,8 @@ import { SuppressionsController } from './http/suppressions.controller.js';
 import { UnsubscribeController } from './http/unsubscribe.controller.js';
 import { Attachments } from './mail/attachments.js';
 import { EmailWorker } from './mail/email.worker.js';
-import { Letters } from './mail/letters.js';
-import { Progress } from './mail/progress.js';
+import { EmailComposer } from './mail/email-composer.js';
+import { ProgressTracker } from './mail/progress.js';
 import { Smtp } from './mail/smtp.js';
 import { Templates } from './mail/templates.js';
 import { SuppressionList } from './recipients/suppressions.js';
@@ -59,17 +59,17 @@ export class AppModule implements NestModule {
         { provide: Smtp, useFactory: () => new Smtp(config.smtpUrl, config.from, config.concurrency) },
         { provide: EMAIL_CONFIG, useValue: config },
         { provide: UnsubscribeLinks, useValue: links },
-        { provide: Letters, useFactory: () => new Letters(new Templates(config.templates), links) },
+        { provide: EmailComposer, useFactory: () => new EmailComposer(new Templates(config.templates), links) },
         { provide: Attachments, useFactory: () => new Attachments(claimCheck({ store: config.attachmentStore })) },
         SuppressionList,
         EmailWorker,
-        Progress,
+        ProgressTracker,
       ],
     };
   }
 
-  /** Nest calls it before it adds the routes. */
+  /** Nest calls this before it registers the routes. */
   configure(): void {
-    allowLargeBodies(this.http.httpAdapter, this.config.attachmentBytesMax);
+    allowLargeBodies(this.http.httpAdapter, this.config.maxAttachmentBytes);
   }
 }

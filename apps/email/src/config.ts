@@ -5,51 +5,54 @@ import type { PayloadStore } from '@trunkline/claims';
 import { EnvironmentFault, envNumber } from '@trunkline/platform';
 import { attachmentStore } from './mail/attachment-store.js';
 
-/** What the email service is told from outside. Read once, from the environment, when it starts. */
+/** The settings of the email service. They are read from the environment once, at startup. */
 export interface EmailConfig {
-  /** Where its HTTP side listens. */
+  /** The address of the HTTP server. */
   readonly host: string;
   readonly port: number;
-  /** Bootstrap brokers as `host:port`; none: an embedded broker. */
+  /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
   readonly brokers: readonly string[];
-  /** Where the embedded broker's logs are kept. */
+  /** The data directory of the embedded broker. */
   readonly dataDir: string;
   /** The SMTP server: `smtp://user:password@host:port`. */
   readonly smtpUrl: string;
   /** The sender of every e-mail. */
   readonly from: string;
-  /** E-mails under way at once in one process; each needs an SMTP connection. */
+  /** The number of e-mails that one process sends concurrently. Each needs an SMTP connection. */
   readonly concurrency: number;
-  /** E-mails a second to one domain (`example.com`), in one process. */
+  /** The maximum number of e-mails per second that one process sends to one domain. */
   readonly domainPerSecond: number;
-  /** Where attachments lie until they are sent; the same for all processes. */
+  /** Holds attachments until they are sent. All processes must use the same store. */
   readonly attachmentStore: PayloadStore;
-  /** Bytes of the attachments of one e-mail, together. */
-  readonly attachmentBytesMax: number;
-  /** The folder of the templates. */
+  /** The maximum total size of one e-mail's attachments. */
+  readonly maxAttachmentBytes: number;
+  /** The template directory. */
   readonly templates: string;
-  /** Where recipients reach this service: links in e-mails begin with it. */
+  /** The base URL of links in e-mails. Recipients must be able to reach it. */
   readonly publicUrl: string;
-  /** Signs links in e-mails; the same for all processes. */
+  /** Signs the links in e-mails. All processes must use the same secret. */
   readonly secret: string;
-  /** What `POST /bounces?token=` must say; empty: nothing. */
+  /** The token that `POST /bounces?token=` requires. If empty, no token is required. */
   readonly bouncesToken: string;
 }
 
 /** Nest's token for the {@link EmailConfig}. */
 export const EMAIL_CONFIG = Symbol('EmailConfig');
 
-/** Reads the environment. Throws an Error that names the variable, its value and what is allowed. */
+/**
+ * Reads the settings from the environment. An invalid value throws an error that names the variable and what it
+ * accepts.
+ */
 export function emailConfig(environment: Readonly<Record<string, string | undefined>>): EmailConfig {
   const smtpUrl = environment['SMTP_URL'] ?? 'smtp://127.0.0.1:1025';
   if (!/^smtps?:\/\/[^/]+$/.test(smtpUrl)) {
-    throw new EnvironmentFault(`SMTP_URL=${smtpUrl}: smtp://host:port or smtps://user:password@host:port is wanted`);
+    throw new EnvironmentFault(`SMTP_URL=${smtpUrl}: expected smtp://host:port or smtps://user:password@host:port`);
   }
   const host = environment['EMAIL_HOST'] ?? '127.0.0.1';
   const port = envNumber(environment, 'EMAIL_PORT', 3001, 0, 65_535);
   const publicUrl = environment['EMAIL_PUBLIC_URL'] ?? `http://${host}:${port}`;
   if (!URL.canParse(publicUrl)) {
-    throw new EnvironmentFault(`EMAIL_PUBLIC_URL=${publicUrl}: an address as https://mail.example.com is wanted`);
+    throw new EnvironmentFault(`EMAIL_PUBLIC_URL=${publicUrl}: expected a URL such as https://mail.example.com`);
   }
   const dataDir = environment['EMAIL_DATA_DIR'] ?? '.trunkline/email';
   return {
@@ -62,7 +65,7 @@ export function emailConfig(environment: Readonly<Record<string, string | undefi
     concurrency: envNumber(environment, 'EMAIL_CONCURRENCY', 10, 1, 1_000),
     domainPerSecond: envNumber(environment, 'EMAIL_DOMAIN_PER_SECOND', 100, 1, 100_000),
     attachmentStore: attachmentStore(environment['EMAIL_ATTACHMENTS'] ?? join(dataDir, 'attachments'), environment),
-    attachmentBytesMax: envNumber(environment, 'EMAIL_ATTACHMENT_BYTES_MAX', 10_000_000, 0, 50_000_000),
+    maxAttachmentBytes: envNumber(environment, 'EMAIL_ATTACHMENT_BYTES_MAX', 10_000_000, 0, 50_000_000),
     templates: environment['EMAIL_TEMPLATES'] ?? fileURLToPath(new URL('../templates', import.meta.url)),
     publicUrl,
     secret: environment['EMAIL_SECRET'] ?? randomUUID(),

@@ -7,10 +7,10 @@ import { endWithParent, startFailure } from '@trunkline/platform';
 import { AppModule } from './app.module.js';
 import { emailConfig } from './config.js';
 
-/** How long closing may take once the demo that started us is gone, ms. */
-const ORPHAN_MS_MAX = 10_000;
+/** The time limit for shutdown after the parent process has exited. */
+const ORPHAN_SHUTDOWN_MS = 10_000;
 
-if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_MS_MAX);
+if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_SHUTDOWN_MS);
 
 async function start(): Promise<void> {
   const config = emailConfig(process.env);
@@ -22,7 +22,9 @@ async function start(): Promise<void> {
   app.enableShutdownHooks();
   const document = new DocumentBuilder()
     .setTitle('Trunkline email service')
-    .setDescription('Orders in, e-mails out: POST /orders, an event, a queue of jobs, SMTP.')
+    .setDescription(
+      'Sends order confirmations and newsletters. POST /orders publishes an event, a subscriber queues a job, and a worker sends it over SMTP.',
+    )
     .build();
   SwaggerModule.setup('docs', app, () => SwaggerModule.createDocument(app, document));
   await app.listen(config.port, config.host);

@@ -31,14 +31,14 @@ export class OrderItem {
   @Max(10_000)
   quantity!: number;
 
-  @ApiProperty({ example: 19.9, description: 'Price of one, in the order’s currency' })
+  @ApiProperty({ example: 19.9, description: 'Unit price in the order’s currency' })
   @IsNumber({ maxDecimalPlaces: 2 })
   @Min(0)
   @Max(1_000_000)
   price!: number;
 }
 
-/** What every order says. */
+/** The fields that the request and the event share. */
 export class OrderDetails {
   @ApiProperty({ example: 'ada@example.com' })
   @IsEmail()
@@ -64,7 +64,7 @@ export class OrderDetails {
 export class PlaceOrder extends OrderDetails {
   @ApiPropertyOptional({
     example: 'order-1001',
-    description: 'Names the order for good: one id is confirmed once. Missing: one is made.',
+    description: 'Idempotency key: one confirmation is sent per id. Default: a random UUID.',
   })
   @IsOptional()
   @Matches(/^[A-Za-z0-9._-]{1,100}$/, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })

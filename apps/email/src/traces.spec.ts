@@ -48,7 +48,7 @@ afterAll(async () => {
   rmSync(dataDir, { recursive: true, force: true });
 });
 
-it('one trace goes from POST /orders to the mail server', async () => {
+it('one trace spans from POST /orders to the mail server', async () => {
   const traceId = '0af7651916cd43dd8448eb211c80319c';
   const order = {
     id: 'o-1',
@@ -57,12 +57,12 @@ it('one trace goes from POST /orders to the mail server', async () => {
     items: [{ product: 'bell', quantity: 1, price: 2 }],
   };
   const headers = { traceparent: `00-${traceId}-b7ad6b7169203331-01` };
-  const answer = await app.inject({ method: 'POST', url: '/orders', payload: order, headers });
-  expect(answer.statusCode).toBe(202);
+  const response = await app.inject({ method: 'POST', url: '/orders', payload: order, headers });
+  expect(response.statusCode).toBe(202);
   const last = await until('the e-mail is sent', () => {
     return spans.getFinishedSpans().find(({ name }) => name === 'smtp send');
   });
-  await until('its handler has ended', () =>
+  await until('the job handler has finished', () =>
     spans.getFinishedSpans().some(({ name }) => name === 'process email.send'),
   );
   expect(subjects).toEqual(['Your order o-1']);
@@ -83,7 +83,7 @@ it('one trace goes from POST /orders to the mail server', async () => {
   ]);
 });
 
-it('GET /metrics tells of the order’s way', async () => {
+it('GET /metrics counts the queued e-mail', async () => {
   const { body, headers } = await app.inject({ method: 'GET', url: '/metrics' });
   expect(headers['content-type']).toContain('text/plain');
   const sent = /^messaging_client_sent_messages_total\{.*"email\.send".*\} (\d+)$/m.exec(body);

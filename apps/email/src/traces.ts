@@ -1,6 +1,6 @@
 import { type Context, type SpanOptions, SpanStatusCode, context, trace } from '@opentelemetry/api';
 
-/** Runs `work` in a span. Without an OpenTelemetry SDK in the process that is all it does. */
+/** Runs `work` in a span. Without an OpenTelemetry SDK in the process, it just runs `work`. */
 export function inSpan<T>(
   name: string,
   options: SpanOptions,

@@ -22,26 +22,29 @@ import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
-import { refuse } from './refuse.js';
+import { throwUnavailable } from './unavailable.js';
 
-/** What a mail provider tells of an e-mail: the fields of SendGrid's event webhook that matter here. */
+/** A delivery event from a mail provider. These are the fields of SendGrid's event webhook that the service uses. */
 export class MailEvent {
   @ApiProperty({ example: 'ada@example.com' })
   email!: string;
 
-  @ApiProperty({ example: 'bounce', description: '`bounce`, `spamreport`, `unsubscribe`; others are passed over' })
+  @ApiProperty({ example: 'bounce', description: '`bounce`, `spamreport` or `unsubscribe`; other events are ignored' })
   event!: string;
 
-  @ApiPropertyOptional({ example: 'bounce', description: 'Of a bounce: `blocked` is no fault of the address' })
+  @ApiPropertyOptional({
+    example: 'bounce',
+    description: 'The kind of bounce; `blocked` does not suppress the address',
+  })
   type?: string;
 
   @ApiPropertyOptional({ example: '550 5.1.1 no such mailbox' })
   reason?: string;
 }
 
-const REASON_LENGTH_MAX = 1_000;
+const MAX_REASON_LENGTH = 1_000;
 
-/** Servers take an e-mail first and find out later that nobody wants it; providers then say so here. */
+/** The webhook for bounces and complaints that occur after the SMTP server has accepted an e-mail. */
 @ApiTags('recipients')
 @Controller('bounces')
 export class BouncesController {
@@ -54,15 +57,15 @@ export class BouncesController {
 
   @Post()
   @HttpCode(204)
-  @ApiOperation({ summary: 'The webhook of a mail provider' })
+  @ApiOperation({ summary: 'Receives delivery events from a mail provider' })
   @ApiBody({ type: [MailEvent] })
   @ApiNoContentResponse({
     description: 'Every valid event is stored; malformed ones are skipped. After a 5xx, send it again',
   })
-  async take(@Body() body: unknown, @Query('token') token = ''): Promise<void> {
+  async receive(@Body() body: unknown, @Query('token') token = ''): Promise<void> {
     const { bouncesToken } = this.config;
     if (bouncesToken !== '' && token !== bouncesToken) {
-      throw new ForbiddenException('?token= is not what EMAIL_BOUNCES_TOKEN says');
+      throw new ForbiddenException('the token query parameter does not match EMAIL_BOUNCES_TOKEN');
     }
     if (!Array.isArray(body)) throw new BadRequestException('the body must be a JSON array of events');
     // A provider resends a rejected batch unchanged, so one malformed event must not reject the others.
@@ -72,11 +75,11 @@ export class BouncesController {
         `skipped ${body.length - events.length} of ${body.length} events: invalid email, event or type`,
       );
     }
-    await Promise.all(events.map((event) => this.#take(event))).catch(refuse);
+    await Promise.all(events.map((event) => this.#apply(event))).catch(throwUnavailable);
   }
 
-  async #take({ email, event, type, reason = '' }: MailEvent): Promise<void> {
-    const detail = `the provider says ${event}${reason === '' ? '' : `: ${reason}`}`;
+  async #apply({ email, event, type, reason = '' }: MailEvent): Promise<void> {
+    const detail = `the provider reported ${event}${reason === '' ? '' : `: ${reason}`}`;
     if (event === 'bounce' && type !== 'blocked') {
       await this.suppressions.add(email, SuppressionReason.BOUNCED, detail);
     } else if (event === 'spamreport' || event === 'unsubscribe') {
@@ -96,6 +99,6 @@ function parseEvent(item: unknown): MailEvent | undefined {
     email,
     event,
     type: bounceType,
-    reason: typeof reason === 'string' ? reason.slice(0, REASON_LENGTH_MAX) : '',
+    reason: typeof reason === 'string' ? reason.slice(0, MAX_REASON_LENGTH) : '',
   };
 }

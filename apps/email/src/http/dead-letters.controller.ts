@@ -2,10 +2,10 @@ import { Controller, Get, HttpCode, Post } from '@nestjs/common';
 import { ApiOkResponse, ApiOperation, ApiProperty, ApiTags } from '@nestjs/swagger';
 import { Bus, type DeadLetterBox } from '@trunkline/nest';
 import { SendEmail } from '../contracts.js';
-import { refuse } from './refuse.js';
+import { throwUnavailable } from './unavailable.js';
 
-/** Letters that are shown; the others are counted. */
-const SHOWN_MAX = 100;
+/** The maximum number of dead letters in a response. The count includes all of them. */
+const MAX_LISTED = 100;
 
 /** An e-mail that could not be sent. */
 export class DeadEmail {
@@ -15,59 +15,59 @@ export class DeadEmail {
   @ApiProperty({ example: 'SMTP 550 no such mailbox' })
   reason!: string;
 
-  @ApiProperty({ description: 'How often it was tried' })
+  @ApiProperty({ description: 'The number of delivery attempts' })
   attempts!: number;
 
-  @ApiProperty({ description: 'Milliseconds since 1970' })
+  @ApiProperty({ description: 'Unix timestamp in milliseconds' })
   diedAtMs!: number;
 }
 
 export class DeadEmails {
-  @ApiProperty({ description: 'Those that were not sent back yet' })
+  @ApiProperty({ description: 'The number of dead letters that have not been redriven' })
   count!: number;
 
-  @ApiProperty({ type: [DeadEmail], description: 'The newest first, at most 100' })
+  @ApiProperty({ type: [DeadEmail], description: 'Newest first, at most 100' })
   newest!: DeadEmail[];
 }
 
-export class Redriven {
-  @ApiProperty({ description: 'E-mails that are in the queue again' })
+export class RedriveResult {
+  @ApiProperty({ description: 'The number of e-mails put back in the queue' })
   redriven!: number;
 
-  @ApiProperty({ description: 'Sent back three times already, and left where they are' })
+  @ApiProperty({ description: 'The number of e-mails skipped because they were already redriven three times' })
   quarantined!: number;
 }
 
 @ApiTags('dead letters')
 @Controller('dead-letters')
 export class DeadLettersController {
-  readonly #letters: DeadLetterBox;
+  readonly #deadLetters: DeadLetterBox;
 
   constructor(bus: Bus) {
-    this.#letters = bus.deadLetters(bus.group(SendEmail).name);
+    this.#deadLetters = bus.deadLetters(bus.group(SendEmail).name);
   }
 
   @Get()
-  @ApiOperation({ summary: 'E-mails that could not be sent' })
+  @ApiOperation({ summary: 'Lists the e-mails that could not be sent' })
   @ApiOkResponse({ type: DeadEmails })
   async list(): Promise<DeadEmails> {
     const newest: DeadEmail[] = [];
     let count = 0;
-    for await (const { isRedriven, key, error, attempts, diedAtMs } of this.#letters.list()) {
+    for await (const { isRedriven, key, error, attempts, diedAtMs } of this.#deadLetters.list()) {
       if (isRedriven) continue;
       count += 1;
       newest.push({ to: Buffer.from(key ?? []).toString(), reason: error.text, attempts, diedAtMs });
-      if (newest.length > SHOWN_MAX) newest.shift();
+      if (newest.length > MAX_LISTED) newest.shift();
     }
     return { count, newest: newest.toReversed() };
   }
 
   @Post('redrive')
   @HttpCode(200)
-  @ApiOperation({ summary: 'Sends all of them again, in their order' })
-  @ApiOkResponse({ type: Redriven })
-  async redrive(): Promise<Redriven> {
-    const { redriven, quarantined } = await this.#letters.redrive().catch(refuse);
+  @ApiOperation({ summary: 'Puts all dead letters back in the queue, in order' })
+  @ApiOkResponse({ type: RedriveResult })
+  async redrive(): Promise<RedriveResult> {
+    const { redriven, quarantined } = await this.#deadLetters.redrive().catch(throwUnavailable);
     return { redriven, quarantined };
   }
 }

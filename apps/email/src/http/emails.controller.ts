@@ -16,12 +16,15 @@ import type { EmailConfig } from '../config.js';
 import { SendEmailSchema } from '../gen/trunkline/email/v1/email_pb.js';
 import { Attachments } from '../mail/attachments.js';
 import { EmailWorker } from '../mail/email.worker.js';
-import { WithAttachments, filesOf } from './attachments.dto.js';
-import { refuse } from './refuse.js';
+import { WithAttachments, decodeAttachments } from './attachments.dto.js';
+import { throwUnavailable } from './unavailable.js';
 
 /** The body of `POST /emails`. */
-export class WriteEmail extends WithAttachments {
-  @ApiPropertyOptional({ example: 'invoice-1001', description: 'Names it for good: one id is sent once' })
+export class SendEmailRequest extends WithAttachments {
+  @ApiPropertyOptional({
+    example: 'invoice-1001',
+    description: 'Idempotency key: requests with the same id send one e-mail',
+  })
   @IsOptional()
   @Matches(/^[A-Za-z0-9._-]{1,100}$/, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })
   id?: string;
@@ -48,7 +51,7 @@ export class WriteEmail extends WithAttachments {
   html?: string;
 }
 
-/** The answer to `POST /emails`. */
+/** The response to `POST /emails`. */
 export class EmailAccepted {
   @ApiProperty({ example: 'invoice-1001' })
   id!: string;
@@ -66,15 +69,15 @@ export class EmailsController {
   @Post()
   @HttpCode(202)
   @ApiOperation({ summary: 'Sends an e-mail to one recipient, with attachments' })
-  @ApiAcceptedResponse({ type: EmailAccepted, description: 'It is in the queue' })
-  @ApiBadRequestResponse({ description: 'The fields that are wrong' })
+  @ApiAcceptedResponse({ type: EmailAccepted, description: 'The e-mail is queued' })
+  @ApiBadRequestResponse({ description: 'Validation failed; the response lists the invalid fields' })
   @ApiPayloadTooLargeResponse({ description: 'The attachments are too large' })
-  async send(@Body() email: WriteEmail): Promise<EmailAccepted> {
+  async send(@Body() email: SendEmailRequest): Promise<EmailAccepted> {
     const { id = randomUUID(), to, subject, text, html = '' } = email;
-    const files = filesOf(email, this.config.attachmentBytesMax);
-    const attachments = await this.attachments.keep(files, false).catch(refuse);
+    const files = decodeAttachments(email, this.config.maxAttachmentBytes);
+    const attachments = await this.attachments.store(files, false).catch(throwUnavailable);
     const job = create(SendEmailSchema, { id: `email-${id}`, to, subject, text, html, attachments });
-    await this.worker.enqueue(job).catch(refuse);
+    await this.worker.enqueue(job).catch(throwUnavailable);
     return { id };
   }
 }

@@ -3,7 +3,7 @@ import { ApiExcludeController } from '@nestjs/swagger';
 import { Bus } from '@trunkline/nest';
 import { EmailWorker } from '../mail/email.worker.js';
 
-/** What an orchestrator asks: is the process alive, and do its handlers hear. */
+/** Liveness and readiness probes. The service is ready while its handlers are consuming. */
 @ApiExcludeController()
 @Controller('health')
 export class HealthController {

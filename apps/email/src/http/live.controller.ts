@@ -2,18 +2,18 @@ import { readFileSync } from 'node:fs';
 import { Controller, Get, Header, type MessageEvent, Sse } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
 import { type Observable, map } from 'rxjs';
-import { Progress } from '../mail/progress.js';
+import { ProgressTracker } from '../mail/progress.js';
 
 const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
 
-/** The page that shows live what happens, at the root of the service. */
+/** Serves the live status page at `/` and its event stream. */
 @ApiExcludeController()
 @Controller()
 export class LiveController {
   readonly #page = file('index.html');
   readonly #script = file('page.js');
 
-  constructor(private readonly progress: Progress) {}
+  constructor(private readonly progress: ProgressTracker) {}
 
   @Get()
   @Header('content-type', 'text/html; charset=utf-8')

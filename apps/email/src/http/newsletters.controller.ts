@@ -15,13 +15,16 @@ import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { Attachments } from '../mail/attachments.js';
 import { EmailWorker } from '../mail/email.worker.js';
-import { Letters } from '../mail/letters.js';
-import { WithAttachments, filesOf } from './attachments.dto.js';
-import { refuse } from './refuse.js';
+import { EmailComposer } from '../mail/email-composer.js';
+import { WithAttachments, decodeAttachments } from './attachments.dto.js';
+import { throwUnavailable } from './unavailable.js';
 
 /** The body of `POST /newsletters`. */
 export class SendNewsletter extends WithAttachments {
-  @ApiPropertyOptional({ example: 'spring-2027', description: 'Names it for good: each recipient gets it once' })
+  @ApiPropertyOptional({
+    example: 'spring-2027',
+    description: 'Idempotency key: each recipient gets one e-mail per id',
+  })
   @IsOptional()
   @Matches(/^[A-Za-z0-9._-]{1,100}$/, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })
   id?: string;
@@ -30,7 +33,7 @@ export class SendNewsletter extends WithAttachments {
   @Matches(/^[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line' })
   subject!: string;
 
-  @ApiProperty({ example: 'They ring.\n\nCome and hear them.', description: 'An empty line begins a paragraph' })
+  @ApiProperty({ example: 'They ring.\n\nCome and hear them.', description: 'A blank line starts a new paragraph' })
   @IsString()
   @MinLength(1)
   @MaxLength(100_000)
@@ -43,7 +46,7 @@ export class SendNewsletter extends WithAttachments {
   recipients!: string[];
 }
 
-/** The answer to `POST /newsletters`. */
+/** The response to `POST /newsletters`. */
 export class NewsletterAccepted {
   @ApiProperty({ example: 'spring-2027' })
   id!: string;
@@ -53,7 +56,7 @@ export class NewsletterAccepted {
 @Controller('newsletters')
 export class NewslettersController {
   constructor(
-    private readonly letters: Letters,
+    private readonly composer: EmailComposer,
     private readonly worker: EmailWorker,
     private readonly attachments: Attachments,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
@@ -61,14 +64,14 @@ export class NewslettersController {
 
   @Post()
   @HttpCode(202)
-  @ApiOperation({ summary: 'Sends news to everybody who has not unsubscribed' })
-  @ApiAcceptedResponse({ type: NewsletterAccepted, description: 'All e-mails are in the queue' })
+  @ApiOperation({ summary: 'Sends a newsletter to each recipient who has not unsubscribed' })
+  @ApiAcceptedResponse({ type: NewsletterAccepted, description: 'All e-mails are queued' })
   async send(@Body() newsletter: SendNewsletter): Promise<NewsletterAccepted> {
     const { id = randomUUID(), subject, text, recipients } = newsletter;
-    const files = filesOf(newsletter, this.config.attachmentBytesMax);
-    const attachments = await this.attachments.keep(files, true).catch(refuse);
-    const emails = recipients.map((to) => this.letters.newsletter({ id, subject, text, attachments }, to));
-    await Promise.all(emails.map((email) => this.worker.enqueue(email))).catch(refuse);
+    const files = decodeAttachments(newsletter, this.config.maxAttachmentBytes);
+    const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
+    const emails = recipients.map((to) => this.composer.newsletter({ id, subject, text, attachments }, to));
+    await Promise.all(emails.map((email) => this.worker.enqueue(email))).catch(throwUnavailable);
     return { id };
   }
 }

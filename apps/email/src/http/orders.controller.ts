@@ -11,9 +11,9 @@ import {
 import { Bus } from '@trunkline/nest';
 import { OrderPlaced } from '../contracts.js';
 import { OrderPlacedEvent, PlaceOrder } from '../order.js';
-import { refuse } from './refuse.js';
+import { throwUnavailable } from './unavailable.js';
 
-/** The answer to `POST /orders`. */
+/** The response to `POST /orders`. */
 export class OrderAccepted {
   @ApiProperty({ example: 'order-1001' })
   id!: string;
@@ -27,15 +27,18 @@ export class OrdersController {
   @Post()
   @HttpCode(202)
   @ApiOperation({ summary: 'Places an order; its confirmation is sent by e-mail' })
-  @ApiAcceptedResponse({ type: OrderAccepted, description: 'The order is in the log; the e-mail follows' })
-  @ApiBadRequestResponse({ description: 'The fields that are wrong' })
+  @ApiAcceptedResponse({
+    type: OrderAccepted,
+    description: 'The order event is stored; the e-mail is sent asynchronously',
+  })
+  @ApiBadRequestResponse({ description: 'Validation failed; the response lists the invalid fields' })
   @ApiServiceUnavailableResponse({
-    description: 'The brokers did not answer; placing it again with the same id is safe',
+    description: 'The brokers did not respond; it is safe to retry with the same id',
   })
   async place(@Body() order: PlaceOrder): Promise<OrderAccepted> {
     const id = order.id ?? randomUUID();
     const placed = Object.assign(new OrderPlacedEvent(), order, { id, placedAtMs: Date.now() });
-    await this.bus.publish(OrderPlaced, placed, { key: order.email.toLowerCase() }).catch(refuse);
+    await this.bus.publish(OrderPlaced, placed, { key: order.email.toLowerCase() }).catch(throwUnavailable);
     return { id };
   }
 }

@@ -3,9 +3,9 @@ import { ApiOkResponse, ApiOperation, ApiProperty, ApiTags } from '@nestjs/swagg
 import { IsEmail, IsIn } from 'class-validator';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
-import { refuse } from './refuse.js';
+import { throwUnavailable } from './unavailable.js';
 
-const SHOWN_MAX = 100;
+const MAX_LISTED = 100;
 const REASONS = ['UNSUBSCRIBED', 'BOUNCED'] as const;
 
 export class SuppressedAddress {
@@ -22,7 +22,7 @@ export class ListedAddress extends SuppressedAddress {
   @ApiProperty({ example: '550 no such mailbox' })
   detail!: string;
 
-  @ApiProperty({ description: 'Milliseconds since 1970' })
+  @ApiProperty({ description: 'Unix timestamp in milliseconds' })
   sinceMs!: number;
 }
 
@@ -30,7 +30,7 @@ export class ListedAddresses {
   @ApiProperty()
   count!: number;
 
-  @ApiProperty({ type: [ListedAddress], description: 'The newest first, at most 100' })
+  @ApiProperty({ type: [ListedAddress], description: 'Newest first, at most 100' })
   newest!: ListedAddress[];
 }
 
@@ -40,10 +40,10 @@ export class SuppressionsController {
   constructor(private readonly suppressions: SuppressionList) {}
 
   @Get()
-  @ApiOperation({ summary: 'Who gets no e-mails, and why' })
+  @ApiOperation({ summary: 'Lists the suppressed addresses with their reasons' })
   @ApiOkResponse({ type: ListedAddresses })
   async list(): Promise<ListedAddresses> {
-    const { count, newest } = await this.suppressions.newest(SHOWN_MAX);
+    const { count, newest } = await this.suppressions.newest(MAX_LISTED);
     const listed = newest.map(({ address, reason, detail, sinceMs }) => {
       const name = reason === SuppressionReason.BOUNCED ? 'BOUNCED' : 'UNSUBSCRIBED';
       return { address, reason: name, detail, sinceMs: Number(sinceMs) } as const;
@@ -53,8 +53,8 @@ export class SuppressionsController {
 
   @Delete()
   @HttpCode(204)
-  @ApiOperation({ summary: 'Takes a reason away: the mailbox is there again' })
+  @ApiOperation({ summary: 'Removes one suppression reason from an address' })
   async remove(@Query() { address, reason }: SuppressedAddress): Promise<void> {
-    await this.suppressions.remove(address, SuppressionReason[reason]).catch(refuse);
+    await this.suppressions.remove(address, SuppressionReason[reason]).catch(throwUnavailable);
   }
 }

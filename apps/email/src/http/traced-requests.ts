@@ -3,7 +3,7 @@ import { SpanKind, context, propagation, trace } from '@opentelemetry/api';
 import { type Observable, from, lastValueFrom } from 'rxjs';
 import { inSpan } from '../traces.js';
 
-/** What is read of Fastify's requests. */
+/** The part of Fastify's request that the interceptor uses. */
 interface HttpRequest {
   readonly method: string;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
@@ -11,15 +11,15 @@ interface HttpRequest {
 }
 
 /**
- * A span for each HTTP request, so that an order's trace begins with it; the caller's `traceparent` is taken up. Where an
- * instrumentation of HTTP runs in the process, it has opened one already, and this does nothing.
+ * Opens a span for each HTTP request, so that an order's trace starts there and continues the caller's `traceparent`.
+ * It does nothing if an HTTP instrumentation has already opened a span.
  */
 @Injectable()
 export class TracedRequests implements NestInterceptor {
   intercept(host: ExecutionContext, next: CallHandler): Observable<unknown> {
     if (host.getType() !== 'http' || trace.getActiveSpan() !== undefined) return next.handle();
     const { method, headers, routeOptions } = host.switchToHttp().getRequest<HttpRequest>();
-    if (headers['accept'] === 'text/event-stream') return next.handle(); // It has no last value to wait for.
+    if (headers['accept'] === 'text/event-stream') return next.handle(); // An event stream has no last value to wait for.
     const route = routeOptions.url ?? '';
     const attributes = { 'http.request.method': method, 'http.route': route };
     const parent = propagation.extract(context.active(), headers);

@@ -15,14 +15,14 @@ import { ApiOperation, ApiTags } from '@nestjs/swagger';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
-import { refuse } from './refuse.js';
+import { throwUnavailable } from './unavailable.js';
 
-const FORMS = ['multipart/form-data', 'application/x-www-form-urlencoded'];
-const FORM_BYTES_MAX = 10_000;
+const FORM_TYPES = ['multipart/form-data', 'application/x-www-form-urlencoded'];
+const MAX_FORM_BYTES = 10_000;
 
 /**
- * Where the links in newsletters lead. Mail programs post to it by themselves (RFC 8058); people get a page with a button,
- * since scanners open every link that they find.
+ * The target of the unsubscribe links in newsletters. Mail clients POST to it directly (RFC 8058). A GET only shows a
+ * page with a button, because security scanners open every link in an e-mail.
  */
 @ApiTags('recipients')
 @Controller('unsubscribe')
@@ -34,14 +34,14 @@ export class UnsubscribeController implements OnModuleInit {
   ) {}
 
   /**
-   * RFC 8058 wants forms to be taken; all that is to be known stands in the address. Elsewhere a form is JSON whose sender
-   * forgot to say so: curl does that.
+   * RFC 8058 requires this route to accept forms. Their body is ignored, because the URL has all the data. On other
+   * routes, a form is usually JSON sent by curl without a content type, so the error explains that.
    */
   onModuleInit(): void {
-    const options = { parseAs: 'string', bodyLimit: FORM_BYTES_MAX } as const;
+    const options = { parseAs: 'string', bodyLimit: MAX_FORM_BYTES } as const;
     const server = this.http.httpAdapter.getInstance();
-    server.removeContentTypeParser(FORMS);
-    server.addContentTypeParser(FORMS, options, ({ url }, _body, done) => {
+    server.removeContentTypeParser(FORM_TYPES);
+    server.addContentTypeParser(FORM_TYPES, options, ({ url }, _body, done) => {
       if (url.startsWith('/unsubscribe')) done(null, {});
       else done(new UnsupportedMediaTypeException("send JSON, with the header 'content-type: application/json'"));
     });
@@ -49,25 +49,30 @@ export class UnsubscribeController implements OnModuleInit {
 
   @Get()
   @Header('content-type', 'text/html; charset=utf-8')
-  @ApiOperation({ summary: 'A page that asks whether one is sure' })
-  ask(@Query('address') address = '', @Query('signature') signature = ''): string {
+  @ApiOperation({ summary: 'Shows the confirmation page' })
+  confirmPage(@Query('address') address = '', @Query('signature') signature = ''): string {
     this.#check(address, signature);
-    return page('No more news?', '<form method="post"><button>Unsubscribe</button></form>');
+    return page('Unsubscribe from our newsletter?', '<form method="post"><button>Unsubscribe</button></form>');
   }
 
   @Post()
   @HttpCode(200)
   @Header('content-type', 'text/html; charset=utf-8')
-  @ApiOperation({ summary: 'Takes an address off the list, by one click' })
-  async leave(@Query('address') address = '', @Query('signature') signature = ''): Promise<string> {
+  @ApiOperation({ summary: 'Unsubscribes an address with one click' })
+  async unsubscribe(@Query('address') address = '', @Query('signature') signature = ''): Promise<string> {
     this.#check(address, signature);
-    await this.suppressions.add(address, SuppressionReason.UNSUBSCRIBED, 'by the link in an e-mail').catch(refuse);
-    return page('Done', '<p>You get no more news from us. We still write to you about your orders.</p>');
+    await this.suppressions
+      .add(address, SuppressionReason.UNSUBSCRIBED, 'unsubscribed through the link in an e-mail')
+      .catch(throwUnavailable);
+    return page(
+      'Unsubscribed',
+      '<p>You will receive no more newsletters. We will still e-mail you about your orders.</p>',
+    );
   }
 
   #check(address: string, signature: string): void {
-    if (this.links.isGenuine(String(address), String(signature))) return;
-    throw new ForbiddenException('this link is none of ours, or was cut off: open it from the e-mail once more');
+    if (this.links.isValid(String(address), String(signature))) return;
+    throw new ForbiddenException('this unsubscribe link is invalid or incomplete; open it again from the e-mail');
   }
 }
 

@@ -2,20 +2,20 @@ import { type PayloadStore, folder, s3 } from '@trunkline/claims';
 import { EnvironmentFault } from '@trunkline/platform';
 
 /**
- * Where attachments lie: a folder, or `s3://bucket/prefix` with the variables that the tools of AWS read. Throws
- * EnvironmentFault that names the one that is missing.
+ * Creates the attachment store for a directory or for `s3://bucket/prefix`. S3 uses the standard AWS environment
+ * variables, and the error for a missing one names it.
  */
 export function attachmentStore(
-  place: string,
+  location: string,
   environment: Readonly<Record<string, string | undefined>>,
 ): PayloadStore {
-  if (!place.startsWith('s3://')) return folder(place);
-  const wanted = (name: string): string => {
+  if (!location.startsWith('s3://')) return folder(location);
+  const requireVariable = (name: string): string => {
     const value = environment[name];
     if (value !== undefined && value !== '') return value;
-    throw new EnvironmentFault(`EMAIL_ATTACHMENTS=${place}: needs ${name}, which is not set`);
+    throw new EnvironmentFault(`EMAIL_ATTACHMENTS=${location}: needs ${name}, which is not set`);
   };
-  const [bucket = '', ...folders] = place
+  const [bucket = '', ...folders] = location
     .slice('s3://'.length)
     .split('/')
     .filter((part) => part !== '');
@@ -27,8 +27,8 @@ export function attachmentStore(
     bucket,
     prefix: folders.map((name) => `${name}/`).join(''),
     credentials: {
-      accessKeyId: wanted('AWS_ACCESS_KEY_ID'),
-      secretAccessKey: wanted('AWS_SECRET_ACCESS_KEY'),
+      accessKeyId: requireVariable('AWS_ACCESS_KEY_ID'),
+      secretAccessKey: requireVariable('AWS_SECRET_ACCESS_KEY'),
       ...(sessionToken !== undefined && { sessionToken }),
     },
   });

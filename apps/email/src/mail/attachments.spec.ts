@@ -14,10 +14,10 @@ import { emailConfig } from '../config.js';
 import { SendEmail } from '../contracts.js';
 import { EmailWorker } from './email.worker.js';
 
-const BYTES_MAX = 2_000_000;
+const MAX_BYTES = 2_000_000;
 const file = randomBytes(1_500_000);
-/** Of real time: the mail server reads each file. */
-const ENOUGH = { deadlineMs: 20_000 };
+/** Real time, because the mail server has to parse each file. */
+const IDLE_OPTIONS = { timeoutMs: 20_000 };
 let store: string;
 let server: MailServer;
 let bus: TestBus;
@@ -30,7 +30,7 @@ beforeEach(async () => {
   const config = emailConfig({
     SMTP_URL: server.url,
     EMAIL_ATTACHMENTS: store,
-    EMAIL_ATTACHMENT_BYTES_MAX: String(BYTES_MAX),
+    EMAIL_ATTACHMENT_BYTES_MAX: String(MAX_BYTES),
   });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
@@ -46,72 +46,75 @@ afterEach(async () => {
 const attachment = (content: Buffer): object => ({ filename: 'plän.pdf', content: content.toString('base64') });
 const email = { id: '1', to: 'ada@example.com', subject: 'A plan', text: 'Here.', attachments: [attachment(file)] };
 
-async function post(url: string, payload: object): Promise<{ status: number; said: string }> {
+async function post(url: string, payload: object): Promise<{ status: number; body: string }> {
   const { statusCode, body } = await app.inject({ method: 'POST', url, payload });
-  await bus.quiet(ENOUGH);
-  return { status: statusCode, said: body };
+  await bus.idle(IDLE_OPTIONS);
+  return { status: statusCode, body };
 }
-/** Bytes of each file in the store. */
-const kept = (): number[] => readdirSync(store).map((name) => statSync(join(store, name)).size);
+/** The size of each file in the store. */
+const storedSizes = (): number[] => readdirSync(store).map((name) => statSync(join(store, name)).size);
 const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex');
 const arrived = (): unknown[] =>
   server.mails.flatMap(({ attachments }) =>
     attachments.map(({ filename, contentType, content }) => [filename, contentType, sha256(content)]),
   );
-const whole = ['plän.pdf', 'application/pdf', sha256(file)];
+const intact = ['plän.pdf', 'application/pdf', sha256(file)];
 
-it('a file arrives as it was given; the queue holds a ticket for it, and the store no more than a mark in the end', async () => {
+it('delivers a file intact, queues only its claim ticket, and leaves only a removal marker in the store', async () => {
   expect(await post('/emails', email)).toMatchObject({ status: 202 });
-  expect(arrived()).toEqual([whole]);
+  expect(arrived()).toEqual([intact]);
   expect(bus.sent(SendEmail)[0]!.payload.attachments).toMatchObject([{ bytes: file.byteLength, isShared: false }]);
-  expect(kept()).toEqual(['removed'.length]);
+  expect(storedSizes()).toEqual(['removed'.length]);
 });
 
-it('it arrives after a retry, and after it was dead and sent back', async () => {
-  server.refusals.set(email.to, '450 busy');
+it('delivers a file after a retry, a dead letter and a redrive', async () => {
+  server.rejections.set(email.to, '450 busy');
   await post('/emails', email);
-  expect(kept()).toEqual([file.byteLength]);
-  server.refusals.set(email.to, '554 5.7.1 not today');
-  await bus.time.pass(5_000);
-  await bus.quiet(ENOUGH);
+  expect(storedSizes()).toEqual([file.byteLength]);
+  server.rejections.set(email.to, '554 5.7.1 not today');
+  await bus.time.advance(5_000);
+  await bus.idle(IDLE_OPTIONS);
   expect(await bus.deadLetters(SendEmail)).toHaveLength(1);
-  expect(kept()).toEqual([file.byteLength]);
-  server.refusals.clear();
-  expect((await post('/dead-letters/redrive', {})).said).toContain('"redriven":1');
-  expect(arrived()).toEqual([whole]);
-  expect(kept()).toEqual(['removed'.length]);
+  expect(storedSizes()).toEqual([file.byteLength]);
+  server.rejections.clear();
+  expect((await post('/dead-letters/redrive', {})).body).toContain('"redriven":1');
+  expect(arrived()).toEqual([intact]);
+  expect(storedSizes()).toEqual(['removed'.length]);
 });
 
-it('a job that comes again after a crash sends no second e-mail, and is not dead', async () => {
+it('neither resends nor dead-letters a job that is redelivered after a crash', async () => {
   await post('/emails', email);
   await app.get(EmailWorker).send(bus.sent(SendEmail)[0]!.payload);
   expect(server.mails).toHaveLength(1);
 });
 
-it('the readers of a newsletter share one file, which stays for those who get it later', async () => {
+it('shares one file among the recipients of a newsletter, and keeps it for later deliveries', async () => {
   const recipients = ['ada@example.com', 'bob@example.com', 'late@example.com'];
-  server.refusals.set('late@example.com', '554 5.7.1 not today');
+  server.rejections.set('late@example.com', '554 5.7.1 not today');
   const { subject, text, attachments } = email;
   await post('/newsletters', { subject, text, recipients, attachments });
-  expect(arrived()).toEqual([whole, whole]);
-  expect(kept()).toEqual([file.byteLength]);
-  server.refusals.clear();
+  expect(arrived()).toEqual([intact, intact]);
+  expect(storedSizes()).toEqual([file.byteLength]);
+  server.rejections.clear();
   await post('/dead-letters/redrive', {});
-  expect(arrived()).toEqual([whole, whole, whole]);
+  expect(arrived()).toEqual([intact, intact, intact]);
 });
 
-it('says what is wrong with a file, and how large it may be', async () => {
-  const tryOne = (given: object): Promise<{ status: number; said: string }> =>
-    post('/emails', { ...email, attachments: [given] });
-  const wrong = await tryOne({ filename: 'a.txt', content: 'data:text/plain;base64,SGVsbG8=' });
-  expect(wrong).toMatchObject({ status: 400, said: expect.stringContaining('attachments.0.content must be the file') });
-  const nameless = await tryOne({ filename: '../a', content: '' });
-  expect(nameless).toMatchObject({ status: 400, said: expect.stringContaining('attachments.0.filename must be') });
-  const large = [BYTES_MAX + 1, 3 * BYTES_MAX].map((bytes) => attachment(Buffer.alloc(bytes)));
-  for (const given of large) {
-    const said = expect.stringContaining(`attachments of ${BYTES_MAX} bytes are allowed`);
-    expect(await tryOne(given)).toMatchObject({ status: 413, said });
+it('explains why an attachment is invalid or too large', async () => {
+  const postAttachment = (candidate: object): Promise<{ status: number; body: string }> =>
+    post('/emails', { ...email, attachments: [candidate] });
+  const invalid = await postAttachment({ filename: 'a.txt', content: 'data:text/plain;base64,SGVsbG8=' });
+  expect(invalid).toMatchObject({
+    status: 400,
+    body: expect.stringContaining('attachments.0.content must be the file'),
+  });
+  const nameless = await postAttachment({ filename: '../a', content: '' });
+  expect(nameless).toMatchObject({ status: 400, body: expect.stringContaining('attachments.0.filename must be') });
+  const large = [MAX_BYTES + 1, 3 * MAX_BYTES].map((bytes) => attachment(Buffer.alloc(bytes)));
+  for (const candidate of large) {
+    const body = expect.stringContaining(`attachments are limited to ${MAX_BYTES} bytes`);
+    expect(await postAttachment(candidate)).toMatchObject({ status: 413, body });
   }
   expect((await post('/orders', { name: 'x'.repeat(2_000_000) })).status).toBe(413);
-  expect(kept()).toEqual([]);
+  expect(storedSizes()).toEqual([]);
 });

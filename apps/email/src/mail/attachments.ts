@@ -2,58 +2,58 @@ import { create } from '@bufbuild/protobuf';
 import type { StoredClaims } from '@trunkline/claims';
 import { type Attachment, AttachmentSchema } from '../gen/trunkline/email/v1/email_pb.js';
 
-/** A file with its bytes. */
+/** An attachment with its content. */
 export interface AttachedFile {
   readonly name: string;
-  /** `application/pdf`; empty: by the ending of the name. */
+  /** Such as `application/pdf`. If empty, it is derived from the file extension. */
   readonly contentType: string;
   readonly content: Uint8Array;
 }
 
-/** The files of e-mails: a folder or a bucket has the bytes, jobs and dead letters have tickets for them. */
+/** Stores attachments in a directory or bucket. Jobs and dead letters carry only claim tickets for them. */
 export class Attachments {
-  /** Files of e-mails that are being sent. */
-  readonly #lent = new Map<string, { readonly content: Promise<Uint8Array>; borrowers: number }>();
+  /** The files of the e-mails being sent, with a reference count. */
+  readonly #inUse = new Map<string, { readonly content: Promise<Uint8Array>; references: number }>();
 
   constructor(private readonly claims: StoredClaims) {}
 
-  /** Resolves with the tickets once the store has the files. `isShared`: several e-mails are to carry them. */
-  async keep(files: readonly AttachedFile[], isShared: boolean): Promise<Attachment[]> {
+  /** Stores the files and resolves with their tickets. Set `isShared` if several e-mails will carry them. */
+  async store(files: readonly AttachedFile[], isShared: boolean): Promise<Attachment[]> {
     const tickets = await Promise.all(files.map(({ content }) => this.claims.put(content)));
     return files.map(({ name, contentType }, index) =>
       create(AttachmentSchema, { name, contentType, isShared, ...tickets[index] }),
     );
   }
 
-  /** Runs `send` with the files. E-mails that are sent at the same time fetch a shared one once, and hold it once. */
-  async lend<T>(tickets: readonly Attachment[], send: (files: readonly AttachedFile[]) => Promise<T>): Promise<T> {
-    const fetched = tickets.map((ticket) => this.#borrow(ticket));
+  /** Runs `send` with the files. Concurrent e-mails that share a file fetch it once and share one copy in memory. */
+  async withFiles<T>(tickets: readonly Attachment[], send: (files: readonly AttachedFile[]) => Promise<T>): Promise<T> {
+    const fetched = tickets.map((ticket) => this.#acquire(ticket));
     try {
       const contents = await Promise.all(fetched);
       const files = tickets.map(({ name, contentType }, index) => ({ name, contentType, content: contents[index]! }));
       return await send(files);
     } finally {
-      for (const { key } of tickets) this.#giveBack(key);
+      for (const { key } of tickets) this.#release(key);
     }
   }
 
-  /** The e-mail is through: its own files go now. Shared ones stay until they expire, and so does what cannot be removed. */
+  /** Removes the files of a finished e-mail. Shared files, and files whose removal fails, remain until they expire. */
   async remove(tickets: readonly Attachment[]): Promise<void> {
-    const own = tickets.filter(({ isShared }) => !isShared);
-    await Promise.allSettled(own.map((ticket) => this.claims.remove(ticket)));
+    const unshared = tickets.filter(({ isShared }) => !isShared);
+    await Promise.allSettled(unshared.map((ticket) => this.claims.remove(ticket)));
   }
 
-  #borrow(ticket: Attachment): Promise<Uint8Array> {
-    const lent = this.#lent.get(ticket.key) ?? { content: this.claims.get(ticket), borrowers: 0 };
-    lent.borrowers += 1;
-    this.#lent.set(ticket.key, lent);
-    return lent.content;
+  #acquire(ticket: Attachment): Promise<Uint8Array> {
+    const entry = this.#inUse.get(ticket.key) ?? { content: this.claims.get(ticket), references: 0 };
+    entry.references += 1;
+    this.#inUse.set(ticket.key, entry);
+    return entry.content;
   }
 
-  #giveBack(key: string): void {
-    const lent = this.#lent.get(key);
-    if (lent === undefined) return;
-    lent.borrowers -= 1;
-    if (lent.borrowers === 0) this.#lent.delete(key);
+  #release(key: string): void {
+    const entry = this.#inUse.get(key);
+    if (entry === undefined) return;
+    entry.references -= 1;
+    if (entry.references === 0) this.#inUse.delete(key);
   }
 }

@@ -1,27 +1,29 @@
 import { Logger } from '@nestjs/common';
-import { GrowingPause, type HandlerLane } from '@trunkline/nest';
+import { ExponentialBackoff, sleep } from '@trunkline/kernel';
+import type { RegisteredHandler } from '@trunkline/nest';
 import { nodeClock } from '@trunkline/platform';
 
-const REJECTED_FIRST_MS = 250;
-const REJECTED_MAX_MS = 30_000;
+/** The delays between connection checks while the server is unreachable. */
+const POLL_BACKOFF = { initialMs: 20, maxMs: 1_000 };
+/** The delays before sending resumes while the server rejects the account. */
+const REJECTED_BACKOFF = { initialMs: 250, maxMs: 30_000 };
 
 /** Pauses sending while the mail server is unreachable or rejects this account. E-mails wait in the queue meanwhile. */
-export class Outage {
+export class SmtpOutage {
   readonly #logger = new Logger('Smtp');
-  readonly #pause = new GrowingPause(nodeClock);
+  readonly #rejectedBackoff = new ExponentialBackoff(REJECTED_BACKOFF);
+  readonly #closed = new AbortController();
   #current: { readonly sinceMs: number; readonly reason: string } | undefined;
   #check: Promise<boolean> | undefined;
   #isUnreachable = false;
   #rejectedTimer: NodeJS.Timeout | undefined;
-  #rejectedPauseMs = REJECTED_FIRST_MS;
-  #isClosed = false;
 
   constructor(
-    private readonly sending: HandlerLane,
-    private readonly answers: () => Promise<boolean>,
+    private readonly handler: RegisteredHandler,
+    private readonly isReachable: () => Promise<boolean>,
   ) {}
 
-  /** When the current outage started, in ms since 1970. */
+  /** When the current outage started, as a Unix timestamp in milliseconds. */
   get sinceMs(): number | undefined {
     return this.#current?.sinceMs;
   }
@@ -32,10 +34,10 @@ export class Outage {
   }
 
   /**
-   * Checks whether the server is to blame for an e-mail that got no reply. Concurrent failures share one check. If it is,
+   * Checks whether the server is down after an e-mail got no reply. Concurrent failures share one check. If it is down,
    * sending is paused and the server is polled until it responds.
    */
-  isOn(reason: string): Promise<boolean> {
+  checkForOutage(reason: string): Promise<boolean> {
     this.#check ??= this.#checkServer(reason);
     return this.#check;
   }
@@ -46,28 +48,26 @@ export class Outage {
    */
   accountRejected(reason: string): void {
     this.#start(reason);
-    if (this.#rejectedTimer !== undefined || this.#isClosed) return;
+    if (this.#rejectedTimer !== undefined || this.#closed.signal.aborted) return;
     this.#rejectedTimer = setTimeout(() => {
       this.#rejectedTimer = undefined;
       this.#resume();
-    }, this.#rejectedPauseMs);
-    this.#rejectedPauseMs = Math.min(REJECTED_MAX_MS, this.#rejectedPauseMs * 2);
+    }, this.#rejectedBackoff.next());
   }
 
-  /** The server accepted an e-mail, or rejected it for a reason of its own. */
+  /** The server accepted an e-mail, or rejected it for a reason that is specific to that e-mail. */
   accountAccepted(): void {
-    this.#rejectedPauseMs = REJECTED_FIRST_MS;
+    this.#rejectedBackoff.reset();
     if (!this.#isUnreachable) this.#current = undefined;
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#closed.abort();
     clearTimeout(this.#rejectedTimer);
-    this.#pause.wake();
   }
 
   async #checkServer(reason: string): Promise<boolean> {
-    if (await this.answers()) {
+    if (await this.isReachable()) {
       this.#check = undefined;
       return false;
     }
@@ -78,9 +78,9 @@ export class Outage {
   }
 
   async #waitForServer(): Promise<void> {
-    do await this.#pause.pause();
-    while (!this.#isClosed && !(await this.answers()));
-    this.#pause.reset();
+    const backoff = new ExponentialBackoff(POLL_BACKOFF);
+    do await sleep(nodeClock, backoff.next(), this.#closed.signal);
+    while (!this.#closed.signal.aborted && !(await this.isReachable()));
     this.#isUnreachable = false;
     this.#current = undefined;
     this.#check = undefined;
@@ -90,10 +90,10 @@ export class Outage {
   #start(reason: string): void {
     if (this.#current === undefined) this.#logger.warn(`sending is paused: ${reason}`);
     this.#current = { sinceMs: this.#current?.sinceMs ?? Date.now(), reason };
-    this.sending.pause();
+    this.handler.pause();
   }
 
   #resume(): void {
-    if (!this.#isUnreachable && this.#rejectedTimer === undefined) this.sending.resume();
+    if (!this.#isUnreachable && this.#rejectedTimer === undefined) this.handler.resume();
   }
 }

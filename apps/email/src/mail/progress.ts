@@ -5,65 +5,65 @@ import { EmailProgressed, Suppressions } from '../contracts.js';
 import { type EmailProgress, EmailStep, type Suppression } from '../gen/trunkline/email/v1/email_pb.js';
 import { EmailWorker } from './email.worker.js';
 
-/** E-mails that are remembered, and steps that are shown. */
-const REMEMBERED_MAX = 100_000;
-const SHOWN_MAX = 12;
-/** Watchers hear of changes in such steps, ms. */
-const TOLD_EVERY_MS = 250;
+/** The maximum number of e-mail IDs in each of the pending and finished sets. */
+const MAX_TRACKED_IDS = 100_000;
+const MAX_LISTED = 12;
+/** The minimum interval between updates to a page. */
+const UPDATE_INTERVAL_MS = 250;
 
-/** What a watcher sees of a step. */
-export interface ShownStep {
+/** One line of the activity list. */
+export interface ActivityLine {
   readonly step: string;
   readonly to: string;
-  /** How many more with this subject came to the same step lately: a newsletter is one line. */
+  /** The number of other recent e-mails with the same step, subject and detail. This makes a newsletter one line. */
   readonly others: number;
   readonly subject: string;
   readonly detail: string;
   readonly atMs: number;
 }
 
-/** How it stands, since this process began to listen. */
-export interface Standing {
-  /** Queued or to be tried again, and neither sent nor dead. */
+/** The status since this process started. It is the payload of `/live`. */
+export interface LiveStatus {
+  /** E-mails that are queued or awaiting a retry. */
   readonly waiting: number;
   readonly sent: number;
   readonly retried: number;
   readonly died: number;
   readonly leftOut: number;
-  /** Since when the mail server is away, ms since 1970; null: it is there. */
+  /** The start of the current SMTP outage as a Unix timestamp in milliseconds, or null if there is none. */
   readonly awaySinceMs: number | null;
-  /** Another number: the list of those who get nothing has changed. */
+  /** Increases whenever the suppression list changes. */
   readonly listVersion: number;
-  /** The newest first. */
-  readonly steps: readonly ShownStep[];
+  /** Newest first. */
+  readonly steps: readonly ActivityLine[];
 }
 
-/** Hears what all processes of the service do, for the page. */
+/** Aggregates the progress events of all processes for the live page. */
 @Injectable()
-export class Progress implements OnModuleDestroy {
+export class ProgressTracker implements OnModuleDestroy {
   readonly #counts = new Map<EmailStep, number>();
-  readonly #underWay = new Set<string>();
-  /** The word that an e-mail is queued may come after the word that it is sent. */
-  readonly #through = new Set<string>();
+  readonly #pending = new Set<string>();
+  /** Needed because an e-mail's QUEUED event can arrive after its SENT event. */
+  readonly #finished = new Set<string>();
   readonly #changed = new Subject<void>();
-  #steps: ShownStep[] = [];
+  #steps: ActivityLine[] = [];
   #listVersion = 0;
 
   constructor(private readonly worker: EmailWorker) {}
 
-  /** Now, and at each change until the service ends. */
-  watch(): Observable<Standing> {
+  /** Emits the current status, then every change until the service stops. */
+  watch(): Observable<LiveStatus> {
     return this.#changed.pipe(
-      auditTime(TOLD_EVERY_MS),
+      auditTime(UPDATE_INTERVAL_MS),
       startWith(undefined),
-      map(() => this.standing()),
+      map(() => this.status()),
     );
   }
 
-  standing(): Standing {
+  status(): LiveStatus {
     const count = (step: EmailStep): number => this.#counts.get(step) ?? 0;
     return {
-      waiting: this.#underWay.size,
+      waiting: this.#pending.size,
       sent: count(EmailStep.SENT),
       retried: count(EmailStep.RETRIED),
       died: count(EmailStep.DIED),
@@ -75,38 +75,38 @@ export class Progress implements OnModuleDestroy {
   }
 
   @Subscribe(EmailProgressed, { broadcast: true })
-  hear({ id, to, subject, step, detail, atMs }: EmailProgress): void {
+  onProgress({ id, to, subject, step, detail, atMs }: EmailProgress): void {
     this.#counts.set(step, (this.#counts.get(step) ?? 0) + 1);
-    if (step === EmailStep.RETRIED || (step === EmailStep.QUEUED && !this.#through.has(id)))
-      remember(this.#underWay, id);
-    else if (this.#underWay.delete(id) || step !== EmailStep.QUEUED) remember(this.#through, id);
-    this.#show({ step: EmailStep[step] ?? '', to, others: 0, subject, detail, atMs: Number(atMs) });
+    if (step === EmailStep.RETRIED || (step === EmailStep.QUEUED && !this.#finished.has(id)))
+      remember(this.#pending, id);
+    else if (this.#pending.delete(id) || step !== EmailStep.QUEUED) remember(this.#finished, id);
+    this.#addLine({ step: EmailStep[step] ?? '', to, others: 0, subject, detail, atMs: Number(atMs) });
     this.#changed.next();
   }
 
-  #show(shown: ShownStep): void {
-    const isSame = ({ step, subject, detail }: ShownStep): boolean =>
-      step === shown.step && subject === shown.subject && detail === shown.detail;
+  #addLine(line: ActivityLine): void {
+    const isSame = ({ step, subject, detail }: ActivityLine): boolean =>
+      step === line.step && subject === line.subject && detail === line.detail;
     const same = this.#steps.find(isSame);
     const others = same === undefined ? 0 : same.others + 1;
     const before = this.#steps.filter((each) => each !== same);
-    this.#steps = [{ ...shown, others }, ...before.slice(0, SHOWN_MAX - 1)];
+    this.#steps = [{ ...line, others }, ...before.slice(0, MAX_LISTED - 1)];
   }
 
   @Subscribe(Suppressions, { broadcast: true })
-  hearOfList(_changed: Suppression | null): void {
+  onSuppressionChange(_changed: Suppression | null): void {
     this.#listVersion += 1;
     this.#changed.next();
   }
 
   onModuleDestroy(): void {
-    this.#changed.complete(); // Or open pages would keep the service from ending.
+    this.#changed.complete(); // Otherwise open event streams would block shutdown.
   }
 }
 
 function remember(ids: Set<string>, id: string): void {
   ids.add(id);
-  if (ids.size <= REMEMBERED_MAX) return;
+  if (ids.size <= MAX_TRACKED_IDS) return;
   const [oldest] = ids;
   if (oldest !== undefined) ids.delete(oldest);
 }

@@ -30,7 +30,7 @@ afterEach(async () => {
 });
 
 function reply(command: Command, text: string): void {
-  if (command === 'RCPT TO') server.refusals.set(ADDRESS, text);
+  if (command === 'RCPT TO') server.rejections.set(ADDRESS, text);
   else server.failures.set(command, text);
 }
 const send = (subject: string) =>
@@ -49,17 +49,17 @@ it.each<[Command, string]>([
   ['RCPT TO', '550 Sender verify failed'],
   ['RCPT TO', '530 authentication required'],
   ['DATA', '550 5.4.5 daily sending limit exceeded'],
-])('%s answered with "%s" is an outage: e-mails wait in order, and health says why', async (command, text) => {
+])('%s rejected with "%s" is an outage: e-mails wait in order, and health gives the reason', async (command, text) => {
   reply(command, text);
   await send('first');
   await send('second');
-  const isOver = async () => (await health()).status !== 'up' || (await bus.deadLetters(SendEmail)).length > 0;
-  await until('the failure is noticed', isOver, 5_000);
+  const hasFailed = async () => (await health()).status !== 'up' || (await bus.deadLetters(SendEmail)).length > 0;
+  await until('the failure is noticed', hasFailed, 5_000);
   expect(await health()).toMatchObject({ status: 'degraded', reason: expect.stringContaining(text) });
-  server.refusals.clear();
+  server.rejections.clear();
   server.failures.clear();
   await until('both are sent', async () => {
-    await bus.time.pass(1_000);
+    await bus.time.advance(1_000);
     return server.mails.length === 2 && (await health()).status === 'up';
   });
   expect(server.subjects(ADDRESS)).toEqual(['first', 'second']);
@@ -77,10 +77,10 @@ it.each<[Command, string, number]>([
   ['MAIL FROM', '552 5.3.4 message too big', 0],
   ['DATA', '552 5.2.3 message too long', 0],
   ['DATA', '550 5.1.1 unknown address in a header', 0],
-])('%s answered with "%s" dead-letters the e-mail and suppresses %i addresses', async (command, text, count) => {
+])('%s rejected with "%s" dead-letters the e-mail and suppresses %i addresses', async (command, text, count) => {
   reply(command, text);
   await send('first');
-  await bus.quiet();
+  await bus.idle();
   expect([(await bus.deadLetters(SendEmail)).length, await suppressed()]).toEqual([1, count]);
   expect((await health()).status).toBe('up');
 });

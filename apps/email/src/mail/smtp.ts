@@ -6,11 +6,11 @@ import { inSpan } from '../traces.js';
 import type { AttachedFile } from './attachments.js';
 import { type FailureScope, scopeOf } from './smtp-replies.js';
 
-/** How long one e-mail may take, ms: to connect, to be greeted, and between two answers of the server. */
+/** The timeout for connecting, for the greeting, and for each reply of the server. */
 const SMTP_TIMEOUT_MS = 20_000;
 
-/** What an SMTP server said to an e-mail that it did not take. */
-export class SmtpRefused extends Error {
+/** The SMTP server rejected an e-mail or did not reply. */
+export class SmtpError extends Error {
   constructor(
     /** The server's reply code; 0 if it sent none. */
     readonly replyCode: number,
@@ -19,16 +19,16 @@ export class SmtpRefused extends Error {
     options?: ErrorOptions,
   ) {
     super(message, options);
-    this.name = 'SmtpRefused';
+    this.name = 'SmtpError';
   }
 
   /** A 5xx reply about this e-mail or its recipient is final (RFC 5321, section 4.2.1); anything else may succeed later. */
-  get final(): boolean {
+  get isPermanent(): boolean {
     return this.replyCode >= 500 && this.replyCode < 600 && this.scope !== 'account';
   }
 }
 
-/** Sends e-mails over a few kept connections. */
+/** Sends e-mails over a pool of SMTP connections. */
 export class Smtp {
   readonly #transport: Transporter;
   readonly #server: string;
@@ -36,13 +36,13 @@ export class Smtp {
   constructor(
     url: string,
     readonly from: string,
-    connectionsMax: number,
+    maxConnections: number,
   ) {
     const { protocol, hostname, port, username, password } = new URL(url);
     this.#server = `${protocol}//${hostname}${port === '' ? '' : `:${port}`}`;
     this.#transport = createTransport({
       pool: true,
-      maxConnections: connectionsMax,
+      maxConnections: maxConnections,
       host: hostname,
       port: port === '' ? (protocol === 'smtps:' ? 465 : 587) : Number(port),
       secure: protocol === 'smtps:',
@@ -53,13 +53,13 @@ export class Smtp {
     });
   }
 
-  /** Resolves with the Message-ID once the server has taken the e-mail; rejects with {@link SmtpRefused}. */
+  /** Resolves with the Message-ID once the server has accepted the e-mail. Rejects with {@link SmtpError}. */
   send(email: SendEmail, files: readonly AttachedFile[]): Promise<string> {
     return inSpan('smtp send', { kind: SpanKind.CLIENT }, () => this.#send(email, files));
   }
 
-  /** Whether the server takes connections, and the password. */
-  async answers(): Promise<boolean> {
+  /** Whether the server accepts a connection and the login. */
+  async isReachable(): Promise<boolean> {
     return this.#transport.verify().then(
       () => true,
       () => false,
@@ -75,8 +75,8 @@ export class Smtp {
         subject: email.subject,
         text: email.text,
         ...(email.html === '' ? {} : { html: email.html }),
-        attachments: files.map(attached),
-        headers: { 'X-Trunkline-Id': email.id, ...oneClick(email.unsubscribeUrl) },
+        attachments: files.map(toNodemailerAttachment),
+        headers: { 'X-Trunkline-Id': email.id, ...unsubscribeHeaders(email.unsubscribeUrl) },
         disableFileAccess: true,
         disableUrlAccess: true,
       });
@@ -85,14 +85,17 @@ export class Smtp {
       const { responseCode, response = '', command, message: text } = reason as SmtpFailure;
       if (responseCode !== undefined) {
         const scope = scopeOf(responseCode, response, command);
-        throw new SmtpRefused(responseCode, scope, response === '' ? text : response, { cause: reason });
+        throw new SmtpError(responseCode, scope, response === '' ? text : response, { cause: reason });
       }
-      const why = `the mail server ${this.#server} (SMTP_URL) did not answer as one: ${text}; is it running?`;
-      throw new SmtpRefused(0, 'connection', why, { cause: reason });
+      const problem = `no SMTP reply from the mail server ${this.#server} (SMTP_URL): ${text}; is it running?`;
+      throw new SmtpError(0, 'connection', problem, { cause: reason });
     }
   }
 
-  /** The same each time: when the server's last answer is lost, its e-mail is sent again, and many inboxes drop the twin. */
+  /**
+   * Derived from the job ID. If the server's final reply is lost, the e-mail is sent again, and many mailboxes drop the
+   * duplicate by this ID.
+   */
   #messageId({ id }: SendEmail): string {
     const domain = /@([^>\s]+)/.exec(this.from)?.[1] ?? 'localhost';
     return `<${createHash('sha256').update(id).digest('hex').slice(0, 40)}@${domain}>`;
@@ -103,14 +106,18 @@ export class Smtp {
   }
 }
 
-/** What nodemailer rejects with; the server's answer is missing when there was none. */
+/** An error from nodemailer. The reply fields are missing if the server did not reply. */
 interface SmtpFailure extends Error {
   readonly responseCode?: number;
   readonly response?: string;
   readonly command?: string;
 }
 
-function attached({ name, contentType, content }: AttachedFile): NonNullable<SendMailOptions['attachments']>[number] {
+function toNodemailerAttachment({
+  name,
+  contentType,
+  content,
+}: AttachedFile): NonNullable<SendMailOptions['attachments']>[number] {
   return {
     filename: name,
     content: Buffer.from(content.buffer, content.byteOffset, content.byteLength),
@@ -118,8 +125,8 @@ function attached({ name, contentType, content }: AttachedFile): NonNullable<Sen
   };
 }
 
-/** Lets mail programs show a button that leaves the list (RFC 8058). */
-function oneClick(url: string): Record<string, string> {
+/** The headers that make mail clients show an unsubscribe button (RFC 8058). */
+function unsubscribeHeaders(url: string): Record<string, string> {
   if (url === '') return {};
   return { 'List-Unsubscribe': `<${url}>`, 'List-Unsubscribe-Post': 'List-Unsubscribe=One-Click' };
 }

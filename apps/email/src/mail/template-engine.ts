@@ -9,7 +9,7 @@ export class TemplateError extends EnvironmentFault {
     /** Whether other data might render without the error. */
     readonly dependsOnData = false,
   ) {
-    super(`the template ${path} is wrong: ${reason}`);
+    super(`the template ${path} is invalid: ${reason}`);
   }
 }
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
-import { Letters } from './letters.js';
+import { EmailComposer } from './email-composer.js';
 import { Templates } from './templates.js';
 
 let folder: string;
@@ -36,7 +36,7 @@ describe('template files', () => {
 
   it('are rejected with the line and the encoding when saved as ANSI', () => {
     expect(() => templates({ 'a.txt': Buffer.from('Subject: Hi\r\n\r\nGrüße', 'latin1') })).toThrow(
-      /a\.txt is wrong: line 3: not valid UTF-8; the file is probably windows-1252/,
+      /a\.txt is invalid: line 3: not valid UTF-8; the file is probably windows-1252/,
     );
   });
 
@@ -75,15 +75,15 @@ describe('the subject', () => {
 });
 
 describe('an undefined variable', () => {
-  const letters = (text: string): Letters =>
-    new Letters(
+  const composer = (text: string): EmailComposer =>
+    new EmailComposer(
       templates({ 'order-confirmation.txt': `Subject: Hi\n${text}`, 'order-confirmation.html': '' }),
       new UnsubscribeLinks('https://mail.example.com', 'secret'),
     );
 
   it('is named with the file that prints it', () => {
     const files = { 'a.txt': 'Subject: Hi', 'a.html': "<% layout('./layout.html') %>", 'layout.html': '<%~ it.bdy %>' };
-    expect(() => templates(files).render('a', {})).toThrow('layout.html is wrong: it.bdy is undefined');
+    expect(() => templates(files).render('a', {})).toThrow('layout.html is invalid: it.bdy is undefined');
   });
 
   it('may be tested for and given a default', () => {
@@ -96,10 +96,10 @@ describe('an undefined variable', () => {
     ['<% for (const line of it.lines) { %><%= line.prodct %><% } %>', 'line.prodct is undefined'],
     ['Dear <%= customer %>,', 'customer is not defined'],
   ])('in %j stops the service from starting', (text, message) => {
-    expect(() => letters(text)).toThrow(`order-confirmation.txt is wrong: ${message}`);
+    expect(() => composer(text)).toThrow(`order-confirmation.txt is invalid: ${message}`);
   });
 
   it('does not stop the start if only the sample data lacks it', () => {
-    expect(() => letters('<%= it.lines[1].product %>')).not.toThrow();
+    expect(() => composer('<%= it.lines[1].product %>')).not.toThrow();
   });
 });

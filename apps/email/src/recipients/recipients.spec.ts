@@ -31,15 +31,15 @@ const items = [{ product: 'bell', quantity: 1, price: 2 }];
 
 async function post(url: string, payload: object | string, type = 'application/json'): Promise<number> {
   const { statusCode } = await app.inject({ method: 'POST', url, payload, headers: { 'content-type': type } });
-  await bus.quiet();
+  await bus.idle();
   return statusCode;
 }
 const order = (id: string, email: string): Promise<number> => post('/orders', { id, email, name: 'Ada', items });
-const news = (id: string, ...recipients: string[]): Promise<number> =>
+const newsletter = (id: string, ...recipients: string[]): Promise<number> =>
   post('/newsletters', { id, subject: `News ${id}`, text: 'Bells.', recipients });
 
-it('who unsubscribes by one click gets no more news, and still hears of orders', async () => {
-  expect(await news('1', 'ada@example.com', 'bob@example.com')).toBe(202);
+it('one-click unsubscribe stops newsletters but not order confirmations', async () => {
+  expect(await newsletter('1', 'ada@example.com', 'bob@example.com')).toBe(202);
   const list = server.mails[0]!.headerLines.map(({ line }) => line);
   expect(list).toContain('List-Unsubscribe-Post: List-Unsubscribe=One-Click');
   const link = /<(.*)>/.exec(list.find((line) => line.startsWith('List-Unsubscribe:'))!)![1]!;
@@ -47,39 +47,39 @@ it('who unsubscribes by one click gets no more news, and still hears of orders',
   const url = pathname + search;
   const name = searchParams.get('address')!;
   expect((await app.inject(url)).body).toContain('<button>Unsubscribe</button>');
-  await news('2', 'ada@example.com', 'bob@example.com'); // A scanner that opens links has changed nothing.
+  await newsletter('2', 'ada@example.com', 'bob@example.com'); // A GET from a link scanner has changed nothing.
   expect(server.subjects(name)).toEqual(['News 1', 'News 2']);
   expect(await post(url.replace('signature=', 'signature=x'), 'a=b', 'multipart/form-data; boundary=x')).toBe(403);
   const form = '--x\r\nContent-Disposition: form-data; name="List-Unsubscribe"\r\n\r\nOne-Click\r\n--x--\r\n';
   expect(await post(url, form, 'multipart/form-data; boundary=x')).toBe(200);
-  await news('3', 'ada@example.com', 'bob@example.com');
+  await newsletter('3', 'ada@example.com', 'bob@example.com');
   await order('o-1', name);
   expect(server.subjects(name)).toEqual(['News 1', 'News 2', 'Your order o-1']);
   const other = name === 'ada@example.com' ? 'bob@example.com' : 'ada@example.com';
   expect(server.subjects(other)).toEqual(['News 1', 'News 2', 'News 3']);
 });
 
-it('an address that a mail server refuses for good is written to no more; one that it blocks for us is', async () => {
-  server.refusals.set('gone@a.example', '550 5.1.1 no such mailbox');
-  server.refusals.set('shy@b.example', '554 5.7.1 your network is blocked');
+it('suppresses an unknown mailbox, but not an address whose server blocks the sender', async () => {
+  server.rejections.set('gone@a.example', '550 5.1.1 no such mailbox');
+  server.rejections.set('shy@b.example', '554 5.7.1 your network is blocked');
   for (const address of ['gone@a.example', 'shy@b.example']) await order(`first-${address[0]}`, address);
   expect(await bus.deadLetters(SendEmail)).toHaveLength(2);
-  server.refusals.clear();
+  server.rejections.clear();
   for (const address of ['gone@a.example', 'shy@b.example']) await order(`second-${address[0]}`, address);
   expect([server.subjects('gone@a.example'), server.subjects('shy@b.example')]).toEqual([[], ['Your order second-s']]);
 });
 
-it('a provider tells of bounces and complaints by its webhook', async () => {
-  const said = [
+it('suppresses the bounces and complaints that a provider posts to the webhook', async () => {
+  const events = [
     { email: 'Late@a.example', event: 'bounce', type: 'bounce', reason: '550 unknown', timestamp: 1 },
     { email: 'blocked@b.example', event: 'bounce', type: 'blocked' },
     { email: 'cross@c.example', event: 'spamreport' },
     { email: 'fine@d.example', event: 'delivered' },
   ];
-  expect(await post('/bounces', said)).toBe(403);
-  expect(await post('/bounces?token=secret', said)).toBe(204);
+  expect(await post('/bounces', events)).toBe(403);
+  expect(await post('/bounces?token=secret', events)).toBe(204);
   const all = ['late@a.example', 'blocked@b.example', 'cross@c.example', 'fine@d.example'];
-  await news('1', ...all);
+  await newsletter('1', ...all);
   for (const [index, address] of all.entries()) await order(`o-${index}`, address);
   expect(all.map((address) => server.subjects(address))).toEqual([
     [],
@@ -89,7 +89,7 @@ it('a provider tells of bounces and complaints by its webhook', async () => {
   ]);
 });
 
-it('malformed events in a webhook do not keep the others from counting', async () => {
+it('applies the valid events of a batch that also has malformed ones', async () => {
   const events = [
     { email: 'not an address', event: 'bounce' },
     { email: 'first@a.example', event: 'bounce', reason: 'x'.repeat(5_000) },
@@ -111,11 +111,11 @@ it('malformed events in a webhook do not keep the others from counting', async (
   expect(await post('/bounces?token=secret', { email: 'alone@a.example', event: 'bounce' })).toBe(400);
 });
 
-it('a domain gets so many e-mails a second, others do not wait for it', async () => {
-  await news('1', ...Array.from({ length: 12 }, (_, index) => `${index}@big.example`), 'e@small.example');
+it('limits the rate per domain without delaying other domains', async () => {
+  await newsletter('1', ...Array.from({ length: 12 }, (_, index) => `${index}@big.example`), 'e@small.example');
   expect(server.mails).toHaveLength(11);
   expect(server.subjects('e@small.example')).toEqual(['News 1']);
-  await bus.time.pass(1_000);
-  await bus.quiet();
+  await bus.time.advance(1_000);
+  await bus.idle();
   expect(server.mails).toHaveLength(13);
 });

@@ -4,7 +4,7 @@ import type { OrderPlacedEvent } from '../order.js';
 import type { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import type { Templates } from './templates.js';
 
-/** News for many. `id` names it for good: each recipient gets it once. */
+/** A message to many recipients. Each recipient gets one e-mail per `id`. */
 export interface Newsletter {
   readonly id: string;
   readonly subject: string;
@@ -27,8 +27,8 @@ interface NewsletterData {
   readonly unsubscribeUrl: string;
 }
 
-/** Writes the e-mails of this shop, as jobs of the queue `email.send`. */
-export class Letters {
+/** Renders the shop's e-mails as jobs for the queue `email.send`. */
+export class EmailComposer {
   constructor(
     private readonly templates: Templates,
     private readonly links: UnsubscribeLinks,
@@ -39,7 +39,7 @@ export class Letters {
     templates.check('newsletter', {
       subject: 'News',
       text: 'Text',
-      unsubscribeUrl: links.to('ada@example.com'),
+      unsubscribeUrl: links.create('ada@example.com'),
     } satisfies NewsletterData);
   }
 
@@ -50,19 +50,19 @@ export class Letters {
       total: (quantity * price).toFixed(2),
     }));
     const total = order.items.reduce((sum, { quantity, price }) => sum + quantity * price, 0).toFixed(2);
-    const made = this.templates.render('order-confirmation', {
+    const rendered = this.templates.render('order-confirmation', {
       id: order.id,
       name: order.name,
       lines,
       total,
     } satisfies ConfirmationData);
-    return create(SendEmailSchema, { id: `order-confirmation-${order.id}`, to: order.email, ...made });
+    return create(SendEmailSchema, { id: `order-confirmation-${order.id}`, to: order.email, ...rendered });
   }
 
   newsletter({ id, subject, text, attachments = [] }: Newsletter, to: string): SendEmail {
-    const unsubscribeUrl = this.links.to(to);
-    const made = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
-    const own = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };
-    return create(SendEmailSchema, { ...own, ...made });
+    const unsubscribeUrl = this.links.create(to);
+    const rendered = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
+    const envelope = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };
+    return create(SendEmailSchema, { ...envelope, ...rendered });
   }
 }

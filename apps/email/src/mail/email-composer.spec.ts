@@ -5,7 +5,7 @@ import { describe, expect, it } from '@jest/globals';
 import { emailConfig } from '../config.js';
 import type { OrderPlacedEvent } from '../order.js';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
-import { Letters } from './letters.js';
+import { EmailComposer } from './email-composer.js';
 import { Templates } from './templates.js';
 
 const order: OrderPlacedEvent = {
@@ -19,11 +19,11 @@ const order: OrderPlacedEvent = {
   ],
 };
 const links = new UnsubscribeLinks('https://mail.example.com', 'secret');
-const letters = new Letters(new Templates(emailConfig({}).templates), links);
+const composer = new EmailComposer(new Templates(emailConfig({}).templates), links);
 
-describe('the confirmation of an order', () => {
-  it('names the order, its lines and the total', () => {
-    const email = letters.confirmation(order);
+describe('an order confirmation', () => {
+  it('lists the order ID, the items and the total', () => {
+    const email = composer.confirmation(order);
     expect([email.to, email.id, email.subject]).toEqual([
       'ada@example.com',
       'order-confirmation-o-1',
@@ -32,7 +32,7 @@ describe('the confirmation of an order', () => {
     expect(email.unsubscribeUrl).toBe('');
     expect(email.text).toBe(`Dear Ada <b>,
 
-we have received your order o-1:
+We have received your order o-1:
 
   2 x anvil & bell  21.00
   1 x clock  0.10
@@ -41,33 +41,33 @@ Total: 21.10
 `);
   });
 
-  it('lets no markup of the customer into the page', () => {
-    const { html } = letters.confirmation(order);
+  it('escapes customer input in the HTML body', () => {
+    const { html } = composer.confirmation(order);
     expect(html).toContain('Ada &lt;b&gt;');
     expect(html).toContain('anvil &amp; bell');
-    expect(html).not.toContain('No more news');
+    expect(html).not.toContain('Unsubscribe');
   });
 });
 
 describe('a newsletter', () => {
-  it('has a link that only its recipient can have', () => {
-    const email = letters.newsletter({ id: 'n', subject: 'Bells', text: 'One.\n\nTwo.' }, 'Ada@example.com');
+  it('has an unsubscribe link that is valid only for its recipient', () => {
+    const email = composer.newsletter({ id: 'n', subject: 'Bells', text: 'One.\n\nTwo.' }, 'Ada@example.com');
     const { searchParams } = new URL(email.unsubscribeUrl);
     const signature = searchParams.get('signature')!;
     expect(searchParams.get('address')).toBe('ada@example.com');
-    expect(links.isGenuine('ADA@example.com', signature)).toBe(true);
-    expect(links.isGenuine('bob@example.com', signature)).toBe(false);
-    expect(links.isGenuine('ada@example.com', signature.slice(1))).toBe(false);
+    expect(links.isValid('ADA@example.com', signature)).toBe(true);
+    expect(links.isValid('bob@example.com', signature)).toBe(false);
+    expect(links.isValid('ada@example.com', signature.slice(1))).toBe(false);
     expect(email.text).toContain(email.unsubscribeUrl);
     expect(email.html).toContain('<p>Two.</p>');
   });
 });
 
-describe('a template that is wrong', () => {
-  it('is named when the service starts', () => {
+describe('an invalid template', () => {
+  it('is reported at startup', () => {
     const folder = mkdtempSync(join(tmpdir(), 'trunkline-templates-'));
     writeFileSync(join(folder, 'bad.html'), '<% if (it.x { %>');
-    expect(() => new Templates(folder)).toThrow(`the template ${join(folder, 'bad.html')} is wrong`);
+    expect(() => new Templates(folder)).toThrow(`the template ${join(folder, 'bad.html')} is invalid`);
     rmSync(folder, { recursive: true });
   });
 });
