@@ -1,59 +1,59 @@
-// Shows the jobs of all workers; asks for them once a second while somebody looks.
+// Shows the jobs of all workers, and polls them once a second while the page is visible.
 const byId = (id) => document.getElementById(id);
-const words = { QUEUED: 'waits', RUNNING: 'runs', DONE: 'done', FAILED: 'failed', CANCELLED: 'cancelled' };
-const LOOK_EVERY_MS = 1_000;
-const ROWS_SHOWN = 10;
+const LABELS = { QUEUED: 'queued', RUNNING: 'running', DONE: 'done', FAILED: 'failed', CANCELLED: 'cancelled' };
+const POLL_INTERVAL_MS = 1_000;
+const PREVIEW_ROWS = 10;
 
 function element(name, text = '', className = '') {
-  const made = document.createElement(name);
-  made.textContent = text;
-  made.className = className;
-  return made;
+  const node = document.createElement(name);
+  node.textContent = text;
+  node.className = className;
+  return node;
 }
 
-async function ask(path, method = 'GET', body) {
+async function request(path, method = 'GET', body) {
   const json = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
   const response = await fetch(path, { method, ...(body && json) });
   if (response.ok) return response;
   const { message } = await response.json().catch(() => ({}));
-  throw new Error([message ?? `${path} is answered with ${response.status}`].flat().join('; '));
+  throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '));
 }
 
-/** Runs what was asked for, looks what came of it, and says when it did not work. */
+/** Runs an action, shows its error if it fails, and refreshes the list. */
 async function attempt(run) {
   try {
     await run();
-    byId('trouble').hidden = true;
+    byId('error').hidden = true;
   } catch (reason) {
-    byId('trouble').textContent = `That did not work: ${reason.message}`;
-    byId('trouble').hidden = false;
+    byId('error').textContent = `Request failed: ${reason.message}`;
+    byId('error').hidden = false;
   }
-  await look();
+  await refresh();
 }
 
 function button(text, run) {
-  const made = element('button', text);
-  made.addEventListener('click', async () => {
-    made.disabled = true;
+  const node = element('button', text);
+  node.addEventListener('click', async () => {
+    node.disabled = true;
     await attempt(run);
-    made.disabled = false;
+    node.disabled = false;
   });
-  return made;
+  return node;
 }
 
-/** The columns, and the first rows. */
+/** Reads the column line and the first rows, and cancels the rest of the download. */
 async function firstLines(path) {
-  const { body } = await ask(path);
+  const { body } = await request(path);
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   let lines = [''];
-  while (lines.length <= ROWS_SHOWN + 1) {
+  while (lines.length <= PREVIEW_ROWS + 1) {
     const { done, value } = await reader.read();
     if (done) break;
     lines = (lines.join('\n') + value).split('\n');
   }
   await reader.cancel();
   return lines
-    .slice(0, ROWS_SHOWN + 1)
+    .slice(0, PREVIEW_ROWS + 1)
     .filter(Boolean)
     .map((line) => JSON.parse(line));
 }
@@ -61,49 +61,49 @@ async function firstLines(path) {
 async function tableOf(path) {
   const [columns, ...rows] = await firstLines(path);
   const line = (cells, name) => {
-    const made = document.createElement('tr');
-    made.append(...cells.map((cell) => element(name, cell === null ? '' : String(cell))));
-    return made;
+    const node = document.createElement('tr');
+    node.append(...cells.map((cell) => element(name, cell === null ? '' : String(cell))));
+    return node;
   };
   const table = document.createElement('table');
-  const heads = columns.map(({ name }) => name);
-  table.append(line(heads, 'th'), ...rows.map((cells) => line(cells, 'td')));
-  const scrolls = element('div', '', 'rows');
-  scrolls.append(table);
-  return scrolls;
+  const headings = columns.map(({ name }) => name);
+  table.append(line(headings, 'th'), ...rows.map((cells) => line(cells, 'td')));
+  const scrollBox = element('div', '', 'rows');
+  scrollBox.append(table);
+  return scrollBox;
 }
 
-/** A job on the page. It stays the same element: a click, a selection or a table in it outlives the next look. */
-class Entry {
+/** A job in the list. Its element is reused, so a click, a text selection or an open table survives a refresh. */
+class JobEntry {
   item = document.createElement('li');
   #step = '';
   #tag = element('span');
   #actions = element('span', '', 'actions');
-  #facts = element('small');
+  #details = element('small');
 
   constructor({ id, sql }) {
     this.path = `/queries/${id}`;
-    this.item.append(this.#tag, element('code', sql), this.#actions, this.#facts);
+    this.item.append(this.#tag, element('code', sql), this.#actions, this.#details);
   }
 
   show({ step, rows, tookMs, worker, caller, error }) {
-    const facts = [`${rows.toLocaleString('en')} rows`, `${(tookMs / 1_000).toFixed(1)} s`, `asked by ${caller}`];
-    if (worker !== '') facts.push(`worker ${worker}`);
-    this.#facts.textContent = error === '' ? facts.join(' · ') : error;
+    const details = [`${rows.toLocaleString('en')} rows`, `${(tookMs / 1_000).toFixed(1)} s`, `caller ${caller}`];
+    if (worker !== '') details.push(`worker ${worker}`);
+    this.#details.textContent = error === '' ? details.join(' · ') : error;
     if (step === this.#step) return;
     this.#step = step;
-    this.#tag.textContent = words[step] ?? step;
+    this.#tag.textContent = LABELS[step] ?? step;
     this.#tag.className = `tag ${step}`;
     this.#actions.replaceChildren(...this.#actionsAt(step, rows));
   }
 
   #actionsAt(step, rows) {
-    if (step === 'QUEUED' || step === 'RUNNING') return [button('Cancel', () => ask(this.path, 'DELETE'))];
+    if (step === 'QUEUED' || step === 'RUNNING') return [button('Cancel', () => request(this.path, 'DELETE'))];
     if (step !== 'DONE' || rows === 0) return [];
     const all = element('a', 'Download');
     all.href = `${this.path}/rows`;
     all.download = 'rows.jsonl';
-    const first = button(rows > ROWS_SHOWN ? `First ${ROWS_SHOWN} rows` : 'Rows', async () => {
+    const first = button(rows > PREVIEW_ROWS ? `First ${PREVIEW_ROWS} rows` : 'Rows', async () => {
       this.item.append(await tableOf(all.href));
       first.remove();
     });
@@ -114,33 +114,33 @@ class Entry {
 let entries = new Map();
 function show(jobs) {
   const before = [...entries.keys()].join();
-  entries = new Map(jobs.map((job) => [job.id, entries.get(job.id) ?? new Entry(job)]));
+  entries = new Map(jobs.map((job) => [job.id, entries.get(job.id) ?? new JobEntry(job)]));
   for (const job of jobs) entries.get(job.id).show(job);
-  if (jobs.length === 0) byId('jobs').replaceChildren(element('p', 'Nothing yet. Start one.'));
+  if (jobs.length === 0) byId('jobs').replaceChildren(element('p', 'No queries yet. Run one above.'));
   else if ([...entries.keys()].join() !== before)
     byId('jobs').replaceChildren(...[...entries.values()].map(({ item }) => item));
 }
 
-function tell(text, className = '') {
+function setStatus(text, className = '') {
   Object.assign(byId('state'), { textContent: text, className });
 }
 
-async function look() {
+async function refresh() {
   try {
-    show(await (await ask('/queries')).json());
-    tell('SQL in, rows out: queries that may take long. This page is live.');
+    show(await (await request('/queries')).json());
+    setStatus('Long-running SQL queries as background jobs. This page updates live.');
   } catch (reason) {
-    tell(`The service does not answer; trying again … (${reason.message})`, 'trouble');
+    setStatus(`Cannot reach the service. Retrying … (${reason.message})`, 'error');
   }
 }
 
 for (const [index, example] of document.querySelectorAll('[data-sql]').entries()) {
   const body = { sql: example.dataset.sql, caller: `button-${index + 1}` };
-  example.addEventListener('click', () => void attempt(() => ask('/queries', 'POST', body)));
+  example.addEventListener('click', () => void attempt(() => request('/queries', 'POST', body)));
 }
 byId('own').addEventListener('submit', (event) => {
   event.preventDefault();
-  void attempt(() => ask('/queries', 'POST', { sql: byId('sql').value, caller: 'you' }));
+  void attempt(() => request('/queries', 'POST', { sql: byId('sql').value, caller: 'you' }));
 });
-void look();
-setInterval(() => document.hidden || void look(), LOOK_EVERY_MS);
+void refresh();
+setInterval(() => document.hidden || void refresh(), POLL_INTERVAL_MS);

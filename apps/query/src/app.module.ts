@@ -11,7 +11,7 @@ import { MetricsController } from './http/metrics.controller.js';
 import { PageController } from './http/page.controller.js';
 import { QueriesController } from './http/queries.controller.js';
 import { QueryController } from './http/query.controller.js';
-import { QueryJobBook } from './jobs/query-jobs.js';
+import { QueryJobStore } from './jobs/query-job-store.js';
 import { QueryWorker } from './jobs/query.worker.js';
 import { QueryResponder } from './query.responder.js';
 
@@ -34,7 +34,7 @@ export class AppModule {
             QueryDatabase.open({ orders: await ordersTable(config.dataDir, config.rows) }, config.limits),
         },
         QueryResponder,
-        QueryJobBook,
+        QueryJobStore,
         QueryWorker,
       ],
     };

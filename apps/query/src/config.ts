@@ -1,57 +1,54 @@
 import { envNumber } from '@trunkline/platform';
 
-/** What the query service is told from outside. Read once, from the environment, when it starts. */
+/** The settings of the query service. They are read from the environment once, at startup. */
 export interface QueryConfig {
-  /** Where its HTTP side listens. */
+  /** The address of the HTTP server. */
   readonly host: string;
   readonly port: number;
-  /** Bootstrap brokers as `host:port`; none: an embedded broker. */
+  /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
   readonly brokers: readonly string[];
-  /** Where the Parquet files, and the embedded broker's logs, are kept. */
+  /** The directory for the Parquet files and for the embedded broker's logs. */
   readonly dataDir: string;
-  /** Rows of the generated table. */
+  /** The number of rows in the generated table. */
   readonly rows: number;
   readonly limits: QueryLimits;
 }
 
-/** What one query may cost. */
+/** The resource limits of a query. */
 export interface QueryLimits {
-  /** Characters of SQL. */
-  readonly sqlLengthMax: number;
-  /** Milliseconds from start to last row. */
-  readonly timeMsMax: number;
-  /** Rows of a whole answer (`query.run`). */
-  readonly answerRowsMax: number;
-  /** Bytes of the values of a whole answer as JSON: it has to fit into one message. */
-  readonly answerBytesMax: number;
-  /** Rows of a streamed answer (`query.rows`). */
-  readonly streamRowsMax: number;
-  /** Bytes of a streamed answer, as JSON. */
-  readonly streamBytesMax: number;
-  /** Milliseconds that a query may take as a job. */
-  readonly jobTimeMsMax: number;
-  /** Bytes of the answer of a job, as JSON: it lies in the log until the job is forgotten. */
-  readonly jobBytesMax: number;
-  /** Queries under way at once in one process; more wait for their turn. */
-  readonly concurrentMax: number;
-  /** Memory that DuckDB may use, bytes. */
-  readonly memoryBytesMax: number;
+  /** In characters. */
+  readonly maxSqlLength: number;
+  /** The time from the start to the last row. */
+  readonly timeoutMs: number;
+  /** The rows in a single response (`query.run`). */
+  readonly maxResponseRows: number;
+  /** The JSON size of the values in a single response, which must fit in one message. */
+  readonly maxResponseBytes: number;
+  /** The rows in a streamed result (`query.rows`) or in the result of a job. */
+  readonly maxStreamRows: number;
+  /** The JSON size of a streamed result. */
+  readonly maxStreamBytes: number;
+  /** The time limit of a query that runs as a job. */
+  readonly jobTimeoutMs: number;
+  /** The JSON size of a job's result, which stays in the log until it expires. */
+  readonly maxJobBytes: number;
+  /** DuckDB's memory limit. */
+  readonly maxMemoryBytes: number;
 }
 
 export const DEFAULT_LIMITS: QueryLimits = {
-  sqlLengthMax: 10_000,
-  timeMsMax: 20_000,
-  answerRowsMax: 1_000,
-  answerBytesMax: 900_000,
-  streamRowsMax: 5_000_000,
-  streamBytesMax: 1_000_000_000,
-  jobTimeMsMax: 120_000,
-  jobBytesMax: 100_000_000,
-  concurrentMax: 4,
-  memoryBytesMax: 512 * 1024 * 1024,
+  maxSqlLength: 10_000,
+  timeoutMs: 20_000,
+  maxResponseRows: 1_000,
+  maxResponseBytes: 900_000,
+  maxStreamRows: 5_000_000,
+  maxStreamBytes: 1_000_000_000,
+  jobTimeoutMs: 120_000,
+  maxJobBytes: 100_000_000,
+  maxMemoryBytes: 512 * 1024 * 1024,
 };
 
-/** Reads the environment. Throws an Error that names the variable, its value and what is allowed. */
+/** Reads the settings from the environment. An invalid value throws an error that names the variable and its range. */
 export function queryConfig(environment: Readonly<Record<string, string | undefined>>): QueryConfig {
   return {
     host: environment['QUERY_HOST'] ?? '127.0.0.1',
@@ -61,9 +58,9 @@ export function queryConfig(environment: Readonly<Record<string, string | undefi
     rows: envNumber(environment, 'QUERY_ROWS', 2_000_000, 1, 100_000_000),
     limits: {
       ...DEFAULT_LIMITS,
-      timeMsMax: envNumber(environment, 'QUERY_TIME_MS_MAX', DEFAULT_LIMITS.timeMsMax, 1, 600_000),
-      jobTimeMsMax: envNumber(environment, 'QUERY_JOB_TIME_MS_MAX', DEFAULT_LIMITS.jobTimeMsMax, 1, 3_600_000),
-      streamRowsMax: envNumber(environment, 'QUERY_ROWS_MAX', DEFAULT_LIMITS.streamRowsMax, 1, 1_000_000_000),
+      timeoutMs: envNumber(environment, 'QUERY_TIME_MS_MAX', DEFAULT_LIMITS.timeoutMs, 1, 600_000),
+      jobTimeoutMs: envNumber(environment, 'QUERY_JOB_TIME_MS_MAX', DEFAULT_LIMITS.jobTimeoutMs, 1, 3_600_000),
+      maxStreamRows: envNumber(environment, 'QUERY_ROWS_MAX', DEFAULT_LIMITS.maxStreamRows, 1, 1_000_000_000),
     },
   };
 }

@@ -8,13 +8,13 @@ import {
   RunQuerySchema,
 } from './gen/trunkline/query/v1/query_pb.js';
 
-/** How long a job that has ended can be looked at, ms. */
-export const JOB_KEPT_MS = 3_600_000;
+/** How long a finished job remains available. */
+export const JOB_RETENTION_MS = 3_600_000;
 
-/** So many processes can share the work: each partition is with one of them. */
+/** The maximum number of processes that can share the work, because each partition is assigned to one process. */
 const PARTITIONS = 4;
 
-/** A small answer as a whole. */
+/** Runs a query and returns a small result in one response. */
 export const RunQuery = call('query.run', {
   request: proto(RunQuerySchema),
   reply: proto(QueryResultSchema),
@@ -22,7 +22,7 @@ export const RunQuery = call('query.run', {
   timeoutMs: 30_000,
 });
 
-/** A large answer in chunks, with flow control from the reader of the rows to DuckDB. */
+/** Streams a large result in chunks, with flow control from the consumer back to DuckDB. */
 export const StreamRows = call.stream('query.rows', {
   request: proto(RunQuerySchema),
   item: proto(RowChunkSchema),
@@ -30,15 +30,15 @@ export const StreamRows = call.stream('query.rows', {
   timeoutMs: 30_000,
 });
 
-/** Queries that may take long. The key is the caller: one of each runs at a time, so nobody's hundred hold up another's one. */
+/** Long-running queries. The key is the caller, so each caller runs one query at a time and cannot delay the others. */
 export const QueryJobs = queue('query.jobs', proto(QueryJobSchema), { partitions: PARTITIONS, retry: { attempts: 3 } });
 
-/** How it stands with each job. */
+/** The latest state of each job. */
 export const QueryStates = topic('query.states', proto(QueryStateSchema), {
   partitions: 1,
   compact: true,
   tombstones: true,
 });
 
-/** What jobs have found; kept as long as their states. */
-export const QueryPages = topic('query.pages', proto(QueryPageSchema), { retentionMs: 2 * JOB_KEPT_MS });
+/** The result rows of jobs. They are retained at least as long as the job states. */
+export const QueryPages = topic('query.pages', proto(QueryPageSchema), { retentionMs: 2 * JOB_RETENTION_MS });

@@ -8,10 +8,10 @@ import { AppModule } from './app.module.js';
 import { queryConfig } from './config.js';
 import { ORDERS_COLUMNS } from './data/orders-table.js';
 
-/** How long closing may take once the demo that started us is gone, ms. */
-const ORPHAN_MS_MAX = 10_000;
+/** The time limit for shutdown after the parent process has exited. */
+const ORPHAN_SHUTDOWN_MS = 10_000;
 
-if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_MS_MAX);
+if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_SHUTDOWN_MS);
 
 async function start(): Promise<void> {
   const config = queryConfig(process.env);
@@ -20,12 +20,12 @@ async function start(): Promise<void> {
     abortOnError: false,
   });
   app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
-  // What curl sends when nobody says that it is JSON.
+  // curl sends this content type by default, even for a JSON body.
   app.useBodyParser('application/x-www-form-urlencoded', {}, (_request, _body, done) =>
     done(new UnsupportedMediaTypeException("send JSON, with the header 'content-type: application/json'")),
   );
   app.enableShutdownHooks();
-  const description = `Read-only SQL over generated orders, asked over the bus and streamed back. Table: orders (${ORDERS_COLUMNS}).`;
+  const description = `Runs read-only SQL on generated orders. Queries and results travel over the bus. Table: orders (${ORDERS_COLUMNS}).`;
   const document = new DocumentBuilder().setTitle('Trunkline query service').setDescription(description).build();
   SwaggerModule.setup('docs', app, () => SwaggerModule.createDocument(app, document));
   await app.listen(config.port, config.host);

@@ -6,7 +6,7 @@ import type { QueryConfig } from './config.js';
 import { RunQuery, StreamRows } from './contracts.js';
 import { QueryDatabase } from './data/database.js';
 import { QueryError } from './data/query-error.js';
-import { atMost, first, packed } from './data/row-chunks.js';
+import { limitRows, takeRows, chunkRows } from './data/row-chunks.js';
 import {
   type QueryResult,
   QueryResultSchema,
@@ -15,7 +15,7 @@ import {
   type RunQuery as RunQueryMessage,
 } from './gen/trunkline/query/v1/query_pb.js';
 
-/** Runs queries for others, off their process. */
+/** Responds to the calls `query.run` and `query.rows`, so that callers need no database of their own. */
 @Injectable()
 export class QueryResponder {
   constructor(
@@ -26,39 +26,39 @@ export class QueryResponder {
   @Respond(RunQuery, { concurrency: 4 })
   async run(query: RunQueryMessage, message: Message): Promise<QueryResult> {
     const startedMs = performance.now();
-    const { answerRowsMax, answerBytesMax } = this.config.limits;
-    const rowsMax = bounded(query.rowsMax, answerRowsMax);
-    const answer = await this.#query(query.sql, message.signal);
+    const { maxResponseRows, maxResponseBytes } = this.config.limits;
+    const maxRows = bounded(query.rowsMax, maxResponseRows);
+    const result = await this.#query(query.sql, message.signal);
     const rows: { values: string[] }[] = [];
     let more = false;
     let bytes = 0;
-    for await (const some of answered(answer.rows)) {
-      for (const row of some) {
-        if (rows.length === rowsMax) more = true;
+    for await (const batch of withCallErrors(result.rows)) {
+      for (const row of batch) {
+        if (rows.length === maxRows) more = true;
         else {
           const values = row.map((value) => JSON.stringify(value));
           bytes += values.reduce((sum, value) => sum + Buffer.byteLength(value), 0);
-          if (bytes > answerBytesMax) throw tooLarge(`over ${answerBytesMax} bytes of rows: ask with stream=true`);
+          if (bytes > maxResponseBytes) throw tooLarge(`the result exceeds ${maxResponseBytes} bytes: use stream=true`);
           rows.push({ values });
         }
       }
       if (more) break;
     }
     const tookMs = Math.round(performance.now() - startedMs);
-    return create(QueryResultSchema, { columns: [...answer.columns], rows, more, tookMs });
+    return create(QueryResultSchema, { columns: [...result.columns], rows, more, tookMs });
   }
 
   @Respond(StreamRows, { concurrency: 4 })
   async *rows(query: RunQueryMessage, message: Message): AsyncGenerator<RowChunk, void, undefined> {
-    const { streamRowsMax, streamBytesMax } = this.config.limits;
-    const answer = await this.#query(query.sql, message.signal);
-    yield create(RowChunkSchema, { columns: [...answer.columns], rowsJson: new TextEncoder().encode('[]') });
-    const rows = query.rowsMax === 0 ? answer.rows : first(query.rowsMax, answer.rows);
+    const { maxStreamRows, maxStreamBytes } = this.config.limits;
+    const result = await this.#query(query.sql, message.signal);
+    yield create(RowChunkSchema, { columns: [...result.columns], rowsJson: new TextEncoder().encode('[]') });
+    const rows = query.rowsMax === 0 ? result.rows : takeRows(query.rowsMax, result.rows);
     let bytes = 0;
-    for await (const { rowsJson, rowCount } of answered(packed(atMost(streamRowsMax, rows)))) {
+    for await (const { rowsJson, rowCount } of withCallErrors(chunkRows(limitRows(maxStreamRows, rows)))) {
       bytes += rowsJson.byteLength;
-      if (bytes > streamBytesMax) {
-        throw tooLarge(`over ${streamBytesMax} bytes of rows: narrow the query down`);
+      if (bytes > maxStreamBytes) {
+        throw tooLarge(`the result exceeds ${maxStreamBytes} bytes: add filters or a LIMIT`);
       }
       yield create(RowChunkSchema, { rowsJson, rowCount });
     }
@@ -68,28 +68,28 @@ export class QueryResponder {
     try {
       return await this.database.query(sql, signal);
     } catch (reason) {
-      throw refused(reason);
+      throw toCallError(reason);
     }
   }
 }
 
-/** Rows, with the query's errors in the form in which callers get them. */
-async function* answered<T>(rows: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
+/** Passes rows through, and converts a QueryError to the error that the caller receives. */
+async function* withCallErrors<T>(rows: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
   try {
     yield* rows;
   } catch (reason) {
-    throw refused(reason);
+    throw toCallError(reason);
   }
 }
 
-function refused(reason: unknown): unknown {
+function toCallError(reason: unknown): unknown {
   return reason instanceof QueryError ? new CallFailed(reason.code, reason.message) : reason;
 }
 
-function tooLarge(why: string): CallFailed {
-  return new CallFailed('QUERY_TOO_LARGE', why);
+function tooLarge(message: string): CallFailed {
+  return new CallFailed('QUERY_TOO_LARGE', message);
 }
 
-function bounded(wanted: number, max: number): number {
-  return wanted === 0 ? max : Math.min(wanted, max);
+function bounded(requested: number, max: number): number {
+  return requested === 0 ? max : Math.min(requested, max);
 }

@@ -21,15 +21,15 @@ describe('the query database', () => {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  const all = async (sql: string, signal = never, timeMsMax = 60_000): Promise<unknown[]> => {
-    const answer = await database.query(sql, signal, timeMsMax);
+  const all = async (sql: string, signal = never, timeoutMs = 60_000): Promise<unknown[]> => {
+    const result = await database.query(sql, signal, timeoutMs);
     const rows: unknown[] = [];
-    for await (const some of answer.rows) rows.push(...some);
+    for await (const batch of result.rows) rows.push(...batch);
     return rows;
   };
-  const refusal = async (sql: string, signal = never, timeMsMax?: number): Promise<QueryError> => {
+  const errorOf = async (sql: string, signal = never, timeoutMs?: number): Promise<QueryError> => {
     try {
-      await all(sql, signal, timeMsMax);
+      await all(sql, signal, timeoutMs);
     } catch (reason) {
       if (reason instanceof QueryError) return reason;
       throw reason;
@@ -37,33 +37,33 @@ describe('the query database', () => {
     throw new Error(`${sql} was run`);
   };
 
-  it('answers with columns, types and every row', async () => {
-    const answer = await database.query('SELECT order_id, country FROM orders ORDER BY order_id LIMIT 5000', never);
-    expect(answer.columns).toEqual([
+  it('returns the columns, their types and every row', async () => {
+    const result = await database.query('SELECT order_id, country FROM orders ORDER BY order_id LIMIT 5000', never);
+    expect(result.columns).toEqual([
       { name: 'order_id', type: 'BIGINT' },
       { name: 'country', type: 'VARCHAR' },
     ]);
     let count = 0;
-    for await (const rows of answer.rows) count += rows.length;
+    for await (const rows of result.rows) count += rows.length;
     expect(count).toBe(5000);
   });
 
   it.each([
-    ['to write', "COPY orders TO '/tmp/out.csv'", /file system operations are disabled|only SELECT/],
-    ['to read another file', "SELECT * FROM read_parquet('/elsewhere/other.parquet')", /Cannot access file/],
-    ['to attach', "ATTACH '/tmp/other.db'", /ATTACH statement/],
-    ['to change settings', 'SET threads = 64', /SET statement/],
-    ['to install', 'INSTALL httpfs', /only SELECT/],
-    ['to create', 'CREATE TABLE t AS SELECT 1', /CREATE statement/],
-    ['to drop', 'DROP VIEW orders', /DROP statement/],
+    ['writing a file', "COPY orders TO '/tmp/out.csv'", /file system operations are disabled|only SELECT/],
+    ['reading another file', "SELECT * FROM read_parquet('/elsewhere/other.parquet')", /Cannot access file/],
+    ['attaching a database', "ATTACH '/tmp/other.db'", /ATTACH statement/],
+    ['changing a setting', 'SET threads = 64', /SET statement/],
+    ['installing an extension', 'INSTALL httpfs', /only SELECT/],
+    ['creating a table', 'CREATE TABLE t AS SELECT 1', /CREATE statement/],
+    ['dropping a view', 'DROP VIEW orders', /DROP statement/],
     ['two statements', 'SELECT 1; SELECT 2', /2 statements/],
-    ['what does not parse', 'SELEC 1', /syntax error/],
-    ['nothing', '  ', /empty/],
-    ['what is too long', `SELECT '${'x'.repeat(10_000)}'`, /10,?000 are allowed/],
-  ])('refuses %s', async (_what, sql, why) => {
-    const error = await refusal(sql);
+    ['a syntax error', 'SELEC 1', /syntax error/],
+    ['an empty query', '  ', /empty/],
+    ['an oversized query', `SELECT '${'x'.repeat(10_000)}'`, /the limit is 10,?000/],
+  ])('rejects %s', async (_what, sql, message) => {
+    const error = await errorOf(sql);
     expect(error.code).toBe('QUERY_REFUSED');
-    expect(error.message).toMatch(why);
+    expect(error.message).toMatch(message);
   });
 
   it.each([
@@ -81,7 +81,7 @@ describe('the query database', () => {
     'FROM checkpoint()',
     'FROM duckdb_logs()',
   ])('rejects %s before it takes effect', async (sql) => {
-    expect(await refusal(sql)).toMatchObject({ code: 'QUERY_REFUSED', message: expect.stringContaining('allowed') });
+    expect(await errorOf(sql)).toMatchObject({ code: 'QUERY_REFUSED', message: expect.stringContaining('allowed') });
     await all("SELECT 'private'");
     expect(await all('SELECT count(*)::int FROM duckdb_logs')).toEqual([[0]]);
   });
@@ -98,7 +98,7 @@ describe('the query database', () => {
   });
 
   it('reports a failure after the first rows', async () => {
-    const error = await refusal("SELECT if(i < 399000, 'row', error('late')) FROM range(400000) AS t(i)");
+    const error = await errorOf("SELECT if(i < 399000, 'row', error('late')) FROM range(400000) AS t(i)");
     expect(error).toMatchObject({ code: 'QUERY_REFUSED', message: expect.stringMatching(/failed after \d+ rows/) });
   });
 
@@ -116,22 +116,22 @@ describe('the query database', () => {
 
   const endless = 'SELECT count(*) FROM orders a, orders b WHERE a.amount < b.amount';
 
-  it('stops a query whose time is up', async () => {
-    expect((await refusal(endless, never, 500)).code).toBe('QUERY_TIMED_OUT');
+  it('stops a query that exceeds its time limit', async () => {
+    expect((await errorOf(endless, never, 500)).code).toBe('QUERY_TIMED_OUT');
   });
 
-  it('stops a query whose caller has gone before it began', async () => {
+  it('stops a query that is cancelled before it starts', async () => {
     const caller = new AbortController();
-    const refused = refusal(endless, caller.signal);
+    const failure = errorOf(endless, caller.signal);
     caller.abort();
-    expect((await refused).code).toBe('QUERY_CANCELLED');
+    expect((await failure).code).toBe('QUERY_CANCELLED');
   });
 
-  it('stops a query whose caller goes while rows are read', async () => {
+  it('stops a query that is cancelled while its rows are read', async () => {
     const caller = new AbortController();
-    const answer = await database.query('SELECT * FROM orders', caller.signal);
-    await answer.rows.next();
+    const result = await database.query('SELECT * FROM orders', caller.signal);
+    await result.rows.next();
     caller.abort();
-    await expect(answer.rows.next()).rejects.toMatchObject({ code: 'QUERY_CANCELLED' });
+    await expect(result.rows.next()).rejects.toMatchObject({ code: 'QUERY_CANCELLED' });
   });
 });

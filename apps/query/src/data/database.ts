@@ -11,24 +11,24 @@ import type { QueryLimits } from '../config.js';
 import { QueryError } from './query-error.js';
 import { assertAllowed } from './sql-policy.js';
 
-/** A column of an answer: its name and its SQL type. */
-export interface AnswerColumn {
+/** The name and SQL type of a result column. */
+export interface ResultColumn {
   readonly name: string;
   readonly type: string;
 }
 
-/** A query under way. `rows` gives arrays of rows as DuckDB makes them (about 2,048 at a time). */
-export interface Answer {
-  readonly columns: readonly AnswerColumn[];
+/** A running query. `rows` yields batches as DuckDB produces them, up to about 2,048 rows each. */
+export interface RunningQuery {
+  readonly columns: readonly ResultColumn[];
   readonly rows: AsyncGenerator<readonly (readonly Json[])[], void, undefined>;
 }
 
 /**
- * A read-only DuckDB over Parquet files.
+ * A read-only DuckDB database over Parquet files.
  *
- * A query cannot write, reach any other file or the network, load extensions or change settings: external access is
- * off but for the files named here, the configuration is locked, and only a single SELECT with allowed
- * functions is run. Memory and threads are bounded; time is bounded by interrupting the query.
+ * A query cannot write, access other files or the network, load extensions or change settings. External access is
+ * disabled except for the table files, the configuration is locked, and only a single SELECT with allowed functions
+ * runs. Memory and threads are limited, and a query that exceeds its time limit is interrupted.
  */
 export class QueryDatabase {
   readonly #instance: DuckDBInstance;
@@ -39,11 +39,11 @@ export class QueryDatabase {
     this.#limits = limits;
   }
 
-  /** Opens a database in memory with one view a table. */
+  /** Opens an in-memory database with one view per table. `tables` maps view names to Parquet files. */
   static async open(tables: Readonly<Record<string, string>>, limits: QueryLimits): Promise<QueryDatabase> {
     const instance = await DuckDBInstance.create(':memory:', {
       threads: '2',
-      memory_limit: `${Math.floor(limits.memoryBytesMax / 1_000_000)}MB`,
+      memory_limit: `${Math.floor(limits.maxMemoryBytes / 1_000_000)}MB`,
       max_temp_directory_size: '0MB',
     });
     const connection = await instance.connect();
@@ -59,23 +59,23 @@ export class QueryDatabase {
   }
 
   /**
-   * Starts a query; its rows come as they are asked for. Ends with a {@link QueryError} when it is refused, takes too
-   * long, or when `signal` is aborted. Whoever stops early calls `rows.return()`.
+   * Starts a query. Rows are fetched on demand. It fails with a {@link QueryError} if the query is rejected, times out,
+   * or `signal` is aborted. A caller that stops reading early must call `rows.return()`.
    */
-  async query(sql: string, signal: AbortSignal, timeMsMax = this.#limits.timeMsMax): Promise<Answer> {
+  async query(sql: string, signal: AbortSignal, timeoutMs = this.#limits.timeoutMs): Promise<RunningQuery> {
     const connection = await this.#instance.connect();
-    const watch = new Watch(connection, signal, timeMsMax);
+    const watchdog = new QueryWatchdog(connection, signal, timeoutMs);
     try {
       const statement = await this.#prepare(connection, sql);
-      watch.check();
+      watchdog.check();
       const result = await statement.stream();
       const types = result.columnTypes();
       const columns = result.columnNames().map((name, index) => ({ name, type: String(types[index]) }));
-      return { columns, rows: rowsOf(result, connection, watch) };
+      return { columns, rows: rowsOf(result, connection, watchdog) };
     } catch (reason) {
-      watch.end();
+      watchdog.end();
       connection.closeSync();
-      throw watch.explain(reason);
+      throw watchdog.toQueryError(reason);
     }
   }
 
@@ -84,88 +84,93 @@ export class QueryDatabase {
   }
 
   async #prepare(connection: DuckDBConnection, sql: string) {
-    const { sqlLengthMax } = this.#limits;
-    if (sql.trim() === '') throw new QueryError('QUERY_REFUSED', 'the query is empty: give one SELECT statement');
-    if (sql.length > sqlLengthMax) {
-      throw new QueryError('QUERY_REFUSED', `the query has ${sql.length} characters, ${sqlLengthMax} are allowed`);
+    const { maxSqlLength } = this.#limits;
+    if (sql.trim() === '') throw new QueryError('QUERY_REFUSED', 'the query is empty: send one SELECT statement');
+    if (sql.length > maxSqlLength) {
+      throw new QueryError('QUERY_REFUSED', `the query has ${sql.length} characters, and the limit is ${maxSqlLength}`);
     }
     const statements = await connection.extractStatements(sql);
     if (statements.count !== 1) {
-      throw new QueryError('QUERY_REFUSED', `${statements.count} statements: give one SELECT statement`);
+      throw new QueryError('QUERY_REFUSED', `the query has ${statements.count} statements: send one SELECT statement`);
     }
     await assertAllowed(connection, sql);
     return await statements.prepare(0);
   }
 }
 
-async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watch: Watch) {
+async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watchdog: QueryWatchdog) {
   try {
     let rowCount = 0;
     for (;;) {
       const chunk = await result.fetchChunk();
       if (chunk === null || chunk.rowCount === 0) break;
-      watch.check();
+      watchdog.check();
       rowCount += chunk.rowCount;
       yield rowsOfChunk(chunk);
-      watch.check();
+      watchdog.check();
     }
     // A stream that fails or is interrupted ends like a complete one. The binding does not expose the error's text.
     if (result.returnType === ResultReturnType.INVALID) {
       throw new Error(`the query failed after ${rowCount} rows; check it for invalid casts, overflows and memory use`);
     }
   } catch (reason) {
-    throw watch.explain(reason);
+    throw watchdog.toQueryError(reason);
   } finally {
-    watch.end();
+    watchdog.end();
     connection.closeSync();
   }
 }
 
-/** By columns: by rows, each value asks DuckDB for its column's type and the number of columns again. */
+/** Converts column by column. Converting by row asks DuckDB for the column type and count again for every value. */
 function rowsOfChunk(chunk: DuckDBDataChunk): readonly (readonly Json[])[] {
   const columns = chunk.convertColumns(JsonDuckDBValueConverter);
   return Array.from({ length: chunk.rowCount }, (_, row) => columns.map((column) => column[row] ?? null));
 }
 
-/** Interrupts a query whose time is up or whose caller has gone, and says which it was. */
-class Watch {
+/** Interrupts a query on timeout or cancellation, and remembers which of the two happened. */
+class QueryWatchdog {
   readonly #timer: NodeJS.Timeout;
-  #interrupting: NodeJS.Timeout | undefined;
-  readonly #aborted = (): void => this.#stop(new QueryError('QUERY_CANCELLED', 'the caller has gone'));
-  #stopped: QueryError | undefined;
+  #interruptTimer: NodeJS.Timeout | undefined;
+  readonly #onAbort = (): void => this.#stop(new QueryError('QUERY_CANCELLED', 'the caller cancelled the query'));
+  #stopReason: QueryError | undefined;
 
   constructor(
     readonly connection: DuckDBConnection,
     readonly signal: AbortSignal,
-    timeMsMax: number,
+    timeoutMs: number,
   ) {
-    const late = new QueryError('QUERY_TIMED_OUT', `the query took more than ${timeMsMax} ms: narrow it down`);
-    this.#timer = setTimeout(() => this.#stop(late), timeMsMax);
-    signal.addEventListener('abort', this.#aborted, { once: true });
-    if (signal.aborted) this.#aborted();
+    const timeoutError = new QueryError(
+      'QUERY_TIMED_OUT',
+      `the query took more than ${timeoutMs} ms: add filters or a LIMIT`,
+    );
+    this.#timer = setTimeout(() => this.#stop(timeoutError), timeoutMs);
+    signal.addEventListener('abort', this.#onAbort, { once: true });
+    if (signal.aborted) this.#onAbort();
   }
 
   check(): void {
-    if (this.#stopped !== undefined) throw this.#stopped;
+    if (this.#stopReason !== undefined) throw this.#stopReason;
   }
 
-  explain(reason: unknown): QueryError {
+  toQueryError(reason: unknown): QueryError {
     if (reason instanceof QueryError) return reason;
-    return this.#stopped ?? new QueryError('QUERY_REFUSED', reason instanceof Error ? reason.message : String(reason));
+    return (
+      this.#stopReason ?? new QueryError('QUERY_REFUSED', reason instanceof Error ? reason.message : String(reason))
+    );
   }
 
   end(): void {
     clearTimeout(this.#timer);
-    clearInterval(this.#interrupting);
-    this.signal.removeEventListener('abort', this.#aborted);
+    clearInterval(this.#interruptTimer);
+    this.signal.removeEventListener('abort', this.#onAbort);
   }
 
-  #stop(why: QueryError): void {
-    if (this.#stopped !== undefined) return;
-    this.#stopped = why;
-    // An interrupt between two steps of a query is forgotten, so it is said again until the query has ended.
+  #stop(error: QueryError): void {
+    if (this.#stopReason !== undefined) return;
+    this.#stopReason = error;
+    // DuckDB ignores an interrupt between two steps of a query, so it is repeated until the query ends.
     this.connection.interrupt();
-    this.#interrupting = setInterval(() => this.connection.interrupt(), 20);
+    this.#interruptTimer = setInterval(() => this.connection.interrupt(), 20);
   }
 }
 

@@ -2,30 +2,30 @@ import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 
-/** The columns of the generated table, as the documentation shows them. */
+/** The columns of the generated table, for the API documentation. */
 export const ORDERS_COLUMNS =
   'order_id BIGINT, placed_at TIMESTAMP, customer_id BIGINT, country VARCHAR, product VARCHAR, quantity INTEGER, amount DOUBLE';
 
 /**
- * Makes `orders-<rows>.parquet` in `dir` if it is missing, and tells its path.
+ * Generates `orders-<rows>.parquet` in `dir` if it does not exist, and returns its path.
  *
- * The rows are made from hashes of their numbers, so every machine gets the same table. About 20 bytes a row on disk,
- * a second for two million. Written beside and renamed: a half written file is never taken for a whole one.
+ * Values are derived from hashes of the row number, so every machine gets the same table. A row takes about 20 bytes on
+ * disk. The file is written under a temporary name and renamed, so a partial file is never used.
  */
 export async function ordersTable(dir: string, rows: number): Promise<string> {
   mkdirSync(dir, { recursive: true });
   const path = join(dir, `orders-${rows}.parquet`);
   if (existsSync(path)) return path;
-  const unfinished = `${path}.${process.pid}.tmp`;
+  const temporaryPath = `${path}.${process.pid}.tmp`;
   const instance = await DuckDBInstance.create(':memory:');
   try {
     const connection = await instance.connect();
-    await connection.run(generateSql(rows, unfinished));
+    await connection.run(generateSql(rows, temporaryPath));
     connection.closeSync();
-    renameSync(unfinished, path);
+    renameSync(temporaryPath, path);
   } finally {
     instance.closeSync();
-    rmSync(unfinished, { force: true });
+    rmSync(temporaryPath, { force: true });
   }
   return path;
 }

@@ -1,4 +1,4 @@
-/** Why a query was not run, or not finished. The text is for the one who wrote the query. */
+/** A query was rejected or did not finish. The message is meant for the author of the query. */
 export class QueryError extends Error {
   constructor(
     readonly code: QueryErrorCode,
@@ -9,6 +9,9 @@ export class QueryError extends Error {
   }
 }
 
-/** `QUERY_REFUSED`: the statement is at fault. The others: it was too much. `QUERY_CANCELLED`: nobody waits any more. */
+/**
+ * `QUERY_REFUSED` means an invalid statement, `QUERY_CANCELLED` that the caller stopped waiting, and the others an
+ * exceeded limit.
+ */
 export const QUERY_ERROR_CODES = ['QUERY_REFUSED', 'QUERY_TIMED_OUT', 'QUERY_TOO_LARGE', 'QUERY_CANCELLED'] as const;
 export type QueryErrorCode = (typeof QUERY_ERROR_CODES)[number];

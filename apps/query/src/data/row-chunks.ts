@@ -1,51 +1,51 @@
 import type { Json } from '@duckdb/node-api';
 import { QueryError } from './query-error.js';
 
-/** How rows are packed for their way to the caller. */
+/** The limits for grouping rows into chunks. */
 export interface ChunkLimits {
-  /** Bytes of JSON in a chunk, unless a single row has more. */
-  readonly chunkBytesMax: number;
-  readonly chunkRowsMax: number;
-  /** Bytes of one row as JSON; a chunk has to fit into a message. */
-  readonly rowBytesMax: number;
-  /** Milliseconds that rows wait for others while the query has none to give. */
-  readonly waitMsMax: number;
+  /** The JSON size of a chunk. A single larger row gets a chunk of its own. */
+  readonly maxChunkBytes: number;
+  readonly maxChunkRows: number;
+  /** The JSON size of one row. Every chunk must fit in a message. */
+  readonly maxRowBytes: number;
+  /** How long a partial chunk waits for more rows before it is sent. */
+  readonly lingerMs: number;
 }
 
 export const CHUNK_LIMITS: ChunkLimits = {
-  chunkBytesMax: 64 * 1024,
-  chunkRowsMax: 2_048,
-  rowBytesMax: 1_000_000,
-  waitMsMax: 50,
+  maxChunkBytes: 64 * 1024,
+  maxChunkRows: 2_048,
+  maxRowBytes: 1_000_000,
+  lingerMs: 50,
 };
 
-/** Rows as a JSON array, each on a line of its own. */
-export interface PackedRows {
+/** Rows as a JSON array, one row per line. */
+export interface EncodedRows {
   readonly rowsJson: Uint8Array;
   readonly rowCount: number;
 }
 
-const LATE = Symbol('late');
+const TIMED_OUT = Symbol('late');
 
 /**
- * Packs rows as they come from the database, a few or thousands at a time, into chunks of an even size.
+ * Regroups the database's batches, which have anything from a few rows to thousands, into chunks of similar size.
  *
- * The first rows do not wait for others, nor do rows of a query that is slow to find more. Nothing is read ahead of
- * the chunk that is asked for. Throws QUERY_TOO_LARGE for a row that fits into no message.
+ * The first batch is yielded immediately, and a partial chunk is yielded if the query is slow to produce more. Nothing
+ * is read beyond the requested chunk. Throws QUERY_TOO_LARGE for a row that does not fit in a message.
  */
-export async function* packed(
+export async function* chunkRows(
   rows: AsyncIterator<readonly (readonly Json[])[], void, undefined>,
   limits: ChunkLimits = CHUNK_LIMITS,
-): AsyncGenerator<PackedRows, void, undefined> {
+): AsyncGenerator<EncodedRows, void, undefined> {
   const chunk = new Chunk(limits);
   let isFirst = true;
   try {
     for (;;) {
-      const coming = rows.next();
-      if (chunk.rowCount > 0 && (await within(coming, limits.waitMsMax)) === LATE) yield chunk.take();
-      const some = await coming;
-      if (some.done === true) break;
-      for (const row of some.value) {
+      const nextBatch = rows.next();
+      if (chunk.rowCount > 0 && (await waitAtMost(nextBatch, limits.lingerMs)) === TIMED_OUT) yield chunk.take();
+      const batch = await nextBatch;
+      if (batch.done === true) break;
+      for (const row of batch.value) {
         const text = JSON.stringify(row);
         if (chunk.isFullWith(text)) yield chunk.take();
         chunk.add(text);
@@ -59,31 +59,34 @@ export async function* packed(
   }
 }
 
-/** The first `rowsMax` rows; the rest is not read. */
-export async function* first(
-  rowsMax: number,
+/** Yields the first `maxRows` rows, and does not read the rest. */
+export async function* takeRows(
+  maxRows: number,
   rows: AsyncIterable<readonly (readonly Json[])[]>,
 ): AsyncGenerator<readonly (readonly Json[])[], void, undefined> {
-  let left = rowsMax;
-  for await (const some of rows) {
-    yield some.length > left ? some.slice(0, left) : some;
-    left -= some.length;
-    if (left <= 0) return;
+  let remaining = maxRows;
+  for await (const batch of rows) {
+    yield batch.length > remaining ? batch.slice(0, remaining) : batch;
+    remaining -= batch.length;
+    if (remaining <= 0) return;
   }
 }
 
-/** All rows. Throws QUERY_TOO_LARGE if there are more than `rowsMax`, so that a part is not taken for the complete result. */
-export async function* atMost(
-  rowsMax: number,
+/**
+ * Yields all rows. Throws QUERY_TOO_LARGE above `maxRows`, so that a truncated result is not mistaken for a complete
+ * one.
+ */
+export async function* limitRows(
+  maxRows: number,
   rows: AsyncIterable<readonly (readonly Json[])[]>,
 ): AsyncGenerator<readonly (readonly Json[])[], void, undefined> {
   let count = 0;
-  for await (const some of rows) {
-    count += some.length;
-    if (count > rowsMax) {
-      throw new QueryError('QUERY_TOO_LARGE', `the result has more than ${rowsMax} rows (QUERY_ROWS_MAX): add a LIMIT`);
+  for await (const batch of rows) {
+    count += batch.length;
+    if (count > maxRows) {
+      throw new QueryError('QUERY_TOO_LARGE', `the result has more than ${maxRows} rows (QUERY_ROWS_MAX): add a LIMIT`);
     }
-    yield some;
+    yield batch;
   }
 }
 
@@ -93,36 +96,39 @@ class Chunk {
 
   constructor(readonly limits: ChunkLimits) {}
 
-  /** Counted in characters here and there: JSON of most tables is ASCII, and four times the limit is no harm. */
+  /** Counts characters instead of bytes. Most JSON is ASCII, and a chunk of four times the limit is harmless. */
   isFullWith(text: string): boolean {
     if (this.rowCount === 0) return false;
-    const { chunkBytesMax, chunkRowsMax } = this.limits;
-    return this.rowCount >= chunkRowsMax || this.#text.length + text.length > chunkBytesMax;
+    const { maxChunkBytes, maxChunkRows } = this.limits;
+    return this.rowCount >= maxChunkRows || this.#text.length + text.length > maxChunkBytes;
   }
 
   add(text: string): void {
-    const { rowBytesMax } = this.limits;
-    if (text.length > rowBytesMax / 3 && Buffer.byteLength(text) > rowBytesMax) {
-      throw new QueryError('QUERY_TOO_LARGE', `a row has ${Buffer.byteLength(text)} bytes, ${rowBytesMax} are allowed`);
+    const { maxRowBytes } = this.limits;
+    if (text.length > maxRowBytes / 3 && Buffer.byteLength(text) > maxRowBytes) {
+      throw new QueryError(
+        'QUERY_TOO_LARGE',
+        `a row has ${Buffer.byteLength(text)} bytes, and the limit is ${maxRowBytes}`,
+      );
     }
     this.#text += this.rowCount === 0 ? `[\n${text}` : `,\n${text}`;
     this.rowCount += 1;
   }
 
-  take(): PackedRows {
-    const made = { rowsJson: Buffer.from(`${this.#text}\n]`), rowCount: this.rowCount };
+  take(): EncodedRows {
+    const encoded = { rowsJson: Buffer.from(`${this.#text}\n]`), rowCount: this.rowCount };
     this.#text = '';
     this.rowCount = 0;
-    return made;
+    return encoded;
   }
 }
 
-/** Resolves when the promise has settled, or with LATE after `limitMs`. */
-async function within(promise: Promise<unknown>, limitMs: number): Promise<unknown> {
+/** Settles like the promise, or resolves with TIMED_OUT after `limitMs`. */
+async function waitAtMost(promise: Promise<unknown>, limitMs: number): Promise<unknown> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise((resolve) => (timer = setTimeout(() => resolve(LATE), limitMs)));
+  const timeout = new Promise((resolve) => (timer = setTimeout(() => resolve(TIMED_OUT), limitMs)));
   try {
-    return await Promise.race([promise, late]);
+    return await Promise.race([promise, timeout]);
   } finally {
     clearTimeout(timer);
   }

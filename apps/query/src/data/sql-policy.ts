@@ -45,7 +45,7 @@ export async function assertAllowed(connection: DuckDBConnection, sql: string): 
   const tree = parseTree(String(parsed.value(0, 0)));
   if (field(tree, 'error') !== false) {
     const keyword = /^\s*(?!WITH\b)([a-z]+)/i.exec(sql)?.[1]?.toUpperCase();
-    throw new QueryError('QUERY_REFUSED', `a ${keyword ?? 'different'} statement: only SELECT is allowed`);
+    throw new QueryError('QUERY_REFUSED', `${keyword ?? 'this'} statement rejected: only SELECT is allowed`);
   }
   const pending = [tree];
   while (pending.length > 0) {

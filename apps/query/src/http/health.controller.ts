@@ -2,7 +2,7 @@ import { Controller, Get, HttpCode, ServiceUnavailableException } from '@nestjs/
 import { ApiExcludeController } from '@nestjs/swagger';
 import { Bus } from '@trunkline/nest';
 
-/** What an orchestrator asks: is the process alive, and do its handlers hear. */
+/** Liveness and readiness probes. The service is ready while its handlers are consuming. */
 @ApiExcludeController()
 @Controller('health')
 export class HealthController {

@@ -11,17 +11,17 @@ import { createTestBus } from '@trunkline/nest/testing';
 import { until } from '@trunkline/testing';
 import { AppModule } from '../app.module.js';
 import { queryConfig } from '../config.js';
-import { QueryJobBook } from '../jobs/query-jobs.js';
+import { QueryJobStore } from '../jobs/query-job-store.js';
 import type { QueryJobDto } from './queries.controller.js';
 
-const ROWS_MAX = 100_000;
-const FAILS_LATE = `SELECT if(i < ${ROWS_MAX - 1}, 'row', error('late')) FROM range(${ROWS_MAX}) AS t(i)`;
+const MAX_ROWS = 100_000;
+const FAILS_LATE = `SELECT if(i < ${MAX_ROWS - 1}, 'row', error('late')) FROM range(${MAX_ROWS}) AS t(i)`;
 const dir = mkdtempSync(join(tmpdir(), 'trunkline-query-incomplete-'));
 let app: NestFastifyApplication;
 
 beforeAll(async () => {
   const bus = await createTestBus({ engine: embedded({ memory: true }) });
-  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_ROWS: '10', QUERY_ROWS_MAX: String(ROWS_MAX) });
+  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_ROWS: '10', QUERY_ROWS_MAX: String(MAX_ROWS) });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   app.useGlobalPipes(new ValidationPipe({ transform: true }));
@@ -56,22 +56,22 @@ async function job(sql: string): Promise<QueryJobDto> {
 
 it.each([
   ['fails after its first rows', FAILS_LATE, 'QUERY_REFUSED'],
-  ['has more rows than QUERY_ROWS_MAX', `FROM range(${ROWS_MAX + 1})`, 'QUERY_TOO_LARGE'],
+  ['has more rows than QUERY_ROWS_MAX', `FROM range(${MAX_ROWS + 1})`, 'QUERY_TOO_LARGE'],
 ])('a query that %s is an error, as a stream and as a job', async (_, sql, code) => {
   expect(await job(sql)).toMatchObject({ step: 'FAILED', error: expect.stringContaining(code) });
   expect(await query(sql)).toMatchObject({ isComplete: false, last: expect.stringContaining(code) });
 });
 
 it('a stream may end at exactly QUERY_ROWS_MAX, or at the number of rows that was requested', async () => {
-  expect(await query(`FROM range(${ROWS_MAX})`)).toMatchObject({ isComplete: true, rowCount: ROWS_MAX });
-  expect(await query(`FROM range(${ROWS_MAX + 1})`, '&rows=3')).toMatchObject({ isComplete: true, rowCount: 3 });
+  expect(await query(`FROM range(${MAX_ROWS})`)).toMatchObject({ isComplete: true, rowCount: MAX_ROWS });
+  expect(await query(`FROM range(${MAX_ROWS + 1})`, '&rows=3')).toMatchObject({ isComplete: true, rowCount: 3 });
 });
 
 it('reading a job whose rows are not all in the log is an error', async () => {
   const { id } = await job('FROM range(5)');
-  const book = app.get(QueryJobBook);
-  await book.say({ ...(await book.find(id))!, rowCount: 9 });
-  await until('the state has changed', async () => (await book.find(id))?.rowCount === 9);
+  const store = app.get(QueryJobStore);
+  await store.publishState({ ...(await store.find(id))!, rowCount: 9 });
+  await until('the state has changed', async () => (await store.find(id))?.rowCount === 9);
   expect(await stream(`/queries/${id}/rows`)).toMatchObject({
     isComplete: false,
     last: expect.stringContaining('5 of 9 rows'),

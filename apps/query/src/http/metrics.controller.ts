@@ -2,7 +2,7 @@ import { Controller, Get, Header } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
 import { register } from 'prom-client';
 
-/** What Prometheus asks. The bus puts its figures into prom-client's default registry by itself. */
+/** The Prometheus endpoint. The bus registers its metrics in prom-client's default registry automatically. */
 @ApiExcludeController()
 @Controller('metrics')
 export class MetricsController {

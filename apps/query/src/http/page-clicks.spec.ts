@@ -3,7 +3,7 @@ import { createContext, runInContext } from 'node:vm';
 import { expect, it } from '@jest/globals';
 import { until } from '@trunkline/testing';
 
-/** As much of an element as the page's script uses. */
+/** The part of a DOM element that the page's script uses. */
 class Element {
   children: Element[] = [];
   textContent = '';
@@ -35,11 +35,11 @@ class Element {
   }
 }
 
-it('a button that is clicked twice does its work once', async () => {
+it('a double click runs the action once', async () => {
   const job = { id: '1', step: 'DONE', sql: 'SELECT 1', rows: 1, tookMs: 1, worker: '', caller: 'you', error: '' };
-  const asked: string[] = [];
+  const requested: string[] = [];
   const fetched = async (path: string): Promise<Response> => {
-    asked.push(path);
+    requested.push(path);
     return new Response(path === '/queries' ? JSON.stringify([job]) : '[{"name":"one"}]\n[1]\n');
   };
   const elements = new Map<string, Element>();
@@ -55,6 +55,9 @@ it('a button that is clicked twice does its work once', async () => {
   const rows = await until('the job is shown', () => jobs.all('button')[0]);
   rows.click();
   rows.click();
-  await until('its rows are shown, and the jobs again', () => asked.length >= 3 && jobs.all('table').length > 0);
-  expect(asked.filter((path) => path === '/queries/1/rows')).toHaveLength(1);
+  await until(
+    'the rows are shown and the list is refreshed',
+    () => requested.length >= 3 && jobs.all('table').length > 0,
+  );
+  expect(requested.filter((path) => path === '/queries/1/rows')).toHaveLength(1);
 });

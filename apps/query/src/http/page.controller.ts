@@ -4,7 +4,7 @@ import { ApiExcludeController } from '@nestjs/swagger';
 
 const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
 
-/** The page that shows live which queries run, at the root of the service. */
+/** Serves the live job page at `/`. */
 @ApiExcludeController()
 @Controller()
 export class PageController {

@@ -16,7 +16,7 @@ const dir = mkdtempSync(join(tmpdir(), 'trunkline-query-page-'));
 let app: NestFastifyApplication;
 
 beforeAll(async () => {
-  const bus = await createTestBus({ engine: embedded({ memory: true }) }); // In real time: rows are found by it.
+  const bus = await createTestBus({ engine: embedded({ memory: true }) }); // Needs real time, because result rows are found by timestamp.
   const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_ROWS: '1000' });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
@@ -27,7 +27,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-it('serves a page that has all that its script fills', async () => {
+it('serves a page with every element that its script fills', async () => {
   const { statusCode, headers, body } = await app.inject('/');
   expect([statusCode, headers['content-type']]).toEqual([200, 'text/html; charset=utf-8']);
   const [, script = ''] = /<script src="(.+?)"/.exec(body) ?? [];
@@ -38,11 +38,11 @@ it('serves a page that has all that its script fills', async () => {
   expect(ids).toEqual(expect.arrayContaining(filled));
 });
 
-it('tells the page what becomes of the queries of its buttons, and their first rows', async () => {
+it('runs the page’s example queries, and reports their states and rows', async () => {
   const page = (await app.inject('/')).body;
   const [short = '', many = '', endless = ''] = [...page.matchAll(/data-sql="(.+?)"/g)].map(([, sql]) => sql);
   const code = (await app.inject('/page.js')).body;
-  const [, source = ''] = /show\(await \(await ask\('(.+?)'\)\)/.exec(code) ?? [];
+  const [, source = ''] = /show\(await \(await request\('(.+?)'\)\)/.exec(code) ?? [];
   const jobs = async (): Promise<QueryJobDto[]> => (await app.inject(source)).json();
   expect(await jobs()).toEqual([]);
   const start = (sql: string, caller: string) =>
@@ -51,17 +51,17 @@ it('tells the page what becomes of the queries of its buttons, and their first r
     expect((await start(sql, `button-${index + 1}`)).statusCode).toBe(202);
   }
   const stepOf = async (caller: string) => (await jobs()).find((job) => job.caller === caller);
-  const done = await until('the short one is done', async () => {
+  const done = await until('the short query is done', async () => {
     const job = await stepOf('button-1');
     return job?.step === 'DONE' && job;
   });
-  await until('the second is done', async () => (await stepOf('button-2'))?.step === 'DONE');
-  const running = await until('the last one runs', async () => {
+  await until('the large query is done', async () => (await stepOf('button-2'))?.step === 'DONE');
+  const running = await until('the endless query is running', async () => {
     const job = await stepOf('button-3');
     return job?.step === 'RUNNING' && job;
   });
   await app.inject({ method: 'DELETE', url: `/queries/${running.id}` });
-  await until('it is cancelled', async () => (await stepOf('button-3'))?.step === 'CANCELLED');
+  await until('the endless query is cancelled', async () => (await stepOf('button-3'))?.step === 'CANCELLED');
   expect(done).toMatchObject({ sql: short, rows: 7, error: '' });
   const lines = (await (await fetch(`${await app.getUrl()}/queries/${done.id}/rows`)).text()).trimEnd().split('\n');
   expect(lines).toHaveLength(1 + 7);

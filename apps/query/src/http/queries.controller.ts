@@ -21,10 +21,10 @@ import {
 import { IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
 import type { FastifyReply } from 'fastify';
 import { type QueryState, QueryStep } from '../gen/trunkline/query/v1/query_pb.js';
-import { QueryJobBook } from '../jobs/query-jobs.js';
-import { asHttp, streamRows } from './stream-rows.js';
+import { QueryJobStore } from '../jobs/query-job-store.js';
+import { toHttpError, streamRows } from './stream-rows.js';
 
-const SHOWN_MAX = 50;
+const MAX_LISTED = 50;
 
 /** The body of `POST /queries`. */
 export class StartQuery {
@@ -36,7 +36,7 @@ export class StartQuery {
 
   @ApiPropertyOptional({
     example: 'reports',
-    description: 'Each caller has one query under way; others do not wait for it',
+    description: 'Each caller runs one query at a time, independently of other callers',
   })
   @IsOptional()
   @Matches(/^[A-Za-z0-9._-]{1,100}$/, {
@@ -45,7 +45,7 @@ export class StartQuery {
   caller?: string;
 }
 
-/** A query as a job. */
+/** The state of a query job. */
 export class QueryJobDto {
   @ApiProperty()
   id!: string;
@@ -59,79 +59,83 @@ export class QueryJobDto {
   @ApiProperty()
   sql!: string;
 
-  @ApiProperty({ description: 'Rows found so far' })
+  @ApiProperty({ description: 'The number of rows produced so far' })
   rows!: number;
 
-  @ApiProperty({ description: 'The process that runs it' })
+  @ApiProperty({ description: 'The process ID of the worker' })
   worker!: string;
 
-  @ApiProperty({ description: 'Why it failed' })
+  @ApiProperty({ description: 'The error, if the query failed' })
   error!: string;
 
-  @ApiProperty({ description: 'Milliseconds since it began' })
+  @ApiProperty({ description: 'The running time in milliseconds' })
   tookMs!: number;
 }
 
 @ApiTags('queries')
 @Controller('queries')
 export class QueriesController {
-  constructor(private readonly book: QueryJobBook) {}
+  constructor(private readonly store: QueryJobStore) {}
 
   @Post()
   @HttpCode(202)
-  @ApiOperation({ summary: 'Starts a query that may take long' })
-  @ApiAcceptedResponse({ description: 'Its id: look at /queries/ID, then read /queries/ID/rows' })
+  @ApiOperation({ summary: 'Starts a long-running query as a job' })
+  @ApiAcceptedResponse({ description: 'The job ID. Poll /queries/ID, then read /queries/ID/rows' })
   async start(@Body() { sql, caller = 'anybody' }: StartQuery): Promise<{ id: string }> {
-    return { id: await this.book.add(sql, caller).catch(refuse) };
+    return { id: await this.store.add(sql, caller).catch(throwHttpError) };
   }
 
   @Get()
-  @ApiOkResponse({ type: [QueryJobDto], description: 'The newest first, at most 50' })
+  @ApiOkResponse({ type: [QueryJobDto], description: 'Newest first, at most 50' })
   async list(): Promise<QueryJobDto[]> {
-    return (await this.book.all()).slice(0, SHOWN_MAX).map(shown);
+    return (await this.store.all()).slice(0, MAX_LISTED).map(toDto);
   }
 
   @Get(':id')
   @ApiOkResponse({ type: QueryJobDto })
-  async look(@Param('id') id: string): Promise<QueryJobDto> {
-    return shown(await this.#find(id));
+  async get(@Param('id') id: string): Promise<QueryJobDto> {
+    return toDto(await this.#find(id));
   }
 
   @Delete(':id')
   @HttpCode(202)
-  @ApiOperation({ summary: 'Stops a query, wherever it runs' })
+  @ApiOperation({ summary: 'Cancels a query, on whichever worker runs it' })
   async cancel(@Param('id') id: string): Promise<void> {
     const state = await this.#find(id);
     if (state.step > QueryStep.RUNNING) return;
-    await this.book.say({ ...state, step: QueryStep.CANCELLED, endedAtMs: BigInt(Date.now()) }).catch(refuse);
+    await this.store
+      .publishState({ ...state, step: QueryStep.CANCELLED, endedAtMs: BigInt(Date.now()) })
+      .catch(throwHttpError);
   }
 
   @Get(':id/rows')
-  @ApiOperation({ summary: 'The rows of a query that is done, as JSON lines: the columns first' })
+  @ApiOperation({ summary: 'Streams the result of a finished query as JSON lines, starting with the columns' })
   async rows(@Param('id') id: string, @Res() reply: FastifyReply): Promise<void> {
     const state = await this.#find(id);
     if (state.step !== QueryStep.DONE) {
-      const why = state.error === '' ? '' : `: ${state.error}`;
-      throw new ConflictException(`the query is ${QueryStep[state.step]}${why}; there are rows when it is DONE`);
+      const errorSuffix = state.error === '' ? '' : `: ${state.error}`;
+      throw new ConflictException(
+        `the query is ${QueryStep[state.step]}${errorSuffix}; rows are available only when it is DONE`,
+      );
     }
-    const gone = new AbortController();
-    reply.raw.once('close', () => gone.abort());
-    await streamRows(this.book.rows(state), reply, gone.signal);
+    const disconnected = new AbortController();
+    reply.raw.once('close', () => disconnected.abort());
+    await streamRows(this.store.rows(state), reply, disconnected.signal);
   }
 
   async #find(id: string): Promise<QueryState> {
-    const state = await this.book.find(id);
+    const state = await this.store.find(id);
     if (state === undefined)
-      throw new NotFoundException(`no query ${id}: queries are forgotten an hour after they end`);
+      throw new NotFoundException(`query ${id} not found; queries expire an hour after they finish`);
     return state;
   }
 }
 
-function refuse(reason: unknown): never {
-  throw asHttp(reason);
+function throwHttpError(reason: unknown): never {
+  throw toHttpError(reason);
 }
 
-function shown({ id, step, caller, sql, rowCount, worker, error, startedAtMs, endedAtMs }: QueryState): QueryJobDto {
+function toDto({ id, step, caller, sql, rowCount, worker, error, startedAtMs, endedAtMs }: QueryState): QueryJobDto {
   const untilMs = endedAtMs === 0n ? Date.now() : Number(endedAtMs);
   const tookMs = startedAtMs === 0n ? 0 : untilMs - Number(startedAtMs);
   return { id, step: QueryStep[step], caller, sql, rows: rowCount, worker, error, tookMs };

@@ -5,10 +5,10 @@ import { Bus } from '@trunkline/nest';
 import type { FastifyReply } from 'fastify';
 import { RunQuery, StreamRows } from '../contracts.js';
 import { RunQuerySchema } from '../gen/trunkline/query/v1/query_pb.js';
-import { AnswerDto, QueryParameters } from './query.dto.js';
-import { asHttp, streamRows } from './stream-rows.js';
+import { QueryResultDto, QueryParameters } from './query.dto.js';
+import { toHttpError, streamRows } from './stream-rows.js';
 
-/** The HTTP side: it runs no query itself, it asks over the bus. */
+/** The HTTP gateway. It forwards each query over the bus instead of running it. */
 @ApiTags('query')
 @Controller('query')
 export class QueryController {
@@ -16,23 +16,27 @@ export class QueryController {
 
   @Get()
   @ApiOperation({ summary: 'Runs a read-only query' })
-  @ApiOkResponse({ type: AnswerDto, description: 'With stream=true: application/x-ndjson' })
+  @ApiOkResponse({ type: QueryResultDto, description: 'With stream=true: application/x-ndjson' })
   async query(@Query() parameters: QueryParameters, @Res() reply: FastifyReply): Promise<void> {
     const request = create(RunQuerySchema, { sql: parameters.sql, rowsMax: parameters.rows ?? 0 });
-    const gone = new AbortController();
-    reply.raw.once('close', () => gone.abort());
+    const disconnected = new AbortController();
+    reply.raw.once('close', () => disconnected.abort());
     try {
       if (parameters.stream === true) {
-        await streamRows(this.bus.requestStream(StreamRows, request, { signal: gone.signal }), reply, gone.signal);
+        await streamRows(
+          this.bus.requestStream(StreamRows, request, { signal: disconnected.signal }),
+          reply,
+          disconnected.signal,
+        );
       } else {
-        const result = await this.bus.request(RunQuery, request, { signal: gone.signal });
+        const result = await this.bus.request(RunQuery, request, { signal: disconnected.signal });
         const { columns, more, tookMs } = result;
         const rows = result.rows.map((row) => row.values.map((value): unknown => JSON.parse(value)));
         await reply.send({ columns: columns.map(({ name, type }) => ({ name, type })), rows, more, tookMs });
       }
     } catch (reason) {
-      if (gone.signal.aborted) return;
-      throw asHttp(reason);
+      if (disconnected.signal.aborted) return;
+      throw toHttpError(reason);
     }
   }
 }

@@ -11,7 +11,7 @@ export class QueryParameters {
   @Length(1, 10_000, { message: 'sql must be one SELECT statement: ?sql=SELECT count(*) FROM orders' })
   sql!: string;
 
-  @ApiPropertyOptional({ description: 'Rows to answer with at the most', minimum: 1 })
+  @ApiPropertyOptional({ description: 'The maximum number of rows to return', minimum: 1 })
   @IsOptional()
   @Transform(({ value }) => Number(value))
   @IsInt()
@@ -19,15 +19,15 @@ export class QueryParameters {
   @Max(1_000_000_000)
   rows?: number;
 
-  @ApiPropertyOptional({ description: 'Stream the rows as JSON lines: the columns first, then a line a row' })
+  @ApiPropertyOptional({ description: 'Stream the result as JSON lines: the columns first, then one line per row' })
   @IsOptional()
   @Transform(({ value }) => (value === 'true' || value === '' ? true : value === 'false' ? false : value))
   @IsBoolean()
   stream?: boolean;
 }
 
-/** A column of an answer. */
-export class AnswerColumnDto {
+/** A column of a result. */
+export class ResultColumnDto {
   @ApiProperty({ example: 'country' })
   name!: string;
 
@@ -35,17 +35,17 @@ export class AnswerColumnDto {
   type!: string;
 }
 
-/** A small answer as a whole. */
-export class AnswerDto {
-  @ApiProperty({ type: [AnswerColumnDto] })
-  columns!: AnswerColumnDto[];
+/** A small result, returned in one response. */
+export class QueryResultDto {
+  @ApiProperty({ type: [ResultColumnDto] })
+  columns!: ResultColumnDto[];
 
-  @ApiProperty({ description: 'Rows, each an array of values in the order of the columns', type: 'array', items: {} })
+  @ApiProperty({ description: 'The rows, each an array of values in column order', type: 'array', items: {} })
   rows!: unknown[][];
 
-  @ApiProperty({ description: 'True when there are more rows: ask with stream=true' })
+  @ApiProperty({ description: 'True if the result was truncated; use stream=true to get all rows' })
   more!: boolean;
 
-  @ApiProperty({ description: 'Milliseconds that the query took' })
+  @ApiProperty({ description: 'The running time in milliseconds' })
   tookMs!: number;
 }

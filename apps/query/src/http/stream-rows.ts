@@ -5,8 +5,8 @@ import type { FastifyReply } from 'fastify';
 import type { RowChunk } from '../gen/trunkline/query/v1/query_pb.js';
 
 /**
- * Rows as JSON lines, the columns first. The first chunk is awaited before anything is written, so that a refused query is
- * answered with a status.
+ * Streams rows as JSON lines, starting with the columns. Nothing is written before the first chunk arrives, so that a
+ * rejected query still gets an HTTP error status.
  */
 export async function streamRows(
   chunks: AsyncIterable<RowChunk>,
@@ -22,14 +22,15 @@ export async function streamRows(
     for await (const text of lines(first, iterator)) if (!raw.write(text)) await once(raw, 'drain', { signal });
     raw.end();
   } catch (reason) {
-    // The status is out already: a line that says why is all that can be done, and the missing end tells the rest.
+    // The status has been sent, so the error goes in a last line. Aborting the connection marks the response as
+    // incomplete.
     raw.write(`${JSON.stringify({ error: errorText(reason) })}\n`, () => raw.destroy());
   } finally {
     await iterator.return?.();
   }
 }
 
-/** The rows stand on lines of their own already: nothing of a large answer is parsed here. */
+/** Each row is already on its own line, so a large result is converted without parsing it. */
 async function* lines(first: IteratorResult<RowChunk>, iterator: AsyncIterator<RowChunk>): AsyncGenerator<string> {
   for (let next = first; next.done !== true; next = await iterator.next()) {
     const { columns, rowsJson, rowCount } = next.value;
@@ -50,8 +51,8 @@ const STATUS: Readonly<Record<string, number>> = {
   QUERY_CANCELLED: 499,
 };
 
-/** An error of the bus as an answer with a status. */
-export function asHttp(reason: unknown): unknown {
+/** Converts a bus error to an HTTP exception. Other errors are returned unchanged. */
+export function toHttpError(reason: unknown): unknown {
   if (!(reason instanceof TrunklineError)) return reason;
   if (reason instanceof RemoteError) {
     const { code, text } = reason.remote;

@@ -7,7 +7,7 @@ import type { QueryConfig } from '../config.js';
 import { QueryJobs, QueryPages, QueryStates } from '../contracts.js';
 import { QueryDatabase } from '../data/database.js';
 import { QueryError } from '../data/query-error.js';
-import { CHUNK_LIMITS, atMost, packed } from '../data/row-chunks.js';
+import { CHUNK_LIMITS, limitRows, chunkRows } from '../data/row-chunks.js';
 import {
   type QueryJob,
   QueryPageSchema,
@@ -15,30 +15,30 @@ import {
   QueryStateSchema,
   QueryStep,
 } from '../gen/trunkline/query/v1/query_pb.js';
-import { QueryJobBook } from './query-jobs.js';
+import { QueryJobStore } from './query-job-store.js';
 
-/** Larger than the frames of a stream: each is on disk before the next one is sent. */
+/** Pages are larger than stream chunks, because each page is written to disk before the next is sent. */
 const PAGE_LIMITS = { ...CHUNK_LIMITS, chunkBytesMax: 256 * 1024, chunkRowsMax: 8_192 };
-/** How often a job tells how far it is, ms. */
-const TOLD_EVERY_MS = 500;
+/** The interval at which a running job publishes its progress. */
+const PROGRESS_INTERVAL_MS = 500;
 
-/** Runs long queries. One that dies with its process is begun anew by another worker. */
+/** Runs query jobs. If a worker crashes, another worker restarts its query from the beginning. */
 @Injectable()
 export class QueryWorker {
-  /** Jobs under way in this process, and how to stop them. */
+  /** The abort controllers of the jobs running in this process, by job ID. */
   readonly #running = new Map<string, AbortController>();
 
   constructor(
     private readonly bus: Bus,
-    private readonly book: QueryJobBook,
+    private readonly store: QueryJobStore,
     private readonly database: QueryDatabase,
     @Inject(QUERY_CONFIG) private readonly config: QueryConfig,
   ) {}
 
   @Work(QueryJobs, { order: 'key', concurrency: 2 })
   async run({ id, sql, caller }: QueryJob, message: Message): Promise<void> {
-    const before = await this.book.find(id);
-    if (before !== undefined && before.step > QueryStep.RUNNING) return; // Cancelled while it waited, or done.
+    const previous = await this.store.find(id);
+    if (previous !== undefined && previous.step > QueryStep.RUNNING) return; // Cancelled while queued, or already finished.
     const state = create(QueryStateSchema, {
       id,
       sql,
@@ -46,7 +46,7 @@ export class QueryWorker {
       step: QueryStep.RUNNING,
       run: randomUUID(),
       worker: String(process.pid),
-      queuedAtMs: before?.queuedAtMs ?? BigInt(message.timestampMs),
+      queuedAtMs: previous?.queuedAtMs ?? BigInt(message.timestampMs),
       startedAtMs: BigInt(Date.now()),
     });
     const stop = new AbortController();
@@ -55,40 +55,40 @@ export class QueryWorker {
       await this.#run(state, AbortSignal.any([stop.signal, message.signal]));
       state.step = QueryStep.DONE;
     } catch (reason) {
-      if (message.signal.aborted || !(reason instanceof QueryError)) throw reason; // Another attempt, elsewhere.
+      if (message.signal.aborted || !(reason instanceof QueryError)) throw reason; // The bus redelivers the job.
       state.step = stop.signal.aborted ? QueryStep.CANCELLED : QueryStep.FAILED;
       if (!stop.signal.aborted) state.error = `${reason.code}: ${reason.message}`;
     } finally {
       this.#running.delete(id);
     }
     state.endedAtMs = BigInt(Date.now());
-    await this.book.say(state);
+    await this.store.publishState(state);
   }
 
-  /** Every process hears it; the one that runs the job stops it. */
+  /** Every process receives the cancellation, and the one that runs the job aborts it. */
   @Subscribe(QueryStates, { broadcast: true })
   stop(state: QueryState | null): void {
     if (state?.step === QueryStep.CANCELLED) this.#running.get(state.id)?.abort();
   }
 
   async #run(state: QueryState, signal: AbortSignal): Promise<void> {
-    const { jobTimeMsMax, jobBytesMax, streamRowsMax } = this.config.limits;
-    await this.book.say(state);
-    const answer = await this.database.query(state.sql, signal, jobTimeMsMax);
-    state.columns = answer.columns.map(({ name, type }) => ({ $typeName: 'trunkline.query.v1.Column', name, type }));
+    const { jobTimeoutMs, maxJobBytes, maxStreamRows } = this.config.limits;
+    await this.store.publishState(state);
+    const result = await this.database.query(state.sql, signal, jobTimeoutMs);
+    state.columns = result.columns.map(({ name, type }) => ({ $typeName: 'trunkline.query.v1.Column', name, type }));
     let bytes = 0;
-    let toldMs = performance.now();
-    for await (const { rowsJson, rowCount } of packed(atMost(streamRowsMax, answer.rows), PAGE_LIMITS)) {
+    let reportedMs = performance.now();
+    for await (const { rowsJson, rowCount } of chunkRows(limitRows(maxStreamRows, result.rows), PAGE_LIMITS)) {
       bytes += rowsJson.byteLength;
-      if (bytes > jobBytesMax) {
-        throw new QueryError('QUERY_TOO_LARGE', `over ${jobBytesMax} bytes of rows: narrow the query down`);
+      if (bytes > maxJobBytes) {
+        throw new QueryError('QUERY_TOO_LARGE', `the result exceeds ${maxJobBytes} bytes: add filters or a LIMIT`);
       }
       const page = create(QueryPageSchema, { run: state.run, rowsJson, rowCount });
       await this.bus.publish(QueryPages, page, { key: state.id });
       state.rowCount += rowCount;
-      if (performance.now() - toldMs < TOLD_EVERY_MS) continue;
-      toldMs = performance.now();
-      await this.book.say(state);
+      if (performance.now() - reportedMs < PROGRESS_INTERVAL_MS) continue;
+      reportedMs = performance.now();
+      await this.store.publishState(state);
     }
   }
 }

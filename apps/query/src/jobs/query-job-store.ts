@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { create } from '@bufbuild/protobuf';
 import { Injectable } from '@nestjs/common';
 import { Bus, Schedule, type Table, every } from '@trunkline/nest';
-import { JOB_KEPT_MS, QueryJobs, QueryPages, QueryStates } from '../contracts.js';
+import { JOB_RETENTION_MS, QueryJobs, QueryPages, QueryStates } from '../contracts.js';
 import {
   QueryJobSchema,
   type QueryState,
@@ -12,11 +12,11 @@ import {
   RowChunkSchema,
 } from '../gen/trunkline/query/v1/query_pb.js';
 
-const CLEANED_EVERY_MS = 600_000;
+const CLEANUP_INTERVAL_MS = 600_000;
 
-/** Jobs as callers see them: from any process, whoever runs them. */
+/** Creates query jobs, and reads their states and results from any process. */
 @Injectable()
-export class QueryJobBook {
+export class QueryJobStore {
   readonly #states: Table<QueryState>;
 
   constructor(private readonly bus: Bus) {
@@ -27,12 +27,12 @@ export class QueryJobBook {
   async add(sql: string, caller: string): Promise<string> {
     const id = randomUUID();
     const queuedAtMs = BigInt(Date.now());
-    await this.say(create(QueryStateSchema, { id, caller, sql, step: QueryStep.QUEUED, queuedAtMs }));
+    await this.publishState(create(QueryStateSchema, { id, caller, sql, step: QueryStep.QUEUED, queuedAtMs }));
     await this.bus.enqueue(QueryJobs, create(QueryJobSchema, { id, caller, sql }), { key: caller });
     return id;
   }
 
-  async say(state: QueryState): Promise<void> {
+  async publishState(state: QueryState): Promise<void> {
     await this.bus.publish(QueryStates, state, { key: state.id });
   }
 
@@ -41,14 +41,16 @@ export class QueryJobBook {
     return this.#states.get(id);
   }
 
-  /** All that are kept, the newest first. */
+  /** Returns all retained jobs, newest first. */
   async all(): Promise<readonly QueryState[]> {
     await this.#states.ready();
     const states = Array.from(this.#states, ([, state]) => state);
     return states.toSorted((a, b) => Number(b.queuedAtMs - a.queuedAtMs));
   }
 
-  /** The rows of a job that is done, the same on every read. Throws if the log does not return all of them. */
+  /**
+   * Yields the rows of a finished job, in the same order on every read. Throws if the log does not return all of them.
+   */
   async *rows(state: QueryState): AsyncGenerator<RowChunk, void, undefined> {
     const { id, run, columns, startedAtMs, endedAtMs } = state;
     yield create(RowChunkSchema, { columns });
@@ -65,10 +67,10 @@ export class QueryJobBook {
     }
   }
 
-  /** A compacted topic keeps the newest state of each job for ever, unless somebody takes it away. */
-  @Schedule('forget-jobs', every(CLEANED_EVERY_MS))
-  async forget(): Promise<void> {
-    const beforeMs = Date.now() - JOB_KEPT_MS;
+  /** Deletes expired job states. A compacted topic would otherwise keep the latest state of each job indefinitely. */
+  @Schedule('forget-jobs', every(CLEANUP_INTERVAL_MS))
+  async deleteExpired(): Promise<void> {
+    const beforeMs = Date.now() - JOB_RETENTION_MS;
     const isOld = ({ endedAtMs, queuedAtMs }: QueryState): boolean => Number(endedAtMs || queuedAtMs) < beforeMs;
     const old = (await this.all()).filter(isOld);
     await Promise.all(old.map(({ id }) => this.bus.publish(QueryStates, null, { key: id })));
