@@ -1,6 +1,6 @@
 import { envNumber } from '@trunkline/platform';
 
-/** Where the demo's processes listen. */
+/** The ports and data settings of the demo. */
 export interface DemoConfig {
   readonly host: string;
   /** The broker's Kafka port (`TRUNKLINE_PORT`). */
@@ -9,13 +9,13 @@ export interface DemoConfig {
   readonly emailPort: number;
   readonly queryPort: number;
   readonly inboxPort: number;
-  /** Where all data is kept (`TRUNKLINE_DATA_DIR`). */
+  /** The directory for all data (`TRUNKLINE_DATA_DIR`). */
   readonly dataDir: string;
-  /** Rows of the query service's table (`QUERY_ROWS`). */
+  /** The number of rows in the query service's table (`QUERY_ROWS`). */
   readonly queryRows: number;
 }
 
-/** Reads the environment. Throws an Error that names the variable, its value and what is allowed. */
+/** Reads the settings from the environment. An invalid value throws an error that names the variable and its range. */
 export function demoConfig(environment: Readonly<Record<string, string | undefined>>): DemoConfig {
   return {
     host: '127.0.0.1',

@@ -1,12 +1,12 @@
-import type { Mail, MailAttachment } from './inbox.js';
+import type { Mail, MailAttachment } from './mail.js';
 
-/** The inbox as a plain page: newest first, no scripts. */
+/** Renders the inbox as an HTML page without scripts, newest e-mail first. */
 export function inboxPage(mails: readonly Mail[]): string {
   const shown = mails.toReversed().map(
     (mail) => `<article>
-  <h2>${escaped(mail.subject)}</h2>
-  <p class="meta">to ${escaped(mail.to)} &middot; from ${escaped(mail.from)} &middot; <time datetime="${escaped(mail.receivedAt)}">${escaped(shortTime(mail.receivedAt))}</time></p>
-  <pre>${escaped(mail.text)}</pre>${mail.attachments.map(attached).join('')}
+  <h2>${escapeHtml(mail.subject)}</h2>
+  <p class="meta">to ${escapeHtml(mail.to)} &middot; from ${escapeHtml(mail.from)} &middot; <time datetime="${escapeHtml(mail.receivedAt)}">${escapeHtml(shortTime(mail.receivedAt))}</time></p>
+  <pre>${escapeHtml(mail.text)}</pre>${mail.attachments.map(attachmentHtml).join('')}
 </article>`,
   );
   return `<!doctype html>
@@ -24,15 +24,15 @@ export function inboxPage(mails: readonly Mail[]): string {
   pre { white-space: pre-wrap; overflow-wrap: anywhere; }
 </style>
 <h1>Inbox: ${mails.length} ${mails.length === 1 ? 'e-mail' : 'e-mails'}</h1>
-<p>Each of these came in over SMTP. The same as JSON: <a href="/mails">/mails</a>. Reload to see new ones.</p>
+<p>These e-mails were received over SMTP. Reload to see new ones, or get them as JSON from <a href="/mails">/mails</a>.</p>
 ${shown.join('\n') || '<p>Nothing yet. Place an order.</p>'}
 </html>
 `;
 }
 
-function attached({ name, bytes, sha256 }: MailAttachment): string {
+function attachmentHtml({ name, bytes, sha256 }: MailAttachment): string {
   return `
-  <p class="meta" title="SHA-256 ${escaped(sha256)}">attached: ${escaped(name)}, ${bytes.toLocaleString('en')} bytes</p>`;
+  <p class="meta" title="SHA-256 ${escapeHtml(sha256)}">attached: ${escapeHtml(name)}, ${bytes.toLocaleString('en')} bytes</p>`;
 }
 
 /** `2026-11-22 21:37:55 UTC` */
@@ -40,6 +40,6 @@ function shortTime(iso: string): string {
   return `${iso.slice(0, 19).replace('T', ' ')} UTC`;
 }
 
-function escaped(text: string): string {
+function escapeHtml(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;');
 }

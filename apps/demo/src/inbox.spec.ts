@@ -14,13 +14,13 @@ describe('the inbox', () => {
     return transport.sendMail({ from: 'a@example.com', to, subject, text: 'Hello' }).finally(() => transport.close());
   };
 
-  it('keeps what came over SMTP and hands it to who waits', async () => {
+  it('stores an e-mail received over SMTP and resolves a waiting caller', async () => {
     const waiting = inbox.waitFor(({ subject }) => subject === 'one', AbortSignal.timeout(5_000));
     await send('b@example.com', 'one');
     expect(await waiting).toMatchObject({ to: 'b@example.com', text: 'Hello\n' });
   });
 
-  it('refuses bounce addresses for good, busy ones twice, and blocked ones once', async () => {
+  it('rejects bounce addresses always, busy addresses twice and blocked addresses once', async () => {
     await expect(send('bounce@example.com', 'two')).rejects.toMatchObject({ responseCode: 550 });
     await expect(send('busy@example.com', 'three')).rejects.toMatchObject({ responseCode: 450 });
     await expect(send('busy@example.com', 'three')).rejects.toMatchObject({ responseCode: 450 });

@@ -4,73 +4,58 @@ import { asError } from '@trunkline/kernel';
 import { simpleParser } from 'mailparser';
 import { SMTPServer, type SMTPServerDataStream } from 'smtp-server';
 import { inboxPage } from './inbox-page.js';
+import type { Mail } from './mail.js';
 
-/** E-mails that the inbox keeps; the oldest go first. */
-const MAILS_MAX = 1_000;
-/** Bytes of one e-mail; a larger one is refused with 552. Attachments of 10 MB fit, in base64. */
-const MAIL_BYTES_MAX = 16_000_000;
-/** Characters that are kept of a text. */
-const TEXT_LENGTH_MAX = 100_000;
-
-/** Recipients whose address begins with a word are refused so often, so that retries and dead letters can be seen. */
-const REFUSALS = [
-  { word: 'bounce', times: Infinity, code: 550, text: 'no such mailbox here' },
-  { word: 'busy', times: 2, code: 450, text: 'mailbox busy, try again later' },
-  { word: 'blocked', times: 1, code: 554, text: '5.7.1 your network is blocked' },
-];
-
-/** What is kept of an attachment. */
-export interface MailAttachment {
-  readonly name: string;
-  readonly bytes: number;
-  /** Hexadecimal digits: who sent the file can tell whether it came whole. */
-  readonly sha256: string;
-}
-
-/** An e-mail that came in over SMTP. */
-export interface Mail {
-  readonly id: string;
-  readonly from: string;
-  readonly to: string;
-  readonly subject: string;
-  readonly text: string;
-  readonly html: string;
-  readonly attachments: readonly MailAttachment[];
-  readonly receivedAt: string;
-}
+/** The maximum number of stored e-mails. The oldest are dropped first. */
+const MAX_MAILS = 1_000;
+/** Larger e-mails are rejected with 552. The limit leaves room for 10 MB of attachments in base64. */
+const MAX_MAIL_BYTES = 16_000_000;
+/** Stored bodies are truncated to this many characters. */
+const MAX_TEXT_LENGTH = 100_000;
 
 /**
- * A real SMTP server on this machine that keeps what it gets in memory, and shows it: `GET /mails` as JSON, `GET /` as a
- * page. For demonstrations and tests: recipients whose address begins with `bounce` are refused for good, those with `busy`
- * twice for now, and those with `blocked` once for good: they take an e-mail that is sent again.
+ * A recipient whose address starts with `prefix` is rejected `times` times, to demonstrate retries and dead letters.
+ */
+const REJECTIONS = [
+  { prefix: 'bounce', times: Infinity, code: 550, text: 'no such mailbox here' },
+  { prefix: 'busy', times: 2, code: 450, text: 'mailbox busy, try again later' },
+  { prefix: 'blocked', times: 1, code: 554, text: '5.7.1 your network is blocked' },
+];
+
+/**
+ * A local SMTP server for demos and tests. It stores e-mails in memory and serves them as JSON at `GET /mails` and as a
+ * page at `GET /`.
+ *
+ * Addresses that start with `bounce` always get a permanent error. Those that start with `busy` get a temporary error
+ * twice. Those that start with `blocked` get a permanent error once, so a redriven e-mail is accepted.
  */
 export class Inbox {
   readonly #smtp: SMTPServer;
   readonly #http: Server;
   readonly #mails: Mail[] = [];
-  readonly #waiting = new Set<() => void>();
-  readonly #refusals = new Map<string, number>();
+  readonly #waiters = new Set<() => void>();
+  readonly #rejectionCounts = new Map<string, number>();
 
   private constructor() {
     this.#smtp = new SMTPServer({
       authOptional: true,
       disabledCommands: ['STARTTLS', 'AUTH'],
-      size: MAIL_BYTES_MAX,
+      size: MAX_MAIL_BYTES,
       disableReverseLookup: true,
       closeTimeout: 500,
       logger: false,
-      onRcptTo: ({ address }, _session, done) => done(this.#refusal(address)),
+      onRcptTo: ({ address }, _session, done) => done(this.#rejectionFor(address)),
       onData: (stream, session, done) => {
         const to = session.envelope.rcptTo.map(({ address }) => address).join(', ');
         const reply = async (): Promise<void> => done(await this.#receive(stream, to));
         void reply();
       },
     });
-    this.#smtp.on('error', () => {}); // A client that hangs up in the middle is its own trouble.
-    this.#http = createServer((request, response) => this.#answer(request, response));
+    this.#smtp.on('error', () => {}); // A client that disconnects mid-session must not crash the inbox.
+    this.#http = createServer((request, response) => this.#handleHttp(request, response));
   }
 
-  /** Listens for HTTP on `httpPort` and for SMTP on `smtpPort` (0: any free one). */
+  /** Listens for HTTP on `httpPort` and for SMTP on `smtpPort`. Port 0 selects a free port. */
   static async start(host: string, httpPort: number, smtpPort: number): Promise<Inbox> {
     const inbox = new Inbox();
     await new Promise<void>((resolve, reject) => {
@@ -91,21 +76,21 @@ export class Inbox {
     return this.#mails;
   }
 
-  /** Resolves with the first e-mail, kept or to come, that `wanted` accepts. Rejects when `signal` is aborted. */
-  waitFor(wanted: (mail: Mail) => boolean, signal: AbortSignal): Promise<Mail> {
+  /** Resolves with the first stored or future e-mail that `matches` accepts. Rejects when `signal` is aborted. */
+  waitFor(matches: (mail: Mail) => boolean, signal: AbortSignal): Promise<Mail> {
     return new Promise((resolve, reject) => {
-      const look = (): void => {
-        const mail = this.#mails.find(wanted);
+      const check = (): void => {
+        const mail = this.#mails.find(matches);
         if (mail === undefined) return;
-        this.#waiting.delete(look);
+        this.#waiters.delete(check);
         resolve(mail);
       };
-      this.#waiting.add(look);
+      this.#waiters.add(check);
       signal.addEventListener('abort', () => {
-        this.#waiting.delete(look);
-        reject(new Error('no such e-mail came in time'));
+        this.#waiters.delete(check);
+        reject(new Error('timed out waiting for the e-mail'));
       });
-      look();
+      check();
     });
   }
 
@@ -121,19 +106,19 @@ export class Inbox {
     ]);
   }
 
-  /** Reads an e-mail and keeps it. Resolves with why it was refused, or with null. */
+  /** Parses and stores an e-mail. Resolves with the error to reply with, or with null on success. */
   async #receive(stream: SMTPServerDataStream, to: string): Promise<Error | null> {
     try {
       const parsed = await simpleParser(stream, { checksumAlgo: 'sha256' });
-      if (stream.sizeExceeded) return refused(552, `more than ${MAIL_BYTES_MAX} bytes`);
+      if (stream.sizeExceeded) return smtpError(552, `message exceeds ${MAX_MAIL_BYTES} bytes`);
       const { from, subject = '', text = '', html, messageId = '', attachments } = parsed;
-      this.#keep({
+      this.#store({
         id: messageId,
         from: from?.text ?? '',
         to,
         subject,
-        text: text.slice(0, TEXT_LENGTH_MAX),
-        html: typeof html === 'string' ? html.slice(0, TEXT_LENGTH_MAX) : '',
+        text: text.slice(0, MAX_TEXT_LENGTH),
+        html: typeof html === 'string' ? html.slice(0, MAX_TEXT_LENGTH) : '',
         attachments: attachments.map(({ filename = '', size, checksum }) => ({
           name: filename,
           bytes: size,
@@ -147,28 +132,28 @@ export class Inbox {
     }
   }
 
-  #keep(mail: Mail): void {
+  #store(mail: Mail): void {
     this.#mails.push(mail);
-    if (this.#mails.length > MAILS_MAX) this.#mails.shift();
-    for (const look of this.#waiting) look();
+    if (this.#mails.length > MAX_MAILS) this.#mails.shift();
+    for (const check of this.#waiters) check();
   }
 
-  #refusal(address: string): Error | null {
-    const refusal = REFUSALS.find(({ word }) => address.startsWith(word));
-    if (refusal === undefined) return null;
-    const before = this.#refusals.get(address) ?? 0;
-    if (this.#refusals.size < MAILS_MAX) this.#refusals.set(address, before + 1);
-    return before < refusal.times ? refused(refusal.code, refusal.text) : null;
+  #rejectionFor(address: string): Error | null {
+    const rejection = REJECTIONS.find(({ prefix }) => address.startsWith(prefix));
+    if (rejection === undefined) return null;
+    const count = this.#rejectionCounts.get(address) ?? 0;
+    if (this.#rejectionCounts.size < MAX_MAILS) this.#rejectionCounts.set(address, count + 1);
+    return count < rejection.times ? smtpError(rejection.code, rejection.text) : null;
   }
 
-  #answer(request: IncomingMessage, response: ServerResponse): void {
+  #handleHttp(request: IncomingMessage, response: ServerResponse): void {
     const { pathname } = new URL(request.url ?? '/', 'http://inbox');
     const [status, type, body] =
       pathname === '/mails'
         ? [200, 'application/json', JSON.stringify(this.#mails)]
         : pathname === '/'
           ? [200, 'text/html', inboxPage(this.#mails)]
-          : [404, 'text/plain', 'not here: try / or /mails\n'];
+          : [404, 'text/plain', 'not found; try / or /mails\n'];
     response.writeHead(status, {
       'content-type': `${type}; charset=utf-8`,
       'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'",
@@ -177,7 +162,7 @@ export class Inbox {
   }
 }
 
-function refused(responseCode: number, message: string): Error {
+function smtpError(responseCode: number, message: string): Error {
   return Object.assign(new Error(message), { responseCode });
 }
 

@@ -3,16 +3,16 @@ import { fileURLToPath } from 'node:url';
 import { asError } from '@trunkline/kernel';
 import { type DemoConfig, demoConfig } from './config.js';
 import { Inbox } from './inbox.js';
-import { takenPorts } from './ports.js';
+import { unavailablePorts } from './ports.js';
 import { Service } from './service.js';
 import { tour } from './tour.js';
 
-/** What a service may take to end after SIGTERM, ms; all end within three seconds. */
-const STOP_MS_MAX = 1_200;
-/** Where the command line looks for a broker by itself. */
+/** How long a service may take to exit after SIGTERM. Both shutdown stages together stay under three seconds. */
+const STOP_TIMEOUT_MS = 1_200;
+/** The port that the CLI uses by default. */
 const DEFAULT_PORT = 9092;
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const log = (line: string): void => void process.stdout.write(`${line}\n`);
 const apps = fileURLToPath(new URL('../../', import.meta.url));
 const startedMs = performance.now();
 const services: Service[] = [];
@@ -23,26 +23,26 @@ async function stop(code: number): Promise<never> {
   if (stopping) return new Promise<never>(() => {});
   stopping = true;
   const [broker, ...others] = services;
-  await Promise.all(others.map((service) => service.stop(STOP_MS_MAX))); // They say goodbye to the broker first.
-  await broker?.stop(STOP_MS_MAX);
+  await Promise.all(others.map((service) => service.stop(STOP_TIMEOUT_MS))); // Clients disconnect before the broker stops.
+  await broker?.stop(STOP_TIMEOUT_MS);
   await inbox?.close();
   process.exit(code);
 }
 
-function ended(why: string): void {
-  say(why);
+function onServiceExit(description: string): void {
+  log(description);
   void stop(1);
 }
 
 async function start(config: DemoConfig): Promise<void> {
   const { host, brokerPort, emailPort, queryPort, inboxPort, dataDir } = config;
-  const taken = await takenPorts(host, [
-    { what: 'the broker', variable: 'TRUNKLINE_PORT', port: brokerPort },
-    { what: 'the email service', variable: 'EMAIL_PORT', port: emailPort },
-    { what: 'the query service', variable: 'QUERY_PORT', port: queryPort },
-    { what: 'the inbox', variable: 'INBOX_PORT', port: inboxPort },
+  const problems = await unavailablePorts(host, [
+    { service: 'the broker', variable: 'TRUNKLINE_PORT', port: brokerPort },
+    { service: 'the email service', variable: 'EMAIL_PORT', port: emailPort },
+    { service: 'the query service', variable: 'QUERY_PORT', port: queryPort },
+    { service: 'the inbox', variable: 'INBOX_PORT', port: inboxPort },
   ]);
-  if (taken.length > 0) throw new Error(taken.join('\n'));
+  if (problems.length > 0) throw new Error(problems.join('\n'));
   inbox = await Inbox.start(host, inboxPort, 0);
   const brokers = { TRUNKLINE_BROKERS: `${host}:${brokerPort}` };
   const broker = new Service(
@@ -50,44 +50,44 @@ async function start(config: DemoConfig): Promise<void> {
     join(apps, 'broker/bin/trunkline-broker.js'),
     ['start', '--listeners', `PLAINTEXT://${host}:${brokerPort}`, '--data-dir', join(dataDir, 'broker')],
     {},
-    ended,
+    onServiceExit,
   );
-  const mail = {
+  const emailEnv = {
     SMTP_URL: `smtp://${host}:${inbox.smtpPort}`,
     EMAIL_PORT: String(emailPort),
     EMAIL_DATA_DIR: join(dataDir, 'email'),
   };
-  const email = new Service('email', join(apps, 'email/dist/main.js'), [], { ...brokers, ...mail }, ended);
-  const data = {
+  const email = new Service('email', join(apps, 'email/dist/main.js'), [], { ...brokers, ...emailEnv }, onServiceExit);
+  const queryEnv = {
     QUERY_PORT: String(queryPort),
     QUERY_DATA_DIR: join(dataDir, 'query'),
     QUERY_ROWS: String(config.queryRows),
   };
-  const query = new Service('query', join(apps, 'query/dist/main.js'), [], { ...brokers, ...data }, ended);
+  const query = new Service('query', join(apps, 'query/dist/main.js'), [], { ...brokers, ...queryEnv }, onServiceExit);
   services.push(broker, email, query);
   await Promise.all(services.map(({ ready }) => ready));
-  say(`broker, email and query are up (${Math.round(performance.now() - startedMs)} ms)`);
-  await tour(config, inbox, say);
-  invite(config);
+  log(`broker, email and query are up (${Math.round(performance.now() - startedMs)} ms)`);
+  await tour(config, inbox, log);
+  printUsage(config);
 }
 
-function invite({ host, brokerPort, emailPort, queryPort, inboxPort }: DemoConfig): void {
+function printUsage({ host, brokerPort, emailPort, queryPort, inboxPort }: DemoConfig): void {
   const order = '{"email":"you@example.com","name":"You","items":[{"product":"clock","quantity":1,"price":9.5}]}';
   const sql = 'SELECT product, sum(quantity) FROM orders GROUP BY 1';
-  say(`
+  log(`
 inbox            http://${host}:${inboxPort}
 e-mails, live    http://${host}:${emailPort}
 email service    http://${host}:${emailPort}/docs
 queries, live    http://${host}:${queryPort}
 query service    http://${host}:${queryPort}/docs
-broker           ${host}:${brokerPort} (any Kafka client, as kcat)
+broker           ${host}:${brokerPort} (for any Kafka client, such as kcat)
 
 try
   curl http://${host}:${emailPort}/orders -H 'content-type: application/json' -d '${order}'
   curl -G http://${host}:${queryPort}/query --data-urlencode 'sql=${sql}'
   npm run trunkline -- tail orders.placed${brokerPort === DEFAULT_PORT ? '' : ` --brokers ${host}:${brokerPort}`}
 
-Ctrl-C ends everything; the data stays for the next start.
+Press Ctrl-C to stop all services. The data is kept for the next start.
 ready`);
 }
 

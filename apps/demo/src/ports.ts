@@ -1,22 +1,24 @@
 import { createServer } from 'node:net';
 
-/** A port that the demo wants, and the variable by which another is chosen. */
-export interface WantedPort {
-  readonly what: string;
+/** A port that the demo needs, and the environment variable that overrides it. */
+export interface RequiredPort {
+  readonly service: string;
   readonly variable: string;
   readonly port: number;
 }
 
-/** Sentences about those of the ports that somebody else listens on; empty when all are free. */
-export async function takenPorts(host: string, wanted: readonly WantedPort[]): Promise<string[]> {
-  const taken: string[] = [];
-  for (const { what, variable, port } of wanted) {
+/** Returns an error message for each port that cannot be bound. */
+export async function unavailablePorts(host: string, ports: readonly RequiredPort[]): Promise<string[]> {
+  const problems: string[] = [];
+  for (const { service, variable, port } of ports) {
     const code = await tryToListen(host, port);
     if (code === undefined) continue;
-    const why = code === 'EADDRINUSE' ? 'is taken' : `cannot be used (${code})`;
-    taken.push(`port ${port} for ${what} ${why}: choose another with ${variable}=${port + 10_000} npm start`);
+    const description = code === 'EADDRINUSE' ? 'is in use' : `cannot be used (${code})`;
+    problems.push(
+      `port ${port} for ${service} ${description}: choose another with ${variable}=${port + 10_000} npm start`,
+    );
   }
-  return taken;
+  return problems;
 }
 
 function tryToListen(host: string, port: number): Promise<string | undefined> {

@@ -1,67 +1,68 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-/** Lines of a service's stderr that are kept to explain why it ended. */
-const LAST_LINES_MAX = 20;
+/** The number of stderr lines that are kept to explain an unexpected exit. */
+const MAX_STDERR_LINES = 20;
 
-/** One of the demo's processes: it prints a line that begins with `ready` once it works. */
+/** A child process of the demo. It prints a line that starts with `ready` once it is serving. */
 export class Service {
   readonly #child: ChildProcess;
-  readonly #lastLines: string[] = [];
-  readonly #ended: Promise<string>;
+  readonly #stderrTail: string[] = [];
+  readonly #exited: Promise<string>;
   readonly ready: Promise<void>;
   #stopping = false;
 
-  /** `onEnd` is told when the process ends although nobody stopped it. */
+  /** `onExit` is called if the process exits before `stop` was called. */
   constructor(
     readonly name: string,
     file: string,
     args: readonly string[],
     environment: Readonly<Record<string, string>>,
-    onEnd: (why: string) => void,
+    onExit: (description: string) => void,
   ) {
-    // A group of its own: Ctrl-C reaches the demo alone, which then ends its services in their order.
+    // The child gets its own process group, so Ctrl-C reaches only the demo, which then stops the services in order.
     this.#child = spawn(process.execPath, [file, ...args], {
       env: { ...process.env, ...environment, TRUNKLINE_ENDS_WITH_PARENT: 'true' },
-      // The channel carries nothing. It closes with us, whatever ends us, and that is what the services wait for.
+      // The IPC channel carries no messages. It closes when the demo exits for any reason, and the services then exit
+      // too.
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
     });
-    this.#ended = new Promise((resolve) => {
+    this.#exited = new Promise((resolve) => {
       this.#child.once('error', (reason) => resolve(`${name} did not start: ${reason.message}`));
-      this.#child.once('close', (code, signal) => resolve(this.#obituary(code, signal)));
+      this.#child.once('close', (code, signal) => resolve(this.#describeExit(code, signal)));
     });
-    void this.#ended.then((why) => {
-      if (!this.#stopping) onEnd(why);
+    void this.#exited.then((description) => {
+      if (!this.#stopping) onExit(description);
     });
     const errors = createInterface({ input: this.#child.stderr! });
     errors.on('line', (line) => {
-      this.#lastLines.push(line);
-      if (this.#lastLines.length > LAST_LINES_MAX) this.#lastLines.shift();
+      this.#stderrTail.push(line);
+      if (this.#stderrTail.length > MAX_STDERR_LINES) this.#stderrTail.shift();
     });
     const lines = createInterface({ input: this.#child.stdout! });
     this.ready = Promise.race([
       new Promise<void>((resolve) => lines.on('line', (line) => line.startsWith('ready') && resolve())),
-      this.#ended.then((why) => Promise.reject(new Error(why))),
+      this.#exited.then((description) => Promise.reject(new Error(description))),
     ]);
-    this.ready.catch(() => {}); // Whoever waits hears of it; who does not is told by onEnd.
+    this.ready.catch(() => {}); // `onExit` reports the failure even if nobody awaits `ready`.
   }
 
   get pid(): number | undefined {
     return this.#child.pid;
   }
 
-  /** Asks the process to end, and ends it after `deadlineMs`. */
-  async stop(deadlineMs: number): Promise<void> {
+  /** Sends SIGTERM, and SIGKILL if the process is still running after `timeoutMs`. */
+  async stop(timeoutMs: number): Promise<void> {
     this.#stopping = true;
     this.#child.kill('SIGTERM');
-    const late = setTimeout(() => this.#child.kill('SIGKILL'), deadlineMs);
-    await this.#ended;
-    clearTimeout(late);
+    const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), timeoutMs);
+    await this.#exited;
+    clearTimeout(killTimer);
   }
 
-  #obituary(code: number | null, signal: NodeJS.Signals | null): string {
-    const how = signal === null ? `with code ${code}` : `by ${signal}`;
-    return [`${this.name} ended ${how}`, ...this.#lastLines.map((line) => `  ${line}`)].join('\n');
+  #describeExit(code: number | null, signal: NodeJS.Signals | null): string {
+    const cause = signal === null ? `with code ${code}` : `on ${signal}`;
+    return [`${this.name} exited ${cause}`, ...this.#stderrTail.map((line) => `  ${line}`)].join('\n');
   }
 }
