@@ -144,5 +144,7 @@ it('failures: permanent errors are dead-lettered without a retry, and can be red
     await queues.enqueue(bus, email(to));
     await test.idle();
   }
-  expect(await redriveRejected(bus)).toEqual({ report: ['invalid address (1)', 'unknown mailbox (1)'], redriven: 1 });
+  const result = redriveRejected(bus);
+  await test.time.advance(1_000); // The redrive is paced by the virtual clock.
+  expect(await result).toEqual({ report: ['invalid address (1)', 'unknown mailbox (1)'], redriven: 1 });
 });

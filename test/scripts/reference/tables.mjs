@@ -6,7 +6,9 @@ const code = (text) => `\`${text}\``;
 
 function describe(owner, { name, doc }) {
   const description = DESCRIPTIONS[owner]?.[name] ?? doc;
-  if (description === '') throw new Error(`${owner}.${name} needs a TSDoc comment for the reference`);
+  if (splitDefault(description).text === '') {
+    throw new Error(`${owner}.${name} needs a description in its TSDoc or in descriptions.mjs`);
+  }
   return description;
 }
 

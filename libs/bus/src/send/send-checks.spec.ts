@@ -31,7 +31,7 @@ async function startBus(options = {}) {
   const sends = (given: object) => [
     () => bus.publish(Events, 1, given),
     () => bus.enqueue(Jobs, 1, given),
-    () => bus.prepared.make(Jobs, 1, given),
+    () => bus.prepared.create(Jobs, 1, given),
     () => bus.request(Echo, 1, given),
     async () => await bus.requestStream(Scan, 1, given).next(),
     () => bus.upload(Sum, 1, [], given),
@@ -108,7 +108,7 @@ describe('an invalid send fails alone', () => {
 
   it('when it was prepared elsewhere', async () => {
     const { bus } = await startBus();
-    const { message } = await bus.prepared.make(Jobs, 1);
+    const { message } = await bus.prepared.create(Jobs, 1);
     const damaged = { ...message, headers: new Map([['x-try', 1 as never]]) };
     expect(await bus.prepared.send([{ message: damaged }, { message }])).toMatchObject([{ code: 'MISUSE' }, undefined]);
   });

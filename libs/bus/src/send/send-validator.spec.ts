@@ -42,7 +42,7 @@ describe.each([
     await bus.start();
     await expect(bus.publish(Events, bad)).rejects.toMatchObject(invalid('events'));
     await expect(bus.enqueue(Jobs, bad, { delayMs: 1_000 })).rejects.toMatchObject(invalid('jobs'));
-    await expect(bus.prepared.make(Jobs, bad)).rejects.toMatchObject(invalid('jobs'));
+    await expect(bus.prepared.create(Jobs, bad)).rejects.toMatchObject(invalid('jobs'));
     await expect(bus.request(One, bad)).rejects.toMatchObject(invalid('one'));
     await expect(bus.gather(All, bad)).rejects.toMatchObject(invalid('all'));
     await expect(bus.requestStream(Many, bad).next()).rejects.toMatchObject(invalid('many'));
