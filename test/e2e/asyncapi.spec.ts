@@ -6,19 +6,19 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import type { AsyncApiDocument } from '@trunkline/bus';
 
-const here = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
-const CONTRACTS = here('apps/email/dist/contracts.js');
+const repoPath = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
+const CONTRACTS = repoPath('apps/email/dist/contracts.js');
 
-describe('trunkline asyncapi, on the email sample', () => {
+describe('trunkline asyncapi with the email sample', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-asyncapi-'));
   const file = join(dir, 'messages.json');
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
   function run(...args: string[]): { code: number | null; stdout: string; stderr: string } {
-    const { NODE_OPTIONS: _ours, ...env } = process.env;
+    const { NODE_OPTIONS: _jestOptions, ...env } = process.env;
     const { status, stdout, stderr } = spawnSync(
       process.execPath,
-      [here('apps/cli/bin/trunkline.js'), 'asyncapi', ...args],
+      [repoPath('apps/cli/bin/trunkline.js'), 'asyncapi', ...args],
       { env, encoding: 'utf8' },
     );
     return { code: status, stdout, stderr };
@@ -35,25 +35,25 @@ describe('trunkline asyncapi, on the email sample', () => {
     expect(channels['email.send']?.messages['message']?.payload['title']).toBe('trunkline.email.v1.SendEmail');
   });
 
-  it('ends with 1 and names what breaks, with 0 when nothing does', () => {
-    expect(run(CONTRACTS, '--diff', file)).toMatchObject({ code: 0, stdout: 'Nothing breaks.\n' });
+  it('exits with 1 and lists the breaking changes, or with 0 if there are none', () => {
+    expect(run(CONTRACTS, '--diff', file)).toMatchObject({ code: 0, stdout: 'No breaking changes.\n' });
     const older = join(dir, 'older.json');
     writeFileSync(older, readFileSync(file, 'utf8').replaceAll('orders.placed', 'orders.made'));
     const { code, stdout } = run(CONTRACTS, '--diff', older);
     expect([code, stdout]).toEqual([
       1,
-      'publish.orders.made: the operation is gone\norders.made: the channel is gone\n',
+      'publish.orders.made: the operation was removed\norders.made: the channel was removed\n',
     ]);
   });
 
   it('loads a CommonJS module whose exports Node cannot detect', () => {
     const module = join(dir, 'contracts.cjs');
     writeFileSync(module, `Object.assign(module.exports, require(${JSON.stringify(CONTRACTS)}));`);
-    expect(run(module, '--diff', file)).toMatchObject({ code: 0, stdout: 'Nothing breaks.\n' });
+    expect(run(module, '--diff', file)).toMatchObject({ code: 0, stdout: 'No breaking changes.\n' });
   });
 
-  it('says what it cannot read', () => {
+  it('rejects a missing module and one without contracts', () => {
     expect(run(join(dir, 'none.js'))).toMatchObject({ code: 2, stdout: '' });
-    expect(run(here('apps/email/dist/config.js')).stderr).toContain('exports no contract');
+    expect(run(repoPath('apps/email/dist/config.js')).stderr).toContain('exports no contract');
   });
 });

@@ -26,20 +26,20 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Starts `trunkline-broker …`, as it is written, and waits until it says that it is ready. */
+/** Runs `trunkline-broker` with the given arguments and waits for its `ready` line. */
 async function trunklineBroker(line: string): Promise<TestProcess> {
   const running = await startProcess(BIN, line.split(' '));
   started.push(running);
   return running;
 }
 
-/** The process id of each node that a command started, as it prints them. */
+/** Parses the process ID of each node from a command's output. */
 function processesOf({ lines }: TestProcess): Map<number, number> {
-  const told = lines.map((line) => /^node (\d+): process (\d+), 127\.0\.0\.1:\d+$/.exec(line));
-  return new Map(told.flatMap((found) => (found === null ? [] : [[Number(found[1]), Number(found[2])]])));
+  const matches = lines.map((line) => /^node (\d+): process (\d+), 127\.0\.0\.1:\d+$/.exec(line));
+  return new Map(matches.flatMap((found) => (found === null ? [] : [[Number(found[1]), Number(found[2])]])));
 }
 
-function lives(pid: number): boolean {
+function isAlive(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch {
@@ -47,10 +47,10 @@ function lives(pid: number): boolean {
   }
 }
 
-/** Writes a record to a new topic with the defaults of the cluster: three replicas, of which two must have it. */
+/** Writes a record to a new topic with the cluster's defaults: three replicas, two of which must acknowledge it. */
 async function write(value: string): Promise<void> {
-  const made = await client.admin().topics.create([{ name: TOPIC, partitions: 1 }]);
-  expect(made.get(TOPIC)).toMatchObject({ ok: true });
+  const created = await client.admin().topics.create([{ name: TOPIC, partitions: 1 }]);
+  expect(created.get(TOPIC)).toMatchObject({ ok: true });
   await client.producer({ acks: -1 }).send({ topic: TOPIC, value });
 }
 
@@ -69,8 +69,8 @@ async function partition(): Promise<{ readonly leader: number | undefined; reado
   return (await client.admin().topics.describe([TOPIC])).value(TOPIC).partitions[0]!;
 }
 
-describe('a cluster on one machine, by the command', () => {
-  it('keeps what was acknowledged when a node is killed, takes it back, and takes one more', async () => {
+describe('trunkline-broker cluster', () => {
+  it('keeps acknowledged records when a node is killed, restarts the node, and adds a fourth', async () => {
     const cluster = await trunklineBroker(`cluster --nodes 3 --base-port ${PORT} --data-dir ${dir}`);
     expect(cluster.lines).toContain(`ready 127.0.0.1:${PORT},127.0.0.1:${PORT + 1},127.0.0.1:${PORT + 2}`);
     const processes = processesOf(cluster);
@@ -79,37 +79,37 @@ describe('a cluster on one machine, by the command', () => {
     await write('kept');
     const killed = (await partition()).leader!;
     process.kill(processes.get(killed)!, 'SIGKILL');
-    const advice = await until('the command says how to bring it back', () =>
+    const advice = await until('the command prints how to restart the node', () =>
       cluster.lines.find((line) => line.startsWith(`node ${killed} ended (SIGKILL)`)),
     );
     expect(await firstRecord()).toBe('kept');
 
     expect(advice).toMatch(`trunkline-broker cluster start-node ${killed} --data-dir ${dir}`);
-    const back = await trunklineBroker(`cluster start-node ${killed} --data-dir ${dir}`);
-    await until('it is in sync again', async () => (await partition()).isr.includes(killed));
+    const restarted = await trunklineBroker(`cluster start-node ${killed} --data-dir ${dir}`);
+    await until('the node is in sync again', async () => (await partition()).isr.includes(killed));
 
     const fourth = await trunklineBroker(`cluster --data-dir ${dir} start-node 4`);
     expect(fourth.lines).toContain(`ready 127.0.0.1:${PORT + 3}`);
-    await until('the others know it', async () => {
+    await until('the cluster lists the new node', async () => {
       const { brokers } = await client.admin().cluster.describe();
       return brokers.some(({ nodeId }) => nodeId === 4);
     });
 
-    expect(await Promise.all([fourth, back].map((one) => one.stop()))).toEqual([0, 0]);
+    expect(await Promise.all([fourth, restarted].map((one) => one.stop()))).toEqual([0, 0]);
     await cluster.stop();
-    expect([cluster, back, fourth].flatMap((one) => [...processesOf(one).values()]).filter(lives)).toEqual([]);
+    expect([cluster, restarted, fourth].flatMap((one) => [...processesOf(one).values()]).filter(isAlive)).toEqual([]);
   });
 });
 
-describe('a cluster on machines of their own, by the words of OPERATING.md', () => {
+describe('a multi-host cluster set up as OPERATING.md describes', () => {
   const page = readFileSync(new URL('../../libs/broker/OPERATING.md', import.meta.url), 'utf8');
   const blocks = page.slice(page.indexOf('## Starting')).matchAll(/^```\n(.*?)^```/gms);
   const [commands = '', properties = ''] = [...blocks].map(([, block]) => block!);
   const command = (name: string): string => new RegExp(`^trunkline-broker (${name} .*)$`, 'm').exec(commands)![1]!;
 
-  /** What the page says of node 1, for one of three nodes that share this machine. */
-  const asNode = (id: number, words: string): string =>
-    words
+  /** Adapts the page's instructions for node 1 to one of three nodes on this machine. */
+  const asNode = (id: number, instructions: string): string =>
+    instructions
       .replace(/node([.-])id([ =])1/, `node$1id$2${id}`)
       .replace('//node-1.', `//node-${id}.`)
       .replace(/node-(\d)\.internal:9092/g, (_, other: string) => `127.0.0.1:${PORT + Number(other) - 1}`)
@@ -117,7 +117,7 @@ describe('a cluster on machines of their own, by the words of OPERATING.md', () 
       .replace('/var/lib/trunkline', join(dir, `node-${id}`))
       .replace('server.properties', join(dir, `server-${id}.properties`));
 
-  it('is formatted, starts and serves', async () => {
+  it('formats, starts and serves clients', async () => {
     const ids = [1, 2, 3];
     for (const id of ids) {
       writeFileSync(join(dir, `server-${id}.properties`), asNode(id, properties));

@@ -4,26 +4,26 @@ import { expect } from '@jest/globals';
 import { until } from '@trunkline/testing';
 
 const BIN = fileURLToPath(new URL('../../apps/cli/bin/trunkline.js', import.meta.url));
-const WAIT_MS_MAX = 60_000;
+const TIMEOUT_MS = 60_000;
 
-export interface Ended {
+export interface CommandResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-export interface How {
+export interface RunOptions {
   readonly input?: string;
   /** Called with all of stdout so far. */
   readonly heard?: (stdout: string, child: ReturnType<typeof spawn>) => void;
 }
 
-/** The command line as its users have it: a process for each command, on the brokers of `environment`. */
+/** Runs each CLI command as a separate process, against the brokers named in `environment`. */
 export class CommandLine {
   constructor(private readonly environment: () => Readonly<Record<string, string>>) {}
 
-  run(args: readonly string[], { input = '', heard }: How = {}): Promise<Ended> {
-    const { NODE_OPTIONS: _ours, ...inherited } = process.env;
+  run(args: readonly string[], { input = '', heard }: RunOptions = {}): Promise<CommandResult> {
+    const { NODE_OPTIONS: _jestOptions, ...inherited } = process.env;
     const child = spawn(process.execPath, [BIN, ...args], { env: { ...inherited, ...this.environment() } });
     let [stdout, stderr] = ['', ''];
     child.stdout.on('data', (bytes: Buffer) => {
@@ -35,14 +35,14 @@ export class CommandLine {
     return new Promise((resolve) => child.once('close', (code) => resolve({ code, stdout, stderr })));
   }
 
-  /** What programs get, a value for each line. */
+  /** Runs a command that must succeed with `--output json`, and parses each line. */
   async values(...args: string[]): Promise<unknown[]> {
     const { code, stdout, stderr } = await this.run([...args, '--output', 'json']);
-    if (code !== 0) throw new Error(`trunkline ${args.join(' ')} ended with ${code}: ${stderr}`);
+    if (code !== 0) throw new Error(`trunkline ${args.join(' ')} exited with ${code}: ${stderr}`);
     return stdout.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as unknown]));
   }
 
-  /** Asks until the answer is as expected: what services do takes its time. */
+  /** Repeats a command until it prints the expected values, because services work asynchronously. */
   async eventually(args: readonly string[], expected: unknown): Promise<void> {
     await until(
       `trunkline ${args.join(' ')}`,
@@ -50,7 +50,7 @@ export class CommandLine {
         expect(await this.values(...args)).toEqual(expected);
         return true;
       },
-      WAIT_MS_MAX,
+      TIMEOUT_MS,
     );
   }
 }

@@ -18,7 +18,7 @@ const PARTITIONS = 4;
 const TMPFS = 0x01021994;
 
 function diskDir(): string {
-  const base = statfsSync(tmpdir()).type === TMPFS ? 'node_modules' : tmpdir(); // A crash on tmpfs proves nothing.
+  const base = statfsSync(tmpdir()).type === TMPFS ? 'node_modules' : tmpdir(); // tmpfs does not exercise real disk writes.
   return mkdtempSync(join(base, 'trunkline-crash-'));
 }
 
@@ -27,14 +27,14 @@ async function readAll(port: number, partition: number): Promise<Map<number, num
   const found = new Map<number, number>();
   let fetchOffset = 0;
   for (;;) {
-    const answer = await client.send(Fetch, 12, {
+    const response = await client.send(Fetch, 12, {
       maxWaitMs: 0,
       minBytes: 1,
       topics: [
         { topic: TOPIC, partitions: [{ partition, fetchOffset: BigInt(fetchOffset), partitionMaxBytes: 1 << 20 }] },
       ],
     });
-    const read = answer.responses[0]!.partitions[0]!;
+    const read = response.responses[0]!.partitions[0]!;
     expect(errorName(read.errorCode)).toBe('NONE');
     if (read.records === null || read.records.byteLength === 0) break;
     for (const batch of batchesIn(read.records)) {
@@ -49,20 +49,20 @@ async function readAll(port: number, partition: number): Promise<Map<number, num
 
 async function committedOffsets(port: number): Promise<number[]> {
   const client = await RawClient.connect(port);
-  const answer = await until('the group’s offsets are loaded', async () => {
+  const response = await until('the group’s offsets are loaded', async () => {
     const groups = [{ groupId: GROUP, topics: null }];
-    const got = await client.send(OffsetFetch, 8, { groups, requireStable: false });
-    return errorName(got.groups[0]!.errorCode) === 'NONE' && got;
+    const fetched = await client.send(OffsetFetch, 8, { groups, requireStable: false });
+    return errorName(fetched.groups[0]!.errorCode) === 'NONE' && fetched;
   });
   client.close();
   const offsets = Array.from({ length: PARTITIONS }, () => -1);
-  for (const { partitions } of answer.groups[0]!.topics) {
+  for (const { partitions } of response.groups[0]!.topics) {
     for (const { partitionIndex, committedOffset } of partitions) offsets[partitionIndex] = Number(committedOffset);
   }
   return offsets;
 }
 
-describe('a broker that is killed while it is written to', () => {
+describe('a broker that is killed during writes', () => {
   const dataDir = diskDir();
   let broker: TestProcess | undefined;
   let recorders: readonly Recorder[] = [];
@@ -72,9 +72,9 @@ describe('a broker that is killed while it is written to', () => {
     rmSync(dataDir, { recursive: true, force: true });
   });
 
-  it(`keeps every acknowledged record once and in order, and the offsets of groups, over ${KILLS} kills`, async () => {
+  it(`keeps every acknowledged record exactly once and in order, and all committed offsets, over ${KILLS} kills`, async () => {
     console.log(`crash test: SEED=${SEED} KILLS=${KILLS}`);
-    const roll = dice(SEED);
+    const randomInt = dice(SEED);
     const port = await freePort();
     broker = await startBrokerProcess(port, dataDir, { 'log.segment.bytes': '1048576', 'http.listener': 'off' });
     const admin = await RawClient.connect(port);
@@ -83,31 +83,31 @@ describe('a broker that is killed while it is written to', () => {
     admin.close();
     recorders = Array.from(
       { length: PARTITIONS },
-      (_, partition) => new Recorder(port, TOPIC, partition, GROUP, () => 1 + roll(20)),
+      (_, partition) => new Recorder(port, TOPIC, partition, GROUP, () => 1 + randomInt(20)),
     );
     const runs = Promise.all(recorders.map((recorder) => recorder.run()));
     const total = (): number => recorders.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0);
     for (let kill = 0; kill < KILLS; kill++) {
       const before = total();
-      const enough = before + 1 + roll(2_000);
-      await Promise.race([until('the producers go on', () => total() >= enough), runs]);
+      const target = before + 1 + randomInt(2_000);
+      await Promise.race([until('the producers make progress', () => total() >= target), runs]);
       await broker.kill();
       broker = await startBrokerProcess(port, dataDir, { 'log.segment.bytes': '1048576', 'http.listener': 'off' });
     }
     for (const recorder of recorders) recorder.stop();
     await runs;
-    const faults: string[] = [];
+    const violations: string[] = [];
     const offsets = await committedOffsets(port);
     for (const { partition, acknowledged, committed, committing } of recorders) {
       const log = await readAll(port, partition);
-      faults.push(...faultsOf(acknowledged, log).map((fault) => `partition ${partition}: ${fault}`));
+      violations.push(...faultsOf(acknowledged, log).map((violation) => `partition ${partition}: ${violation}`));
       const found = offsets[partition]!;
       if (found < committed || found > committing) {
-        faults.push(`partition ${partition}: offset ${found} is committed; ${committed} was acknowledged`);
+        violations.push(`partition ${partition}: offset ${found} is committed; ${committed} was acknowledged`);
       }
     }
-    console.log(`crash test: ${KILLS} kills, ${total()} records acknowledged, ${faults.length} faults`);
-    expect(faults.slice(0, 20)).toEqual([]);
+    console.log(`crash test: ${KILLS} kills, ${total()} records acknowledged, ${violations.length} violations`);
+    expect(violations.slice(0, 20)).toEqual([]);
     expect(await broker.stop()).toBe(0);
     broker = undefined;
   }, 300_000);

@@ -1,4 +1,4 @@
-// Takes a lock when told to, prints the outcome and stays alive: `directory-lock.spec.ts`.
+// For `directory-lock.spec.ts`: takes or releases a lock on command, prints the outcome, and stays alive.
 import { createInterface } from 'node:readline';
 import { NodeDisk } from '@trunkline/platform';
 

@@ -87,7 +87,7 @@ describe('the directory lock', () => {
     },
   );
 
-  it('goes to exactly one of several concurrent processes', async () => {
+  it('is granted to exactly one of several concurrent processes', async () => {
     const contenders = await Promise.all([...CURRENT, ...CURRENT].map((kind) => start(kind)));
     for (let round = 0; round < 20; round++) {
       const outcomes = await Promise.all(contenders.map((contender) => contender.send('lock')));

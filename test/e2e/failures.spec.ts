@@ -7,7 +7,7 @@ import { SlowMailServer } from './slow-mail-server.js';
 
 const items = [{ product: 'bell', quantity: 1, price: 1 }];
 
-describe('the services under failures', () => {
+describe('the sample services under failures', () => {
   let dataDir: string;
   let mailServer: SlowMailServer;
   let brokerPort: number;
@@ -53,17 +53,21 @@ describe('the services under failures', () => {
     }
   };
 
-  it('has a job done by another worker when one is killed in the middle of it', async () => {
+  it('redelivers a job to another worker when its worker is killed mid-job', async () => {
     const first = await startEmail();
     const ids = Array.from({ length: 12 }, (_, index) => `job-${index}`);
     mailServer.hold();
     for (const id of ids) expect(await order(first.port, id)).toBe(true);
-    await until('an e-mail is in the middle of being sent', () => mailServer.held > 0);
+    await until('an e-mail is in flight', () => mailServer.held > 0);
     const second = await startEmail();
     await first.service.kill();
     await until('the killed worker’s e-mails are dropped', () => mailServer.dropped > 0);
     mailServer.release();
-    await until('every e-mail', () => ids.every((id) => mailServer.received.has(`${id}@example.com`)), 90_000);
+    await until(
+      'every e-mail has arrived',
+      () => ids.every((id) => mailServer.received.has(`${id}@example.com`)),
+      90_000,
+    );
     expect(second.service.child.exitCode).toBeNull();
   });
 
@@ -78,17 +82,17 @@ describe('the services under failures', () => {
       }
     })();
     for (let kill = 0; kill < 3; kill++) {
-      const enough = accepted.length + 20;
-      await until('orders are accepted', () => accepted.length >= enough, 60_000);
+      const target = accepted.length + 20;
+      await until('orders are accepted', () => accepted.length >= target, 60_000);
       await broker.kill();
       broker = await startBroker();
     }
-    const enough = accepted.length + 20;
-    await until('orders are accepted again', () => accepted.length >= enough, 60_000);
+    const target = accepted.length + 20;
+    await until('orders are accepted again', () => accepted.length >= target, 60_000);
     placing = false;
     await traffic;
     const missing = (): string[] => accepted.filter((id) => !mailServer.received.has(`${id}@example.com`));
-    await until('every accepted order’s e-mail', () => missing().length === 0, 60_000).catch(() => {});
+    await until('the e-mail of every accepted order has arrived', () => missing().length === 0, 60_000).catch(() => {});
     expect(missing()).toEqual([]);
   });
 });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { freePort, startProcess, until } from '@trunkline/testing';
 
-/** The processes that `pid` started, from the system's own table. */
+/** Reads the child processes of `pid` from /proc. */
 function childrenOf(pid: number): number[] {
   const found: number[] = [];
   for (const entry of readdirSync('/proc')) {
@@ -14,14 +14,14 @@ function childrenOf(pid: number): number[] {
       const stat = readFileSync(`/proc/${entry}/stat`, 'utf8');
       if (Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]) === pid) found.push(Number(entry));
     } catch {
-      // It ended while we looked.
+      // The process exited during the scan.
     }
   }
   return found;
 }
 
-/** Whether there is such a process; one that has ended and waits for a parent to ask does not count. */
-function lives(pid: number): boolean {
+/** Whether the process is running. A zombie does not count. */
+function isAlive(pid: number): boolean {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[0] !== 'Z';
@@ -30,7 +30,7 @@ function lives(pid: number): boolean {
   }
 }
 
-function answers(port: number): Promise<boolean> {
+function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
     socket.once('connect', () => resolve(true)).once('error', () => resolve(false));
@@ -38,7 +38,7 @@ function answers(port: number): Promise<boolean> {
   });
 }
 
-describe('a demo that is killed at once', () => {
+describe('a demo that is killed with SIGKILL', () => {
   let dataDir: string;
   let ports: number[];
   const leftovers = new Set<number>();
@@ -47,7 +47,7 @@ describe('a demo that is killed at once', () => {
     ports = await Promise.all([freePort(), freePort(), freePort(), freePort()]);
   });
   afterEach(() => {
-    for (const pid of leftovers) if (lives(pid)) process.kill(pid, 'SIGKILL');
+    for (const pid of leftovers) if (isAlive(pid)) process.kill(pid, 'SIGKILL');
     leftovers.clear();
     rmSync(dataDir, { recursive: true, force: true });
   });
@@ -60,16 +60,20 @@ describe('a demo that is killed at once', () => {
     QUERY_ROWS: '1000',
   });
 
-  it('leaves no service and no port behind, and its broker closes in order', async () => {
+  it('leaves no process or open port behind, and its broker shuts down gracefully', async () => {
     const demo = await startProcess('apps/demo/dist/main.js', [], environment());
     const services = childrenOf(demo.child.pid!);
     for (const pid of services) leftovers.add(pid);
     expect(services).toHaveLength(3);
     await demo.kill();
-    await until('the services have ended', () => !services.some(lives), 20_000);
-    // A process that has ended may have threads for a moment more, and its sockets with them.
-    await until('no port answers', async () => !(await Promise.all(ports.map(answers))).includes(true), 20_000);
-    // Closed in order: the next start need not look through every log.
+    await until('the services have exited', () => !services.some(isAlive), 20_000);
+    // The threads and sockets of a process can outlive its main thread for a moment.
+    await until(
+      'all ports are closed',
+      async () => !(await Promise.all(ports.map(isListening))).includes(true),
+      20_000,
+    );
+    // The clean-shutdown marker lets the next start skip log recovery.
     expect(readdirSync(join(dataDir, 'broker'))).toContain('.kafka_cleanshutdown');
   });
 });

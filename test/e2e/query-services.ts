@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/testing';
 
-/** Rows of the table `orders`. */
+/** The number of rows in the table `orders`. */
 export const ROWS = 500_000;
 
 export interface QueryService {
@@ -11,7 +11,7 @@ export interface QueryService {
   readonly url: string;
 }
 
-/** A broker and two processes of the query service, with data of their own. */
+/** A broker and two processes of the query service, in a temporary data directory. */
 export class QueryServices {
   private constructor(
     private readonly dataDir: string,
@@ -37,7 +37,7 @@ export class QueryServices {
       });
       return { process, url: `http://127.0.0.1:${port}` };
     };
-    const first = await start(); // It makes the table for both.
+    const first = await start(); // The first process generates the table for both.
     return new QueryServices(dataDir, broker, [first, await start()]);
   }
 

@@ -2,29 +2,33 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { until } from '@trunkline/testing';
 import { type QueryService, QueryServices, ROWS } from './query-services.js';
 
-/** On a busy machine. */
-const ENOUGH_MS = 90_000;
-/** A caller that waits longer thinks that it hangs. */
-const SOON_MS = 20_000;
+/** Allows for a busy machine. */
+const TIMEOUT_MS = 90_000;
+/** A caller that waited longer would assume that the request hangs. */
+const MAX_DETECTION_MS = 20_000;
 
 let queries: QueryServices;
 beforeAll(async () => {
   queries = await QueryServices.start();
-}, 2 * ENOUGH_MS);
+}, 2 * TIMEOUT_MS);
 afterAll(() => queries?.close());
 
-/** An answer that is read as far as the test wants. */
-class Reading {
+/** A streamed response that the test reads chunk by chunk. */
+class StreamReader {
   text = '';
-  readonly #gone = new AbortController();
+  readonly #controller = new AbortController();
   readonly #chunks: Promise<AsyncIterator<Uint8Array>>;
 
   constructor({ url }: QueryService, sql: string) {
-    const asked = fetch(`${url}/query?sql=${encodeURIComponent(sql)}&stream=true`, { signal: this.#gone.signal });
-    this.#chunks = asked.then(({ body }) => body![Symbol.asyncIterator]());
+    const response = fetch(`${url}/query?sql=${encodeURIComponent(sql)}&stream=true`, {
+      signal: this.#controller.signal,
+    });
+    this.#chunks = response.then(({ body }) => body![Symbol.asyncIterator]());
   }
 
-  /** Reads some more. Resolves with false at the end, and with `cut off` when there is none. */
+  /**
+   * Reads the next chunk. Resolves with false at the end of the response, and with `cut off` if the connection breaks.
+   */
   async more(): Promise<boolean | 'cut off'> {
     try {
       const { done, value } = await (await this.#chunks).next();
@@ -37,49 +41,51 @@ class Reading {
   }
 
   stop(): void {
-    this.#gone.abort();
+    this.#controller.abort();
   }
 }
 
-const streams = async ({ url }: QueryService): Promise<number> =>
+const openStreamCount = async ({ url }: QueryService): Promise<number> =>
   ((await (await fetch(`${url}/health/ready`)).json()) as { openStreams: number }).openStreams;
 
-/** A stream that one process reads for its caller and the other one answers. */
-async function begin(front: QueryService, back: QueryService, sql: string): Promise<Reading> {
+/** Opens a stream for which `gateway` is the caller and `responder` runs the query. */
+async function openStream(gateway: QueryService, responder: QueryService, sql: string): Promise<StreamReader> {
   return await until(
-    'the other process answers',
+    'the other process handles the request',
     async () => {
-      const reading = new Reading(front, sql);
-      expect(await reading.more()).toBe(true);
-      if ((await streams(back)) === 1) return reading;
-      reading.stop();
-      await until('nothing is open', async () => (await streams(front)) === 0);
+      const reader = new StreamReader(gateway, sql);
+      expect(await reader.more()).toBe(true);
+      if ((await openStreamCount(responder)) === 1) return reader;
+      reader.stop();
+      await until('no stream is open', async () => (await openStreamCount(gateway)) === 0);
       return undefined;
     },
-    ENOUGH_MS,
+    TIMEOUT_MS,
   );
 }
 
 it(
-  'tells the caller soon when the process that runs its query is killed in the middle, and answers the next one whole',
+  'fails a stream promptly when its responder is killed, and completes the next one',
   async () => {
-    const [front, back] = queries.all;
+    const [gateway, responder] = queries.all;
     const all = 'SELECT * FROM orders';
-    const reading = await begin(front, back, all);
-    await back.process.kill();
+    const reader = await openStream(gateway, responder, all);
+    await responder.process.kill();
     const killedMs = performance.now();
     let more: boolean | 'cut off' = true;
-    while (more === true) more = await reading.more();
+    while (more === true) more = await reader.more();
     const tookMs = Math.round(performance.now() - killedMs);
     expect(more).toBe('cut off');
-    const last = reading.text.trimEnd().split('\n').at(-1)!;
-    expect(JSON.parse(last)).toEqual({ error: expect.stringMatching(/^STREAM_BROKEN: query\.rows: .*ask again$/) });
-    expect(tookMs).toBeLessThan(SOON_MS);
+    const last = reader.text.trimEnd().split('\n').at(-1)!;
+    expect(JSON.parse(last)).toEqual({
+      error: expect.stringMatching(/^STREAM_BROKEN: query\.rows: .*retry the request$/),
+    });
+    expect(tookMs).toBeLessThan(MAX_DETECTION_MS);
 
-    const again = new Reading(front, all);
+    const again = new StreamReader(gateway, all);
     while ((more = await again.more()) === true);
     expect(more).toBe(false);
     expect(again.text.trimEnd().split('\n')).toHaveLength(ROWS + 1);
   },
-  4 * ENOUGH_MS,
+  4 * TIMEOUT_MS,
 );

@@ -1,11 +1,11 @@
-// One instance of a service that comes and goes: `HOST:PORT caller|responder`. Told to end, a caller waits for its answers
-// and says what became of its requests: `scaling.spec.ts`.
+// A service instance for `scaling.spec.ts`. Arguments: `HOST:PORT caller|responder`. On SIGTERM, a caller waits for its
+// pending responses and prints its request statistics.
 import { setTimeout as pause } from 'node:timers/promises';
 import { Bus, call, json } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 const THINK_MS = 10;
 const WORK_MS = 5;
 const DRAIN_MS = 20_000;
@@ -13,21 +13,21 @@ const Twice = call('twice', { request: json(), reply: json(), timeoutMs: 5_000, 
 
 const [broker, role] = process.argv.slice(2);
 const bus = new Bus({ service: role, engine: kafka({ brokers: [broker] }), clock: nodeClock, random: nodeRandom });
-const figures = { asked: 0, answered: 0, failures: [], slowestMs: 0 };
-let isOver = false;
+const stats = { sent: 0, succeeded: 0, failures: [], slowestMs: 0 };
+let isStopping = false;
 
-async function ask() {
-  while (!isOver) {
-    const value = figures.asked++;
-    const askedMs = performance.now();
+async function requestLoop() {
+  while (!isStopping) {
+    const value = stats.sent++;
+    const sentMs = performance.now();
     try {
-      const answer = await bus.request(Twice, value);
-      if (answer === 2 * value) figures.answered += 1;
-      else figures.failures.push(`${value} was answered with ${answer}`);
+      const response = await bus.request(Twice, value);
+      if (response === 2 * value) stats.succeeded += 1;
+      else stats.failures.push(`request ${value} got the response ${response}`);
     } catch (reason) {
-      figures.failures.push(String(reason));
+      stats.failures.push(String(reason));
     }
-    figures.slowestMs = Math.max(figures.slowestMs, Math.round(performance.now() - askedMs));
+    stats.slowestMs = Math.max(stats.slowestMs, Math.round(performance.now() - sentMs));
     await pause(THINK_MS);
   }
 }
@@ -39,12 +39,12 @@ if (role === 'responder') {
   });
 }
 await bus.start();
-const asking = role === 'caller' ? Array.from({ length: AT_ONCE }, ask) : [];
+const requestLoops = role === 'caller' ? Array.from({ length: CONCURRENCY }, requestLoop) : [];
 process.once('SIGTERM', async () => {
-  isOver = true;
-  await Promise.all(asking);
+  isStopping = true;
+  await Promise.all(requestLoops);
   await bus.drain(DRAIN_MS);
-  console.log(`figures ${JSON.stringify(figures)}`);
+  console.log(`stats ${JSON.stringify(stats)}`);
   process.exit(0);
 });
 console.log('ready');

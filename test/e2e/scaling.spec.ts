@@ -5,17 +5,17 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/testing';
 import { dice } from './cluster/dice.js';
 
-/** `SECONDS=60 npm run test:e2e -- scaling`: longer. */
+/** For a longer run: `SECONDS=60 npm run test:e2e -- scaling`. */
 const SECONDS = Number(process.env['SECONDS'] ?? 10);
 const SEED = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
-const INSTANCES_MAX = 4;
+const MAX_INSTANCES = 4;
 
 type Role = 'caller' | 'responder';
 
-/** What a caller says at its end. */
-interface Figures {
-  readonly asked: number;
-  readonly answered: number;
+/** The statistics that an instance prints before it exits. */
+interface Stats {
+  readonly sent: number;
+  readonly succeeded: number;
   readonly failures: readonly string[];
   readonly slowestMs: number;
 }
@@ -34,57 +34,58 @@ async function started(starting: Promise<TestProcess>): Promise<TestProcess> {
   return process;
 }
 
-async function ending(instance: TestProcess): Promise<Figures> {
+async function stopAndReadStats(instance: TestProcess): Promise<Stats> {
   const code = await instance.stop();
-  const said = instance.lines.find((line) => line.startsWith('figures '));
-  if (code !== 0 || said === undefined) throw new Error(`it ended with ${code}:\n${instance.lines.join('\n')}`);
-  return JSON.parse(said.slice('figures '.length)) as Figures;
+  const statsLine = instance.lines.find((line) => line.startsWith('stats '));
+  if (code !== 0 || statsLine === undefined)
+    throw new Error(`the instance exited with ${code}:\n${instance.lines.join('\n')}`);
+  return JSON.parse(statsLine.slice('stats '.length)) as Stats;
 }
 
 it(
-  `loses no request and keeps no caller waiting while instances come and go for ${SECONDS} s`,
+  `loses no request while instances start and stop for ${SECONDS} s`,
   async () => {
-    const roll = dice(SEED);
+    const randomInt = dice(SEED);
     const port = await freePort();
     await started(startBrokerProcess(port, dataDir, { 'http.listener': 'off' }));
     const start = (role: Role): Promise<TestProcess> =>
       started(startProcess('test/e2e/scaling-app.mjs', [`127.0.0.1:${port}`, role]));
-    const crews: Readonly<Record<Role, TestProcess[]>> = {
+    const pools: Readonly<Record<Role, TestProcess[]>> = {
       responder: await Promise.all([start('responder'), start('responder')]),
       caller: await Promise.all([start('caller'), start('caller')]),
     };
-    const ends: Promise<Figures>[] = [];
+    const results: Promise<Stats>[] = [];
     const changes = { came: 0, went: 0 };
     const untilMs = performance.now() + SECONDS * 1_000;
     while (performance.now() < untilMs) {
-      const role = roll(2) === 0 ? 'caller' : 'responder';
-      const crew = crews[role];
-      if (crew.length === 1 || (crew.length < INSTANCES_MAX && roll(2) === 0)) {
-        crew.push(await start(role));
+      const role = randomInt(2) === 0 ? 'caller' : 'responder';
+      const pool = pools[role];
+      if (pool.length === 1 || (pool.length < MAX_INSTANCES && randomInt(2) === 0)) {
+        pool.push(await start(role));
         changes.came += 1;
       } else {
-        const end = ending(crew.splice(roll(crew.length), 1)[0]!);
-        ends.push(end);
-        await end;
+        const result = stopAndReadStats(pool.splice(randomInt(pool.length), 1)[0]!);
+        results.push(result);
+        await result;
         changes.went += 1;
       }
     }
-    ends.push(...crews.caller.map(ending));
-    await Promise.all(ends);
-    ends.push(...crews.responder.map(ending));
-    const figures = await Promise.all(ends);
-    const sum = (of: 'asked' | 'answered'): number => figures.reduce((total, each) => total + each[of], 0);
-    const slowestMs = Math.max(...figures.map((each) => each.slowestMs));
-    const told = `${changes.came} came and ${changes.went} went in ${SECONDS} s (seed ${SEED})`;
-    console.log(`${told}: ${sum('answered')} of ${sum('asked')} requests answered, the slowest after ${slowestMs} ms`);
-    expect(figures.flatMap(({ failures }) => failures).slice(0, 10)).toEqual([]);
-    expect(sum('answered')).toBe(sum('asked'));
-    expect([changes.came > 0, changes.went > 0, sum('asked') > SECONDS * 20]).toEqual([true, true, true]);
+    results.push(...pools.caller.map(stopAndReadStats));
+    await Promise.all(results);
+    results.push(...pools.responder.map(stopAndReadStats));
+    const stats = await Promise.all(results);
+    const sum = (of: 'sent' | 'succeeded'): number => stats.reduce((total, each) => total + each[of], 0);
+    const slowestMs = Math.max(...stats.map((each) => each.slowestMs));
+    const summary = `${changes.came} instances started and ${changes.went} stopped in ${SECONDS} s (seed ${SEED})`;
+    console.log(`${summary}: ${sum('succeeded')} of ${sum('sent')} requests succeeded, the slowest in ${slowestMs} ms`);
+    expect(stats.flatMap(({ failures }) => failures).slice(0, 10)).toEqual([]);
+    expect(sum('succeeded')).toBe(sum('sent'));
+    expect([changes.came > 0, changes.went > 0, sum('sent') > SECONDS * 20]).toEqual([true, true, true]);
   },
   SECONDS * 1_000 + 120_000,
 );
 
-it('an instance that does nothing but answer lives on while its broker is away', async () => {
+it('a responder-only instance survives a broker restart', async () => {
   const port = await freePort();
   const startBroker = (): Promise<TestProcess> =>
     started(startBrokerProcess(port, dataDir, { 'http.listener': 'off' }));
@@ -96,7 +97,7 @@ it('an instance that does nothing but answer lives on while its broker is away',
   await startBroker();
   expect(responder.child.exitCode).toBeNull();
   const caller = await start('caller');
-  const { answered, asked, failures } = await ending(caller);
-  expect([answered, failures]).toEqual([asked, []]);
-  await ending(responder);
+  const { succeeded, sent, failures } = await stopAndReadStats(caller);
+  expect([succeeded, failures]).toEqual([sent, []]);
+  await stopAndReadStats(responder);
 });

@@ -1,4 +1,4 @@
-// A Nest application that is told to end in the middle of a job and of an event: `shutdown.spec.ts`.
+// For `shutdown.spec.ts`: a Nest application that receives SIGTERM while it handles a job and an event.
 import 'reflect-metadata';
 import { setTimeout as work } from 'node:timers/promises';
 import { Controller, Injectable, Module } from '@nestjs/common';
@@ -11,11 +11,11 @@ import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
 
 const Job = queue('jobs', json());
 const WORK_MS = 300;
-let begun = 0;
+let startedCount = 0;
 
 async function busy(what) {
-  begun += 1;
-  if (begun === 2) console.log('ready');
+  startedCount += 1;
+  if (startedCount === 2) console.log('ready');
   await new Promise((resolve) => process.once('SIGTERM', resolve));
   await work(WORK_MS);
   console.log(`finished ${what}`);

@@ -1,8 +1,8 @@
 import { SMTPServer } from 'smtp-server';
 
-/** A real SMTP server whose answers can be held back, so that a job is surely in the middle of being done. */
+/** An SMTP server that can hold back its final reply, so that a test can act while a job is in flight. */
 export class SlowMailServer {
-  /** Recipients of e-mails that were taken, and how often. */
+  /** The number of accepted e-mails by recipient. */
   readonly received = new Map<string, number>();
   readonly #server: SMTPServer;
   readonly #held = new Map<string, () => void>();
@@ -19,22 +19,22 @@ export class SlowMailServer {
         if (this.#held.delete(id)) this.#dropped += 1;
       },
       onData: (stream, session, done) => {
-        const take = (): void => {
+        const accept = (): void => {
           const to = session.envelope.rcptTo[0]?.address ?? '';
           this.received.set(to, (this.received.get(to) ?? 0) + 1);
           done();
         };
         stream.resume();
-        stream.once('end', () => (this.#holding ? void this.#held.set(session.id, take) : take()));
+        stream.once('end', () => (this.#holding ? void this.#held.set(session.id, accept) : accept()));
       },
     });
-    this.#server.on('error', () => {}); // A client that was killed hangs up.
+    this.#server.on('error', () => {}); // A killed client drops its connection.
   }
 
   static async start(): Promise<SlowMailServer> {
-    const made = new SlowMailServer();
-    await new Promise<void>((resolve) => made.#server.listen(0, '127.0.0.1', resolve));
-    return made;
+    const server = new SlowMailServer();
+    await new Promise<void>((resolve) => server.#server.listen(0, '127.0.0.1', resolve));
+    return server;
   }
 
   get port(): number {
@@ -42,7 +42,7 @@ export class SlowMailServer {
     return typeof address === 'object' && address !== null ? address.port : 0;
   }
 
-  /** E-mails that were sent whole and have no answer yet. */
+  /** The number of e-mails that were received completely and await their reply. */
   get held(): number {
     return this.#held.size;
   }
@@ -51,15 +51,15 @@ export class SlowMailServer {
     this.#holding = true;
   }
 
-  /** E-mails whose sender went away while it waited for the answer. */
+  /** The number of e-mails whose sender disconnected while it waited for the reply. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** Answers what is held, and everything from now on. */
+  /** Replies to the held e-mails, and stops holding new ones. */
   release(): void {
     this.#holding = false;
-    for (const take of this.#held.values()) take();
+    for (const accept of this.#held.values()) accept();
     this.#held.clear();
   }
 

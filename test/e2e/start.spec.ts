@@ -16,8 +16,8 @@ interface Mail {
   readonly attachments: readonly { readonly name: string; readonly bytes: number; readonly sha256: string }[];
 }
 
-/** The environment of a demo with ports and data of its own. */
-async function surroundings(dataDir: string): Promise<Record<string, string>> {
+/** Creates the environment for a demo with its own ports and data directory. */
+async function demoEnvironment(dataDir: string): Promise<Record<string, string>> {
   const [broker, email, query, inbox] = await Promise.all([freePort(), freePort(), freePort(), freePort()]);
   return {
     TRUNKLINE_PORT: String(broker),
@@ -45,7 +45,7 @@ describe('npm start', () => {
   const items = [{ product: 'anvil', quantity: 2, price: 3.5 }];
 
   beforeAll(async () => {
-    environment = await surroundings(dataDir);
+    environment = await demoEnvironment(dataDir);
     demo = await startProcess(DEMO, [], environment);
   });
   afterAll(async () => {
@@ -53,12 +53,12 @@ describe('npm start', () => {
     rmSync(dataDir, { recursive: true, force: true });
   });
 
-  it('shows an order, its e-mail and queries before it says ready', () => {
-    const said = demo.lines.join('\n');
-    expect(said).toMatch(/order tour-\w+ -> event orders.placed -> job email.send -> SMTP/);
-    expect(said).toMatch(/query over 100,000 rows -> call query.run: 7 countries/);
-    expect(said).toMatch(/large answer -> streamed call query.rows: [\d,]+ rows/);
-    expect(said).toContain('curl');
+  it('runs an order, its e-mail and two queries before it prints ready', () => {
+    const output = demo.lines.join('\n');
+    expect(output).toMatch(/order tour-\w+ -> event orders.placed -> job email.send -> SMTP/);
+    expect(output).toMatch(/query over 100,000 rows -> call query.run: 7 countries/);
+    expect(output).toMatch(/large result -> streamed call query.rows: [\d,]+ rows/);
+    expect(output).toContain('curl');
   });
 
   it('turns an order into an e-mail', async () => {
@@ -70,7 +70,7 @@ describe('npm start', () => {
     expect(mail.to).toBe('bob@example.com');
   });
 
-  it('says which fields of a wrong order are wrong', async () => {
+  it('lists the invalid fields of an order', async () => {
     const response = await order({ email: 'nobody', name: '', items: [{ product: 'x', quantity: 0, price: 1 }] });
     expect(response.status).toBe(400);
     const text = await response.text();
@@ -78,17 +78,14 @@ describe('npm start', () => {
     expect(text).toContain('items.0.quantity must not be less than 1');
   });
 
-  it.each(['EMAIL/orders', 'QUERY/queries'])(
-    'says what is missing when curl was not told that it is JSON: %s',
-    async (to) => {
-      const [service = '', path = ''] = to.split('/');
-      const response = await fetch(url(service, `/${path}`), {
-        method: 'POST',
-        body: new URLSearchParams({ '{}': '' }),
-      });
-      expect([response.status, await response.text()]).toEqual([415, expect.stringContaining('application/json')]);
-    },
-  );
+  it.each(['EMAIL/orders', 'QUERY/queries'])('explains the missing JSON content type: %s', async (to) => {
+    const [service = '', path = ''] = to.split('/');
+    const response = await fetch(url(service, `/${path}`), {
+      method: 'POST',
+      body: new URLSearchParams({ '{}': '' }),
+    });
+    expect([response.status, await response.text()]).toEqual([415, expect.stringContaining('application/json')]);
+  });
 
   it('sends one e-mail for an order that was placed twice', async () => {
     const twice = { id: 'e2e-twice', email: 'carol@example.com', name: 'Carol', items };
@@ -99,12 +96,12 @@ describe('npm start', () => {
     expect((await mails()).filter(({ subject }) => subject.includes('e2e-twice'))).toHaveLength(1);
   });
 
-  it('tries again when the mail server is busy', async () => {
+  it('retries when the mail server is busy', async () => {
     await order({ id: 'e2e-busy', email: 'busy@example.com', name: 'Busy', items });
     await until('the e-mail', async () => (await mails()).some(({ subject }) => subject.includes('e2e-busy')), 30_000);
   });
 
-  it('sends an attachment of some MB byte by byte: at once, after retries, and after it was dead', async () => {
+  it('delivers a 5 MB attachment intact: immediately, after retries, and after a redrive', async () => {
     const file = randomBytes(5_000_000);
     const attachments = [{ filename: 'plan.pdf', content: file.toString('base64') }];
     const all = ['plain', 'busy-plan', 'blocked-plan'].map((name) => `${name}@example.com`);
@@ -112,33 +109,40 @@ describe('npm start', () => {
       expect((await post('/emails', { to, subject: 'A plan', text: 'Here it is.', attachments })).status).toBe(202);
     }
     const plans = async (): Promise<Mail[]> => (await mails()).filter(({ subject }) => subject === 'A plan');
-    await until('one is dead, two have come', async () => {
+    await until('one e-mail is dead-lettered and two have arrived', async () => {
       const dead = (await (await fetch(url('EMAIL', '/dead-letters'))).json()) as { count: number };
       return dead.count === 1 && (await plans()).length === 2;
     });
     expect(await (await post('/dead-letters/redrive', {})).json()).toEqual({ redriven: 1, quarantined: 0 });
-    const sent = await until('the third', async () => (await plans()).length === 3 && (await plans()));
+    const sent = await until(
+      'the third e-mail has arrived',
+      async () => (await plans()).length === 3 && (await plans()),
+    );
     expect(sent.map(({ to }) => to).toSorted()).toEqual(all.toSorted());
-    const whole = { name: 'plan.pdf', bytes: file.byteLength, sha256: createHash('sha256').update(file).digest('hex') };
-    expect(sent.map((mail) => mail.attachments)).toEqual(all.map(() => [whole]));
+    const intact = {
+      name: 'plan.pdf',
+      bytes: file.byteLength,
+      sha256: createHash('sha256').update(file).digest('hex'),
+    };
+    expect(sent.map((mail) => mail.attachments)).toEqual(all.map(() => [intact]));
     const store = join(dataDir, 'email/attachments');
-    await until('the store is empty but for marks', () =>
+    await until('the store holds only removal markers', () =>
       readdirSync(store).every((name) => statSync(join(store, name)).size < 10),
     );
   });
 
-  it('answers a query, and refuses one that writes', async () => {
-    const ask = (sql: string): Promise<Response> => fetch(url('QUERY', `/query?sql=${encodeURIComponent(sql)}`));
-    const answer = await ask('SELECT count(*) AS n FROM orders');
-    expect(await answer.json()).toMatchObject({ columns: [{ name: 'n', type: 'BIGINT' }], rows: [['100000']] });
-    const refused = await ask('DROP VIEW orders');
-    expect([refused.status, await refused.json()]).toEqual([
+  it('runs a query, and rejects one that writes', async () => {
+    const query = (sql: string): Promise<Response> => fetch(url('QUERY', `/query?sql=${encodeURIComponent(sql)}`));
+    const result = await query('SELECT count(*) AS n FROM orders');
+    expect(await result.json()).toMatchObject({ columns: [{ name: 'n', type: 'BIGINT' }], rows: [['100000']] });
+    const rejected = await query('DROP VIEW orders');
+    expect([rejected.status, await rejected.json()]).toEqual([
       400,
       expect.objectContaining({ code: 'QUERY_REFUSED', message: expect.stringContaining('only SELECT') }),
     ]);
   });
 
-  it('streams a large answer whole', async () => {
+  it('streams a large result completely', async () => {
     const sql = encodeURIComponent('SELECT * FROM orders ORDER BY order_id');
     const response = await fetch(url('QUERY', `/query?sql=${sql}&stream=true`));
     const lines = (await response.text()).trimEnd().split('\n');
@@ -146,7 +150,7 @@ describe('npm start', () => {
     expect(JSON.parse(lines.at(-1)!)).toEqual(expect.arrayContaining(['99999']));
   });
 
-  it('streams rows that are larger than a message together, and says at the end why one cannot be sent', async () => {
+  it('streams a result larger than one message, and reports an oversized row in the last line', async () => {
     const stream = async (sql: string): Promise<string> => {
       const { body } = await fetch(url('QUERY', `/query?sql=${encodeURIComponent(sql)}&stream=true`));
       let text = '';
@@ -160,9 +164,11 @@ describe('npm start', () => {
     const large = await stream("SELECT repeat('x', 2000) FROM orders LIMIT 2000");
     expect(large.trimEnd().split('\n')).toHaveLength(2_001);
     const tooLarge = await stream("SELECT repeat('x', 2000000)");
-    expect(tooLarge).toMatch(/"error":"QUERY_TOO_LARGE: a row has 2000004 bytes, 1000000 are allowed"}\ncut off$/);
-    const whole = await fetch(url('QUERY', `/query?sql=${encodeURIComponent("SELECT repeat('x', 2000) FROM orders")}`));
-    expect([whole.status, await whole.text()]).toEqual([400, expect.stringContaining('ask with stream=true')]);
+    expect(tooLarge).toMatch(/"error":"QUERY_TOO_LARGE: a row has 2000004 bytes, and the limit is 1000000"}\ncut off$/);
+    const unstreamed = await fetch(
+      url('QUERY', `/query?sql=${encodeURIComponent("SELECT repeat('x', 2000) FROM orders")}`),
+    );
+    expect([unstreamed.status, await unstreamed.text()]).toEqual([400, expect.stringContaining('use stream=true')]);
   });
 
   it.each(['EMAIL', 'QUERY'])('has an OpenAPI page at the %s service', async (service) => {
@@ -171,26 +177,26 @@ describe('npm start', () => {
     expect(Object.keys(document.paths)).toContain(service === 'EMAIL' ? '/orders' : '/query');
   });
 
-  it('ends within three seconds, leaves nothing behind, and finds its data again', async () => {
+  it('exits within three seconds, frees its ports, and restarts on the same data', async () => {
     const startedMs = performance.now();
     demo.child.kill('SIGINT');
     expect(await demo.ended).toBe(0);
     expect(performance.now() - startedMs).toBeLessThan(3_000);
     for (const port of ['TRUNKLINE', 'EMAIL', 'QUERY', 'INBOX']) {
       const server = createServer().listen(Number(environment[`${port}_PORT`]), '127.0.0.1');
-      await once(server, 'listening'); // Throws when somebody still listens.
+      await once(server, 'listening'); // Throws if the port is still in use.
       server.close();
     }
     demo = await startProcess(DEMO, [], environment);
     expect(demo.lines.join('\n')).toMatch(/order tour-\w+/);
   });
 
-  it('says which port is taken and how to choose another', async () => {
-    const taken = spawn(process.execPath, [DEMO], { env: { ...process.env, ...environment, NODE_OPTIONS: '' } });
-    let said = '';
-    taken.stderr.on('data', (bytes) => (said += String(bytes)));
-    const [code] = (await once(taken, 'close')) as [number];
+  it('names a port that is in use and how to choose another', async () => {
+    const second = spawn(process.execPath, [DEMO], { env: { ...process.env, ...environment, NODE_OPTIONS: '' } });
+    let output = '';
+    second.stderr.on('data', (bytes) => (output += String(bytes)));
+    const [code] = (await once(second, 'close')) as [number];
     expect(code).toBe(1);
-    expect(said).toContain(`port ${environment['TRUNKLINE_PORT']} for the broker is taken: choose another with`);
+    expect(output).toContain(`port ${environment['TRUNKLINE_PORT']} for the broker is in use: choose another with`);
   });
 });
