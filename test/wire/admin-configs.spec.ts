@@ -63,7 +63,7 @@ async function replace(
 }
 
 describe('DescribeConfigs', () => {
-  it.each(versionsOf(DescribeConfigs))('v%i tells all configs of a topic', async (version) => {
+  it.each(versionsOf(DescribeConfigs))('v%i returns all configs of a topic', async (version) => {
     const { results } = await broker.send(DescribeConfigs, version, {
       resources: [{ resourceType: TOPIC, resourceName: 'u', configurationKeys: null }],
       includeSynonyms: true,
@@ -84,7 +84,7 @@ describe('DescribeConfigs', () => {
     expect(cleanup?.documentation === '').toBe(version < 3);
   });
 
-  it('tells keys that are asked for, and leaves out those nobody knows', async () => {
+  it('returns the requested keys and omits unknown ones', async () => {
     expect(await configsOf(broker, TOPIC, 'u', 'retention.ms', 'nope')).toEqual(['retention.ms=604800000:5']);
     const { results } = await broker.send(DescribeConfigs, 4, {
       resources: [{ resourceType: TOPIC, resourceName: 'u', configurationKeys: [] }],
@@ -92,7 +92,7 @@ describe('DescribeConfigs', () => {
     expect(results[0]?.configs.length).toBeGreaterThanOrEqual(33);
   });
 
-  it('gives no synonyms and no documentation when nobody asks', async () => {
+  it('returns no synonyms or documentation unless they are requested', async () => {
     const { results } = await broker.send(DescribeConfigs, 4, {
       resources: [{ resourceType: TOPIC, resourceName: 'u', configurationKeys: null }],
     });
@@ -101,7 +101,7 @@ describe('DescribeConfigs', () => {
     ).toBe(true);
   });
 
-  it('tells what a tool wants to know of this broker', async () => {
+  it('returns the broker configs that tools read', async () => {
     expect(
       await configsOf(
         broker,
@@ -127,7 +127,7 @@ describe('DescribeConfigs', () => {
     ]);
   });
 
-  it('answers each resource in its place', async () => {
+  it('returns one result per resource, in request order', async () => {
     const asked: readonly (readonly [number, string])[] = [
       [TOPIC, 'nowhere'],
       [TOPIC, 'no good'],
@@ -198,30 +198,30 @@ describe('IncrementalAlterConfigs', () => {
   });
 
   it.each<[why: string, changes: readonly Change[], code: string]>([
-    ['a key nobody knows', [['nope', SET, '1']], 'INVALID_CONFIG'],
-    ['a value that cannot be', [['retention.ms', SET, 'x']], 'INVALID_CONFIG'],
-    ['segments under a MiB', [['segment.bytes', SET, '1000']], 'INVALID_CONFIG'],
-    ['appending to what is no list', [['retention.ms', APPEND, '1']], 'INVALID_CONFIG'],
-    ['nothing to set', [['retention.ms', SET, null]], 'INVALID_REQUEST'],
-    ['nothing to append', [['cleanup.policy', APPEND, null]], 'INVALID_REQUEST'],
+    ['an unknown key', [['nope', SET, '1']], 'INVALID_CONFIG'],
+    ['an invalid value', [['retention.ms', SET, 'x']], 'INVALID_CONFIG'],
+    ['a segment size below 1 MiB', [['segment.bytes', SET, '1000']], 'INVALID_CONFIG'],
+    ['an append to a config that is not a list', [['retention.ms', APPEND, '1']], 'INVALID_CONFIG'],
+    ['setting null', [['retention.ms', SET, null]], 'INVALID_REQUEST'],
+    ['appending null', [['cleanup.policy', APPEND, null]], 'INVALID_REQUEST'],
     [
-      'a key twice',
+      'a duplicate key',
       [
         ['retention.ms', SET, '1'],
         ['retention.ms', DELETE, null],
       ],
       'INVALID_REQUEST',
     ],
-    ['an operation nobody knows', [['retention.ms', 4, '1']], 'INVALID_REQUEST'],
-    ['a key that has no value here', [['nope', DELETE, null]], 'NONE'],
-    ['nothing at all', [], 'NONE'],
+    ['an unknown operation', [['retention.ms', 4, '1']], 'INVALID_REQUEST'],
+    ['deleting an unknown key', [['nope', DELETE, null]], 'NONE'],
+    ['an empty list of changes', [], 'NONE'],
   ])('changes nothing for %s', async (_why, changes, code) => {
     expect(await change(t, [['segment.ms', SET, '777'], ...changes], { validateOnly: true })).toBe(code);
     if (code !== 'NONE') expect(await change(t, [['segment.ms', SET, '777'], ...changes])).toBe(code);
     expect(await configsOf(broker, TOPIC, 't')).toEqual([]);
   });
 
-  it('refuses a list that grows longer than can be written down', async () => {
+  it('rejects a list that grows too long to be stored', async () => {
     const replicas = (from: number): string => Array.from({ length: 4000 }, (_, index) => `${from + index}:1`).join();
     const throttled = 'leader.replication.throttled.replicas';
     expect(await change(t, [[throttled, SET, replicas(1000)]])).toBe('NONE');
@@ -231,7 +231,7 @@ describe('IncrementalAlterConfigs', () => {
     await broker.send(DeleteTopics, 1, { topicNames: ['still-works'], timeoutMs: 10_000 });
   });
 
-  it('answers each resource for itself, one that stands twice in both places', async () => {
+  it('returns a result for each resource, including both entries of a duplicate', async () => {
     const configs = [{ name: 'segment.ms', configOperation: SET, value: '888' }];
     const resource = (resourceType: number, resourceName: string) => ({ resourceType, resourceName, configs });
     const { responses } = await broker.send(IncrementalAlterConfigs, 1, {
@@ -264,7 +264,7 @@ describe('IncrementalAlterConfigs', () => {
 describe('AlterConfigs', () => {
   const t: readonly [number, string] = [TOPIC, 't'];
 
-  it.each(versionsOf(AlterConfigs))('v%i takes away what it does not name', async (version) => {
+  it.each(versionsOf(AlterConfigs))('v%i removes the configs that the request omits', async (version) => {
     expect(await replace(t, { 'retention.ms': '5000', 'segment.ms': '6000' }, { version })).toBe('NONE');
     expect(await replace(t, { 'segment.ms': '7000' }, { version })).toBe('NONE');
     expect(await configsOf(broker, TOPIC, 't')).toEqual(['segment.ms=7000:1']);
@@ -281,7 +281,7 @@ describe('AlterConfigs', () => {
     ['a broker', BROKER, '1'],
     ['a group', GROUP, 'g'],
     ['client metrics', CLIENT_METRICS, 'm'],
-  ] as const)('takes back everything it told of %s, unchanged', async (_what, type, name) => {
+  ] as const)('accepts all described configs of %s unchanged', async (_what, type, name) => {
     const read = async () => {
       const resources = [{ resourceType: type, resourceName: name, configurationKeys: null }];
       return (await broker.send(DescribeConfigs, 4, { resources })).results[0]?.configs ?? [];
@@ -297,8 +297,8 @@ describe('AlterConfigs', () => {
   });
 });
 
-describe('configs of a broker', () => {
-  it('change for one and for all, and with them what topics inherit', async () => {
+describe('broker configs', () => {
+  it('change per broker and cluster-wide, and topics inherit the change', async () => {
     const retention = (): Promise<readonly string[]> => configsOf(broker, TOPIC, 'u', 'retention.ms');
     expect(await change([BROKER, ''], [['log.retention.ms', SET, '3600000']])).toBe('NONE');
     expect(await retention()).toEqual(['retention.ms=3600000:3']);
@@ -322,14 +322,14 @@ describe('configs of a broker', () => {
     ['9', ['log.retention.ms', SET, '9'], 'INVALID_REQUEST'],
     ['x', ['log.retention.ms', SET, '9'], 'INVALID_REQUEST'],
     ['1', ['nope', SET, '9'], 'INVALID_CONFIG'],
-  ])('of broker %j: %j is %s', async (name, wanted, code) => {
+  ])('changing broker %j with %j returns %s', async (name, wanted, code) => {
     expect(await change([BROKER, name], [wanted])).toBe(code);
     expect(await configsOf(broker, BROKER, '')).toEqual([]);
   });
 });
 
-describe('configs of a group', () => {
-  it('are taken before the group is there, and kept', async () => {
+describe('group configs', () => {
+  it('can be set before the group exists and survive a restart', async () => {
     expect(await change([GROUP, 'early'], [['consumer.session.timeout.ms', SET, '50000']])).toBe('NONE');
     await broker.restart();
     expect(await configsOf(broker, GROUP, 'early')).toEqual(['consumer.session.timeout.ms=50000:8']);
@@ -345,7 +345,7 @@ describe('ListConfigResources', () => {
     return answer.configResources.map(({ resourceType, resourceName }) => `${resourceType}:${resourceName}`);
   };
 
-  it('tells subscriptions to client metrics, and other kinds from v1 on', async () => {
+  it('lists client metrics subscriptions, and other resource types from v1', async () => {
     await change([CLIENT_METRICS, 'm'], [['interval.ms', SET, '1000']]);
     await change([GROUP, 'g'], [['consumer.session.timeout.ms', SET, '50000']]);
     expect(await list(0)).toEqual(['16:m']);

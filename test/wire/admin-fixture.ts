@@ -10,7 +10,7 @@ import {
   errorName,
 } from '@trunkline/protocol';
 
-/** What can send a request: the fixture's own connection, or another one. */
+/** Anything that can send a request: the fixture's own connection or another one. */
 export interface Sender {
   send<A extends AnyApi>(api: A, version: number, body: Encodable<A['request']>): Promise<Decoded<A['response']>>;
 }
@@ -22,7 +22,7 @@ export const NO_ID: Uuid = ZERO_UUID;
 /** An id that no topic has. */
 export const STRANGE_ID = 'AAAAAAAAAAAAAAAAAAAAAg' as Uuid;
 
-/** Kafka's numbers of resources. */
+/** Kafka's config resource type ids. */
 export const TOPIC = 2;
 export const BROKER = 4;
 export const BROKER_LOGGER = 8;
@@ -38,7 +38,7 @@ export function topic(name: string, over: TopicWish = {}): CreateTopicsRequest['
   return { name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...over };
 }
 
-/** Makes topics and says what became of each: `name CODE`. */
+/** Creates topics and returns each result as `name CODE`. */
 export async function create(
   broker: Sender,
   topics: readonly ReturnType<typeof topic>[],
@@ -48,19 +48,19 @@ export async function create(
   return answer.topics.map(({ name, errorCode }) => `${name} ${errorName(errorCode)}`);
 }
 
-/** The id of a topic that is there. */
+/** Returns the id of an existing topic. */
 export async function idOf(broker: Sender, name: string): Promise<Uuid> {
   const { topics } = await metadataOf(broker, [name]);
   return topics[0]?.topicId ?? NO_ID;
 }
 
-/** Metadata of topics, without making any. */
+/** Requests the metadata of topics without auto-creating them. */
 export async function metadataOf(broker: Sender, names: readonly string[] | null): Promise<MetadataAnswer> {
   const topics = names?.map((name) => ({ name, topicId: NO_ID })) ?? null;
   return broker.send(Metadata, 13, { topics, allowAutoTopicCreation: false });
 }
 
-/** Values of some configs of a resource that were set, or that are asked for by name: `name=value:source`. */
+/** Returns the named configs of a resource, or its dynamically set ones if no key is given, as `name=value:source`. */
 export async function configsOf(
   broker: Sender,
   resourceType: number,
@@ -80,7 +80,7 @@ export async function configsOf(
   return shown.map(({ name, value, configSource }) => `${name}=${value}:${configSource}`);
 }
 
-/** Each result's name and code. */
+/** Formats each result as `name CODE`. */
 export function codes(
   results: readonly { readonly name?: string | null; readonly resourceName?: string; readonly errorCode: number }[],
 ): readonly string[] {

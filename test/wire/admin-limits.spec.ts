@@ -21,13 +21,13 @@ beforeAll(async () => {
 });
 afterAll(() => broker.stop());
 
-/** The one code that all of many results have. */
+/** Returns the distinct error codes of the results. */
 function onlyCode(results: Parameters<typeof codes>[0]): readonly string[] {
   return [...new Set(codes(results).map((code) => code.split(' ').at(-1) ?? ''))];
 }
 
-describe('a request for ten thousand changes', () => {
-  it('to make topics is refused whole', async () => {
+describe('a request with more than ten thousand changes', () => {
+  it('is rejected entirely when it creates topics', async () => {
     const { topics } = await broker.send(CreateTopics, 7, {
       topics: names.map((name) => topic(name)),
       timeoutMs: 1000,
@@ -35,34 +35,34 @@ describe('a request for ten thousand changes', () => {
     expect([topics.length, onlyCode(topics)]).toEqual([MANY, ['POLICY_VIOLATION']]);
   });
 
-  it('to delete topics is refused whole', async () => {
+  it('is rejected entirely when it deletes topics', async () => {
     const topics = names.map((name) => ({ name, topicId: NO_ID }));
     const { responses } = await broker.send(DeleteTopics, 6, { topics, timeoutMs: 1000 });
     expect([responses.length, onlyCode(responses)]).toEqual([MANY, ['POLICY_VIOLATION']]);
   });
 
-  it('to add partitions is refused whole', async () => {
+  it('is rejected entirely when it adds partitions', async () => {
     const topics = names.map((name) => ({ name, count: 2, assignments: null }));
     const { results } = await broker.send(CreatePartitions, 3, { topics, timeoutMs: 1000, validateOnly: false });
     expect([results.length, onlyCode(results)]).toEqual([MANY, ['POLICY_VIOLATION']]);
   });
 
-  it('of configs is refused whole', async () => {
+  it('is rejected entirely when it alters configs', async () => {
     const resources = names.map((resourceName) => ({ resourceType: TOPIC, resourceName, configs: [] }));
     const { responses } = await broker.send(AlterConfigs, 2, { resources, validateOnly: false });
     expect([responses.length, onlyCode(responses)]).toEqual([MANY, ['POLICY_VIOLATION']]);
   });
 });
 
-describe('a request that asks for much', () => {
-  it('makes no more topics than the rate allows, and answers for all it names', async () => {
+describe('a large read request', () => {
+  it('auto-creates no more topics than the rate limit allows, and returns a result for every topic', async () => {
     const { topics } = await broker.send(Metadata, 13, { topics: names.map((name) => ({ name })) });
     expect(topics).toHaveLength(MANY);
     expect(topics.filter(({ errorCode }) => errorCode === 0)).toHaveLength(11);
     expect((await metadataOf(broker, null)).topics).toHaveLength(12);
   });
 
-  it('is answered soon when it asks the same ten thousand times', async () => {
+  it('gets a prompt response when it repeats a resource ten thousand times', async () => {
     const resource = { resourceType: BROKER, resourceName: '1', configurationKeys: ['num.partitions'] };
     const beganMs = performance.now();
     const { results } = await broker.send(DescribeConfigs, 4, { resources: Array(MANY).fill(resource) });
@@ -72,7 +72,7 @@ describe('a request that asks for much', () => {
     expect(performance.now() - beganMs).toBeLessThan(5000);
   });
 
-  it('about more than twenty thousand resources is refused', async () => {
+  it('is rejected when it names more than twenty thousand resources', async () => {
     const resource = { resourceType: BROKER, resourceName: '1', configurationKeys: null };
     const { results } = await broker.send(DescribeConfigs, 4, { resources: Array(20_001).fill(resource) });
     expect(onlyCode(results)).toEqual(['POLICY_VIOLATION']);

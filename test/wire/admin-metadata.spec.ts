@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => broker.stop());
 
 describe('Metadata', () => {
-  it.each(versionsOf(Metadata))('v%i tells brokers, topics and leaders', async (version) => {
+  it.each(versionsOf(Metadata))('v%i returns brokers, topics and leaders', async (version) => {
     const answer = await broker.send(Metadata, version, { topics: [{ name: 'a' }] });
     const [listener] = broker.broker.addresses;
     expect(answer.brokers).toEqual([
@@ -48,7 +48,7 @@ describe('Metadata', () => {
     );
   });
 
-  it('tells all topics for null, and in v0 for an empty list', async () => {
+  it('returns all topics for null, and in v0 for an empty list', async () => {
     const names = async (version: number, topics: readonly [] | null): Promise<readonly string[]> =>
       (await broker.send(Metadata, version, { topics })).topics.map(({ name }) => name ?? '').toSorted();
     expect(await names(0, [])).toEqual(['a', 'b']);
@@ -57,14 +57,14 @@ describe('Metadata', () => {
     expect(await names(13, null)).toEqual(['a', 'b']);
   });
 
-  it.each([1, 4, 9, 13])('v%i has a topic that makes itself in its first answer, usable', async (version) => {
+  it.each([1, 4, 9, 13])('v%i returns an auto-created topic, ready for use, in the first response', async (version) => {
     const name = `new-${version}`;
     const { topics } = await broker.send(Metadata, version, { topics: [{ name }, { name }] });
     expect(topics.map((one) => [one.name, one.errorCode, one.partitions.length])).toEqual([[name, 0, 2]]);
     expect(broker.broker.parts.replicas.partition(name, 1)?.log.endOffset).toBe(0);
   });
 
-  it('makes no topic that it shall not make', async () => {
+  it('does not auto-create a topic when the request or the broker forbids it', async () => {
     const { topics } = await metadataOf(broker, ['forbidden']);
     expect(codes(topics)).toEqual(['forbidden UNKNOWN_TOPIC_OR_PARTITION']);
     const frugal = await startTestBroker({ config: { 'auto.create.topics.enable': 'false' } });
@@ -73,7 +73,7 @@ describe('Metadata', () => {
     await frugal.stop();
   });
 
-  it('answers each topic in its place, known or not', async () => {
+  it('returns one result per topic, known or not, in request order', async () => {
     await create(broker, [topic('with.dot')]);
     const { topics } = await broker.send(Metadata, 13, {
       topics: [
@@ -99,13 +99,13 @@ describe('Metadata', () => {
     ]);
   });
 
-  it('makes the offsets topic as groups need it', async () => {
+  it('creates the offsets topic with the settings that groups need', async () => {
     const { topics } = await broker.send(Metadata, 13, { topics: [{ name: '__consumer_offsets' }] });
     expect(topics[0]).toMatchObject({ errorCode: 0, isInternal: true });
     expect(topics[0]?.partitions).toHaveLength(50);
   });
 
-  it('tells topics by id from v12 on', async () => {
+  it('looks up topics by id from v12', async () => {
     const id = await idOf(broker, 'b');
     const { topics } = await broker.send(Metadata, 12, {
       topics: [
@@ -125,7 +125,7 @@ describe('Metadata', () => {
     }
   });
 
-  it('tells what a client may do when it asks', async () => {
+  it('returns the authorized operations on request', async () => {
     const asked = { topics: [{ name: 'b' }], includeTopicAuthorizedOperations: true };
     const ten = await broker.send(Metadata, 10, { ...asked, includeClusterAuthorizedOperations: true });
     expect([ten.topics[0]?.topicAuthorizedOperations, ten.clusterAuthorizedOperations]).toEqual([
@@ -138,7 +138,7 @@ describe('Metadata', () => {
 });
 
 describe('DescribeCluster', () => {
-  it.each(versionsOf(DescribeCluster))('v%i tells the cluster', async (version) => {
+  it.each(versionsOf(DescribeCluster))('v%i describes the cluster', async (version) => {
     const answer = await broker.send(DescribeCluster, version, { includeClusterAuthorizedOperations: version > 0 });
     expect(answer).toMatchObject({ errorCode: 0, controllerId: 1, endpointType: 1 });
     expect(answer.clusterId).toBe(broker.broker.parts.metadata.image.clusterId);
@@ -152,7 +152,7 @@ describe('DescribeCluster', () => {
     [2, 'MISMATCHED_ENDPOINT_TYPE'],
     [3, 'UNSUPPORTED_ENDPOINT_TYPE'],
     [0, 'UNSUPPORTED_ENDPOINT_TYPE'],
-  ])('has no end points of type %i: %s', async (endpointType, code) => {
+  ])('rejects endpoint type %i with %s', async (endpointType, code) => {
     const answer = await broker.send(DescribeCluster, 1, { includeClusterAuthorizedOperations: false, endpointType });
     expect([errorName(answer.errorCode), answer.brokers]).toEqual([code, []]);
   });
@@ -179,7 +179,7 @@ describe('DescribeTopicPartitions', () => {
     ];
   };
 
-  it('tells partitions with all that is known of them', async () => {
+  it('returns every field of a partition', async () => {
     const { topics } = await broker.send(DescribeTopicPartitions, 0, { topics: [{ name: 'b' }] });
     const partition = {
       errorCode: 0,
@@ -201,7 +201,7 @@ describe('DescribeTopicPartitions', () => {
     ]);
   });
 
-  it('goes page by page, in the order of names, each once', async () => {
+  it('pages through the topics in name order, listing each once', async () => {
     const names = ['q3', 'q1', 'q2', 'q1', 'nope'];
     expect(await page(names, { responsePartitionLimit: 4 })).toEqual([
       'nope UNKNOWN_TOPIC_OR_PARTITION ',
@@ -221,12 +221,12 @@ describe('DescribeTopicPartitions', () => {
     expect(await page(['q1'], { responsePartitionLimit: 0 })).toEqual(['q1 NONE 0', 'next q1-1']);
   });
 
-  it('tells all topics when none is named, from the cursor on', async () => {
+  it('returns all topics from the cursor onwards when none is named', async () => {
     const cursor = { topicName: 'q10', partitionIndex: 0 };
     expect(await page([], { responsePartitionLimit: 4, cursor })).toEqual(['q2 NONE 0,1,2', 'q3 NONE 0', 'next q3-1']);
   });
 
-  it('refuses a cursor that stands nowhere', async () => {
+  it('rejects an invalid cursor', async () => {
     expect(await page(['q1'], { cursor: { topicName: 'q1', partitionIndex: -1 } })).toEqual([
       'q1 INVALID_REQUEST ',
       'end',
@@ -242,7 +242,7 @@ describe('DescribeTopicPartitions', () => {
     ]);
   });
 
-  it('never tells more than max.request.partition.size.limit', async () => {
+  it('returns no more partitions than max.request.partition.size.limit', async () => {
     const small = await startTestBroker({ config: { 'max.request.partition.size.limit': '2' } });
     await create(small, [topic('w', { numPartitions: 5 })]);
     const { topics, nextCursor } = await small.send(DescribeTopicPartitions, 0, {
@@ -257,7 +257,7 @@ describe('DescribeTopicPartitions', () => {
 describe('ApiVersions', () => {
   const named = { clientSoftwareName: 'some-client', clientSoftwareVersion: '1.2.3' };
 
-  it.each(versionsOf(ApiVersions))('v%i tells what is served, and which features are on', async (version) => {
+  it.each(versionsOf(ApiVersions))('v%i returns the supported APIs and the finalized features', async (version) => {
     const answer = await broker.send(ApiVersions, version, named);
     expect(answer.errorCode).toBe(0);
     const ranges = new Map(
@@ -282,7 +282,7 @@ describe('ApiVersions', () => {
     expect(answer.finalizedFeaturesEpoch >= 0n).toBe(version >= 3);
   });
 
-  it('shows of each API the range that Apache Kafka shows, and serves all of it', async () => {
+  it('advertises and serves the same version range of each API as Apache Kafka', async () => {
     const { apiKeys } = await broker.send(ApiVersions, 4, named);
     const forClients = HANDLERS.filter(({ between }) => between !== 'nodes');
     const apis = new Map(forClients.map(({ api }) => [api.key, api]));
@@ -298,7 +298,7 @@ describe('ApiVersions', () => {
     ['-a', '1'],
     ['a', '1.'],
     ['a', 'x'.repeat(20_000)],
-  ])('refuses software that calls itself %j %j', async (clientSoftwareName, clientSoftwareVersion) => {
+  ])('rejects the client software name and version %j %j', async (clientSoftwareName, clientSoftwareVersion) => {
     const answer = await broker.send(ApiVersions, 3, { clientSoftwareName, clientSoftwareVersion });
     expect([errorName(answer.errorCode), answer.apiKeys]).toEqual(['INVALID_REQUEST', []]);
   });

@@ -32,7 +32,7 @@ const partitionsOf = async (name: string): Promise<number> =>
   (await metadataOf(broker, [name])).topics[0]?.partitions.length ?? 0;
 
 describe('CreateTopics', () => {
-  it.each(versionsOf(CreateTopics))('v%i makes a topic that can be used at once', async (version) => {
+  it.each(versionsOf(CreateTopics))('v%i creates a topic that is usable immediately', async (version) => {
     const name = `made-${version}`;
     const { topics } = await broker.send(CreateTopics, version, {
       topics: [topic(name, { numPartitions: 2, configs: [{ name: 'retention.ms', value: '5000' }] })],
@@ -58,7 +58,7 @@ describe('CreateTopics', () => {
     expect(offsets.topics[0]?.partitions[0]).toMatchObject({ errorCode: 0, offset: 0n });
   });
 
-  it('tells every config in force, by name', async () => {
+  it('returns every effective config, sorted by name', async () => {
     const { topics } = await broker.send(CreateTopics, 7, { topics: [topic('told')], timeoutMs: 10_000 });
     const configs = topics[0]?.configs ?? [];
     expect(configs.length).toBeGreaterThanOrEqual(33);
@@ -70,12 +70,12 @@ describe('CreateTopics', () => {
     });
   });
 
-  it.each([2, 3, 4, 7])('v%i takes the broker’s defaults for -1', async (version) => {
+  it.each([2, 3, 4, 7])('v%i uses the broker’s defaults for -1', async (version) => {
     await create(broker, [topic(`defaults-${version}`, { numPartitions: -1, replicationFactor: -1 })], { version });
     expect(await partitionsOf(`defaults-${version}`)).toBe(3);
   });
 
-  it('refuses what cannot be, each topic for itself, in the order of the request', async () => {
+  it('rejects invalid topics individually, in request order', async () => {
     await create(broker, [topic('taken'), topic('with.dot')]);
     const answers = await create(broker, [
       topic('taken'),
@@ -107,13 +107,13 @@ describe('CreateTopics', () => {
     ]);
   });
 
-  it('answers a name that stands twice once', async () => {
+  it('returns one result for a duplicate name', async () => {
     const answers = await create(broker, [topic('twice'), topic('once'), topic('twice')]);
     expect(answers).toEqual(['twice INVALID_REQUEST', 'once NONE']);
     expect(await partitionsOf('twice')).toBe(0);
   });
 
-  it('takes replicas as they are told, and refuses others', async () => {
+  it('accepts valid replica assignments and rejects invalid ones', async () => {
     const placed = (name: string, ...places: readonly (readonly [number, readonly number[]])[]) =>
       topic(name, {
         numPartitions: -1,
@@ -143,7 +143,7 @@ describe('CreateTopics', () => {
     expect(await partitionsOf('p-good')).toBe(2);
   });
 
-  it('only checks when it shall only check', async () => {
+  it('creates nothing with validateOnly', async () => {
     await create(broker, [topic('there')]);
     const { topics } = await broker.send(CreateTopics, 7, {
       topics: [topic('there'), topic('thought', { numPartitions: 4 }), topic('bad', { numPartitions: 0 })],
@@ -155,7 +155,7 @@ describe('CreateTopics', () => {
     expect(await partitionsOf('thought')).toBe(0);
   });
 
-  it('takes a request of a hundred topics, and one of none', async () => {
+  it('accepts a request with a hundred topics and an empty request', async () => {
     const many = Array.from({ length: 100 }, (_, index) => topic(`many-${index}`));
     expect((await create(broker, many)).filter((answer) => answer.endsWith(' NONE'))).toHaveLength(100);
     expect(await create(broker, [])).toEqual([]);
@@ -163,7 +163,7 @@ describe('CreateTopics', () => {
 });
 
 describe('DeleteTopics', () => {
-  it.each(versionsOf(DeleteTopics))('v%i deletes by name, and the name is free at once', async (version) => {
+  it.each(versionsOf(DeleteTopics))('v%i deletes by name and frees the name immediately', async (version) => {
     const name = `gone-${version}`;
     await create(broker, [topic(name)]);
     const before = await idOf(broker, name);
@@ -179,7 +179,7 @@ describe('DeleteTopics', () => {
     expect(await idOf(broker, name)).not.toBe(before);
   });
 
-  it('deletes by id, and answers every topic once, in order', async () => {
+  it('deletes by id and returns one result per topic, in order', async () => {
     await create(broker, [topic('by-id'), topic('by-both')]);
     const [byId, byBoth] = [await idOf(broker, 'by-id'), await idOf(broker, 'by-both')];
     const { responses } = await broker.send(DeleteTopics, 6, {
@@ -203,14 +203,14 @@ describe('DeleteTopics', () => {
     expect(await partitionsOf('by-both')).toBe(1);
   });
 
-  it('leaves a topic that stands twice', async () => {
+  it('does not delete a topic that is listed twice', async () => {
     await create(broker, [topic('kept')]);
     const { responses } = await broker.send(DeleteTopics, 1, { topicNames: ['kept', 'kept'], timeoutMs: 10_000 });
     expect(codes(responses)).toEqual(['kept INVALID_REQUEST']);
     expect(await partitionsOf('kept')).toBe(1);
   });
 
-  it('takes the records and configs with it', async () => {
+  it('deletes the configs with the topic', async () => {
     await create(broker, [topic('again', { configs: [{ name: 'retention.ms', value: '5000' }] })]);
     await broker.send(DeleteTopics, 6, { topics: [{ name: 'again', topicId: NO_ID }], timeoutMs: 10_000 });
     await create(broker, [topic('again')]);
@@ -221,7 +221,7 @@ describe('DeleteTopics', () => {
     [1, 'INVALID_REQUEST'],
     [3, 'TOPIC_DELETION_DISABLED'],
     [6, 'TOPIC_DELETION_DISABLED'],
-  ])('v%i deletes nothing where delete.topic.enable is false: %s', async (version, code) => {
+  ])('v%i deletes nothing when delete.topic.enable is false: %s', async (version, code) => {
     const stubborn = await startTestBroker({ config: { 'delete.topic.enable': 'false' } });
     await create(stubborn, [topic('stays')]);
     const { responses } = await stubborn.send(DeleteTopics, version, {
@@ -234,7 +234,7 @@ describe('DeleteTopics', () => {
 });
 
 describe('CreatePartitions', () => {
-  it.each(versionsOf(CreatePartitions))('v%i adds partitions that can be used at once', async (version) => {
+  it.each(versionsOf(CreatePartitions))('v%i adds partitions that are usable immediately', async (version) => {
     const name = `grown-${version}`;
     await create(broker, [topic(name)]);
     const { results } = await broker.send(CreatePartitions, version, {
@@ -254,7 +254,7 @@ describe('CreatePartitions', () => {
     );
   });
 
-  it('answers every topic, and changes nothing that it refuses', async () => {
+  it('returns a result for every topic and leaves rejected topics unchanged', async () => {
     await create(broker, [topic('g', { numPartitions: 2 }), topic('h')]);
     const ask = async (
       validateOnly: boolean,
@@ -287,7 +287,7 @@ describe('CreatePartitions', () => {
 });
 
 describe('topics', () => {
-  it('are the same after a restart, ids and all', async () => {
+  it('keep their metadata, including their ids, across a restart', async () => {
     const before = await broker.send(Metadata, 13, { topics: null, allowAutoTopicCreation: false });
     await broker.restart();
     const after = await broker.send(Metadata, 13, { topics: null, allowAutoTopicCreation: false });
@@ -296,7 +296,7 @@ describe('topics', () => {
     expect(after.clusterId).toBe(before.clusterId);
   });
 
-  it('are bounded in number', async () => {
+  it('are limited by max.partitions', async () => {
     const small = await startTestBroker({ config: { 'max.partitions': '5' } });
     expect(
       await create(small, [topic('a', { numPartitions: 4 }), topic('b', { numPartitions: 2 }), topic('c')]),

@@ -12,7 +12,7 @@ const BIN = fileURLToPath(new URL('../../apps/broker/bin/trunkline-broker.js', i
 const STEP_MS_MAX = 30_000;
 jest.setTimeout(2 * STEP_MS_MAX);
 
-/** The program as a user starts it, with stdout and stderr apart. */
+/** The broker program as a user starts it, with stdout and stderr captured separately. */
 class Program {
   stdout = '';
   stderr = '';
@@ -30,7 +30,7 @@ class Program {
 
   async ready(): Promise<this> {
     await until(`ready (${this.stderr})`, () => this.stdout.includes('\n') || this.code !== undefined, STEP_MS_MAX);
-    if (this.code !== undefined) throw new Error(`ended with ${this.code}: ${this.stderr}`);
+    if (this.code !== undefined) throw new Error(`exited with code ${this.code}: ${this.stderr}`);
     return this;
   }
 
@@ -61,8 +61,8 @@ function start(more: readonly string[] = [], environment: Readonly<Record<string
 
 const nobody = { clientSoftwareName: 'test', clientSoftwareVersion: '1' };
 
-describe('the broker as a program', () => {
-  it('prints one line when it accepts, logs to stderr, and ends with code 0 on SIGTERM', async () => {
+describe('the broker program', () => {
+  it('prints one line when it accepts connections, logs to stderr, and exits with code 0 on SIGTERM', async () => {
     const program = await start(['--log-level', 'debug']).ready();
     const client = await RawClient.connect(port);
     expect((await client.send(ApiVersions, 3, nobody)).errorCode).toBe(0);
@@ -72,7 +72,7 @@ describe('the broker as a program', () => {
     expect(program.stderr).toContain('SIGTERM: closing');
   });
 
-  it('takes settings of file, environment and flags', async () => {
+  it('reads settings from a file, the environment and flags', async () => {
     writeFileSync(join(dir, 'server.properties'), 'num.partitions=2\nnode.id=42\n');
     await start(['--config', join(dir, 'server.properties')], { TRUNKLINE_NUM_PARTITIONS: '3' }).ready();
     const client = await RawClient.connect(port);
@@ -82,7 +82,7 @@ describe('the broker as a program', () => {
     client.close();
   });
 
-  it('finds its data again, after an end in order and after a kill', async () => {
+  it('keeps its data after a graceful shutdown and after a kill', async () => {
     const clusters: (string | null)[] = [];
     for (const signal of ['SIGTERM', 'SIGKILL', 'SIGTERM'] as const) {
       const program = await start().ready();
@@ -96,7 +96,7 @@ describe('the broker as a program', () => {
     expect(new Set(clusters).size).toBe(1);
   });
 
-  it('ends at once though a fetch is parked', async () => {
+  it('exits immediately although a fetch is waiting', async () => {
     const program = await start().ready();
     const client = await RawClient.connect(port);
     await client.send(Metadata, 9, { topics: [{ name: 'quiet' }], allowAutoTopicCreation: true });
@@ -109,7 +109,7 @@ describe('the broker as a program', () => {
   });
 });
 
-describe('a start that cannot be ends with code 1 and a sentence', () => {
+describe('a failed start exits with code 1 and an error message', () => {
   const refused = async (program: Program): Promise<string> => {
     expect(await program.ended).toBe(1);
     expect(program.stdout).toBe('');
@@ -125,7 +125,7 @@ describe('a start that cannot be ends with code 1 and a sentence', () => {
     other.close();
   });
 
-  it('when another process uses the directory, which does not notice', async () => {
+  it('when another process uses the directory, without disturbing that process', async () => {
     await start().ready();
     const first = port;
     port = await freePort();
@@ -136,7 +136,7 @@ describe('a start that cannot be ends with code 1 and a sentence', () => {
     client.close();
   });
 
-  it('when the directory cannot be made', async () => {
+  it('when the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '');
     expect(await refused(start(['--data-dir', join(dir, 'file', 'below')]))).toContain('there is a file in the way');
     expect(await refused(start(['--data-dir', '/proc/no/such']))).toContain(
@@ -144,7 +144,7 @@ describe('a start that cannot be ends with code 1 and a sentence', () => {
     );
   });
 
-  it('when a setting is wrong', async () => {
+  it('when a setting is invalid', async () => {
     expect(await refused(start(['--set', 'num.partition=1']))).toContain('did you mean num.partitions?');
     expect(await refused(start(['--set', 'flush=never']))).toContain('the command line: Invalid value never');
     expect(await refused(start(['--sett', 'x=1']))).toContain("unknown option '--sett'");
@@ -155,7 +155,7 @@ describe('a start that cannot be ends with code 1 and a sentence', () => {
     expect(await refused(start(['--set', 'node.id=7']))).toContain('node.id=1');
   });
 
-  it('when a node of a cluster shall move to another port, which its plan does not note', async () => {
+  it('when a cluster node is given a different base port, and leaves the cluster plan unchanged', async () => {
     const plan = JSON.stringify({ voters: 3, basePort: 20_000, settings: {}, clusterId: 'c', formatted: [] });
     writeFileSync(join(dir, 'cluster.json'), plan);
     const node = new Program(['cluster', 'start-node', '1', '--base-port', '30000', '--data-dir', dir]);
@@ -239,7 +239,7 @@ describe('the command line', () => {
 });
 
 describe('health and metrics', () => {
-  it('are served by HTTP, and only a port that was asked for is insisted on', async () => {
+  it('are served over HTTP, and the start fails if an explicitly requested port is in use', async () => {
     const http = await freePort();
     await start(['--http', `127.0.0.1:${http}`]).ready();
     const get = async (path: string): Promise<[number, string]> => {

@@ -9,15 +9,15 @@ afterEach(async () => {
   broker = undefined;
 });
 
-describe('a log that fails', () => {
-  it('answers KAFKA_STORAGE_ERROR to all who wait and all who come, and the others live', async () => {
+describe('a failed log', () => {
+  it('returns KAFKA_STORAGE_ERROR to pending and new requests, while other logs keep working', async () => {
     const disk = new SimDisk({ seed: 1, capacityBytes: 1e9 });
     broker = await startDataBroker({ disk, dataDir: '/data' });
     const [bad, good] = [await createTopic(broker, 'bad'), await createTopic(broker, 'good')];
     await produce(broker, bad, batchOf(['kept']));
     const reader = broker.connect();
     const parked = fetch(reader, bad, { offset: 1, maxWaitMs: 60_000 });
-    await until('it is parked', () => broker!.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker!.broker.parts.delayed.waiting === 1);
     disk.fail('sync', /bad-0\/.*\.log$/, 'EIO');
     expect((await produce(broker, bad, batchOf(['lost']))).error).toBe('KAFKA_STORAGE_ERROR');
     expect((await parked).error).toBe('KAFKA_STORAGE_ERROR');
@@ -37,7 +37,7 @@ describe('a log that fails', () => {
     reader.close();
   });
 
-  it('that does not open is its own misfortune', async () => {
+  it('does not affect other logs when it cannot be opened', async () => {
     const disk = new SimDisk({ seed: 1, capacityBytes: 1e9 });
     broker = await startDataBroker({ disk, dataDir: '/data' });
     const [bad, good] = [await createTopic(broker, 'bad'), await createTopic(broker, 'good')];

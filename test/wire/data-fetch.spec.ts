@@ -30,7 +30,7 @@ const topicOf = (configs: Record<string, string> = {}, partitions = 1) =>
 
 describe('fetch', () => {
   it.each([4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18])(
-    'reads what was produced, in version %i',
+    'v%i reads the produced records',
     async (version) => {
       const topic = await topicOf();
       await produce(broker, topic, batchOf(['a', 'b']));
@@ -43,13 +43,13 @@ describe('fetch', () => {
     },
   );
 
-  it('answers a partition without data with an empty records field, which is not null', async () => {
+  it('returns empty, non-null records for a partition without data', async () => {
     const { records } = await fetch(broker, await topicOf());
     expect(records).not.toBeNull();
     expect(records!.byteLength).toBe(0);
   });
 
-  it('gives whole batches, from the one that holds the offset on', async () => {
+  it('returns whole batches, starting with the one that contains the offset', async () => {
     const topic = await topicOf();
     await produce(broker, topic, batchOf(['a', 'b', 'c']));
     await produce(broker, topic, batchOf(['d']));
@@ -58,7 +58,7 @@ describe('fetch', () => {
     expect(await fetch(broker, topic, { offset: 4 })).toMatchObject({ error: 'NONE', values: [] });
   });
 
-  it('refuses offsets that the log does not have', async () => {
+  it('rejects offsets outside the log', async () => {
     const topic = await topicOf();
     for (const offset of [1, -1, 2n ** 62n, -(2n ** 62n)]) {
       const told = await fetch(broker, topic, { offset });
@@ -66,7 +66,7 @@ describe('fetch', () => {
     }
   });
 
-  it('knows no topic, id or partition that is not there', async () => {
+  it('rejects an unknown topic, topic id or partition', async () => {
     const topic = await topicOf();
     const nowhere = { name: 'nowhere', id: UNKNOWN_ID };
     expect((await fetch(broker, nowhere)).error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
@@ -82,7 +82,7 @@ describe('fetch', () => {
     expect((await fetch(broker, topic, { currentLeaderEpoch: 1 })).error).toBe('UNKNOWN_LEADER_EPOCH');
   });
 
-  it('tells a client whose log has parted from ours where', async () => {
+  it('returns the diverging epoch to a client whose log has diverged', async () => {
     const topic = await topicOf();
     await produce(broker, topic, batchOf(['a', 'b']));
     const same = await fetch(broker, topic, { offset: 2, lastFetchedEpoch: 0 });
@@ -92,7 +92,7 @@ describe('fetch', () => {
     expect((await fetch(broker, topic, { lastFetchedEpoch: 5 })).error).toBe('OFFSET_OUT_OF_RANGE');
   });
 
-  it('serves nobody who calls himself a replica', async () => {
+  it('rejects a fetch from a client that claims to be a replica', async () => {
     const topic = await topicOf();
     const old = await broker.send(Fetch, 12, { ...fetchRequest([topic]), replicaId: 2 });
     expect(errorName(old.responses[0]!.partitions[0]!.errorCode)).toBe('NOT_LEADER_OR_FOLLOWER');
@@ -102,20 +102,20 @@ describe('fetch', () => {
     expect(nodeEndpoints).toMatchObject([{ nodeId: 1 }]);
   });
 
-  it('refuses an isolation level that does not exist', async () => {
+  it('rejects an unknown isolation level', async () => {
     const told = await broker.send(Fetch, 12, fetchRequest([await topicOf()], { isolationLevel: 3 }));
     expect(errorName(told.errorCode)).toBe('INVALID_REQUEST');
   });
 });
 
-describe('the limits of a fetch', () => {
+describe('fetch size limits', () => {
   const large = (value: string) => batchOf([value.repeat(1000)]);
   const lengths = async (asked: readonly TestTopic[], wish: FetchWish = {}) => {
     const { responses } = await broker.send(Fetch, 12, fetchRequest(asked, wish));
     return responses.map(({ partitions }) => valuesIn(partitions[0]!.records).length);
   };
 
-  it('hold, but for the first batch of the first partition that has data', async () => {
+  it('apply to everything except the first batch of the first partition that has data', async () => {
     const [empty, first, second] = [await topicOf(), await topicOf(), await topicOf()];
     for (const value of ['a', 'b', 'c']) {
       await produce(broker, first, large(value));
@@ -130,33 +130,33 @@ describe('the limits of a fetch', () => {
     expect(await lengths(all, { maxBytes: -7 })).toEqual([0, 1, 0]);
   });
 
-  it('include the broker’s own, whatever the client allows', async () => {
+  it('include the broker’s fetch.max.bytes, whatever the client allows', async () => {
     const topic = await topicOf();
     for (let times = 0; times < 6; times++) await produce(broker, topic, large('x'));
     expect(await lengths([topic])).toEqual([4]);
   });
 });
 
-describe('a fetch that waits', () => {
-  it('is answered by the append that makes it enough', async () => {
+describe('a long-poll fetch', () => {
+  it('completes when an append provides enough bytes', async () => {
     const topic = await topicOf();
     const reader = broker.connect();
     const waits = fetch(reader, topic, { maxWaitMs: 60_000 });
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
     expect(await waits).toMatchObject({ values: ['news'], highWatermark: 1n });
     expect(broker.broker.parts.delayed.waiting).toBe(0);
     reader.close();
   });
 
-  it('counts the bytes of all its partitions, and waits for as many as it asked for', async () => {
+  it('counts the bytes of all its partitions towards minBytes', async () => {
     const [first, second] = [await topicOf(), await topicOf()];
     const size = batchOf(['x']).byteLength;
     const reader = broker.connect();
     let answered = false;
     const wish = { maxWaitMs: 60_000, minBytes: size * 3 };
     const waits = reader.send(Fetch, 12, fetchRequest([first, second], wish)).finally(() => (answered = true));
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, first, batchOf(['x']));
     await produce(broker, second, batchOf(['y']));
     await new Promise((turn) => setImmediate(turn));
@@ -167,21 +167,21 @@ describe('a fetch that waits', () => {
     reader.close();
   });
 
-  it('gives what there is when its time is over', async () => {
+  it('returns the available records when maxWaitMs expires', async () => {
     const topic = await topicOf();
     await produce(broker, topic, batchOf(['little']));
     expect((await fetch(broker, topic, { maxWaitMs: 30, minBytes: 10_000 })).values).toEqual(['little']);
     expect((await fetch(broker, topic, { maxWaitMs: 30, offset: 1 })).values).toEqual([]);
   });
 
-  it('is answered at once when it has no partitions, or wants no bytes, or may not wait', async () => {
+  it('completes immediately without partitions, with minBytes 0 or with a negative maxWaitMs', async () => {
     const topic = await topicOf();
     expect((await broker.send(Fetch, 12, fetchRequest([], { maxWaitMs: 60_000 }))).responses).toEqual([]);
     expect((await fetch(broker, topic, { maxWaitMs: 60_000, minBytes: 0 })).values).toEqual([]);
     expect((await fetch(broker, topic, { maxWaitMs: -1 })).values).toEqual([]);
   });
 
-  it('is answered at once when a partition has an error, and the others come with it', async () => {
+  it('completes immediately for all partitions when one has an error', async () => {
     const [topic, nowhere] = [await topicOf(), { name: 'nowhere', id: UNKNOWN_ID }];
     const { responses } = await broker.send(Fetch, 12, fetchRequest([topic, nowhere], { maxWaitMs: 60_000 }));
     expect(responses.map(({ partitions }) => errorName(partitions[0]!.errorCode))).toEqual([
@@ -190,51 +190,51 @@ describe('a fetch that waits', () => {
     ]);
   });
 
-  it.each([12, 13])('is answered when its topic is deleted, in version %i', async (version) => {
+  it.each([12, 13])('v%i completes when its topic is deleted', async (version) => {
     const topic = await topicOf();
     const reader = broker.connect();
     const waits = fetch(reader, topic, { version, maxWaitMs: 60_000 });
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await deleteTopic(broker, topic);
     expect((await waits).error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     reader.close();
   });
 
-  it('is forgotten when its connection ends', async () => {
+  it('is discarded when its connection closes', async () => {
     const reader = broker.connect();
     const waits = fetch(reader, await topicOf(), { maxWaitMs: 60_000 }).catch(() => 'ended');
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     reader.close();
     expect(await waits).toBe('ended');
-    await until('nothing waits', () => broker.broker.parts.delayed.waiting === 0);
+    await until('no fetch is waiting', () => broker.broker.parts.delayed.waiting === 0);
   });
 
-  it('holds up what the connection asks behind it, and nobody else', async () => {
+  it('delays later responses on its own connection only', async () => {
     const topic = await topicOf();
     const reader = broker.connect();
     const order: string[] = [];
     const parked = fetch(reader, topic, { maxWaitMs: 60_000 }).then(() => order.push('fetch'));
     const behind = produce(reader, await topicOf(), batchOf(['x'])).then(() => order.push('produce'));
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
     await Promise.all([parked, behind]);
     expect(order).toEqual(['fetch', 'produce']);
     reader.close();
   });
 
-  it('is answered before the broker stops', async () => {
+  it('completes before the broker stops', async () => {
     const stopping = await startDataBroker();
     const topic = await createTopic(stopping, 'last');
     const reader = stopping.connect();
     const waits = fetch(reader, topic, { maxWaitMs: 60_000 });
-    await until('it is parked', () => stopping.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => stopping.broker.parts.delayed.waiting === 1);
     const stopped = stopping.stop();
     expect(await waits).toMatchObject({ error: 'NONE', values: [] });
     await stopped;
   });
 });
 
-describe('publish to deliver in flush mode os', () => {
+describe('the produce-to-fetch path with flush=os', () => {
   const context = (connectionId: number): RequestContext => ({
     apiVersion: 12,
     correlationId: 1,
@@ -250,7 +250,7 @@ describe('publish to deliver in flush mode os', () => {
   };
 
   it.each([1, 200])(
-    'takes one turn of the event loop from the append to both answers, with %i readers',
+    'responds to the producer and %i consumers within the event-loop tick of the append',
     async (readers) => {
       const topic = await topicOf();
       const asked = { ...fetchRequest([topic], { maxWaitMs: 60_000 }), sessionId: 0, sessionEpoch: -1 };
@@ -278,8 +278,8 @@ describe('publish to deliver in flush mode os', () => {
   );
 });
 
-describe('fetch of what is not in memory any more', () => {
-  it('reads it from the disk', async () => {
+describe('a fetch of records that are no longer in memory', () => {
+  it('reads them from disk', async () => {
     const topic = await topicOf();
     const values = Array.from({ length: 20 }, (_each, at) => `value ${at}`);
     for (const value of values) await produce(broker, topic, batchOf([value]));

@@ -4,7 +4,7 @@ import { type AnyApi, type Decoded, type Encodable, Fetch, Produce, errorName } 
 import { type BatchOptions, type NewRecord, batchesIn, buildBatch } from '@trunkline/records';
 import { type TestBroker, type TestBrokerOptions, startTestBroker } from '@trunkline/testing';
 
-/** What can send a request: the fixture's own connection, or another one. */
+/** Anything that can send a request: the fixture's own connection or another one. */
 export interface Sender {
   send<A extends AnyApi>(api: A, version: number, body: Encodable<A['request']>): Promise<Decoded<A['response']>>;
 }
@@ -16,7 +16,7 @@ export interface TestTopic {
 
 export const NO_ID = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid;
 
-/** A broker for tests of produce, fetch and what goes with them. */
+/** Starts a broker for tests of Produce, Fetch and the related APIs. */
 export async function startDataBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   return startTestBroker({ ...options, config: { 'num.partitions': '1', ...options.config } });
 }
@@ -35,7 +35,7 @@ export async function createTopic(
     configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
   };
   const [made] = await broker.parts.metadata.submit((controller) => controller.createTopics([wanted]));
-  if (made?.topicId === undefined) throw made?.error ?? new ApiError('UNKNOWN_SERVER_ERROR', 'not made');
+  if (made?.topicId === undefined) throw made?.error ?? new ApiError('UNKNOWN_SERVER_ERROR', 'the topic was not created');
   return { name, id: made.topicId };
 }
 
@@ -43,7 +43,7 @@ export async function deleteTopic({ broker }: TestBroker, { id }: TestTopic): Pr
   await broker.parts.metadata.submit((controller) => controller.deleteTopics([{ topicId: id }]));
 }
 
-/** One batch of records with these values. */
+/** Builds one record batch from the values. */
 export function batchOf(values: readonly (string | NewRecord)[], options: Partial<BatchOptions> = {}): Uint8Array {
   const records = values.map((value) =>
     typeof value === 'string' ? { value: utf8(value), timestampMs: 1000 } : value,
@@ -59,7 +59,7 @@ export interface ProduceWish {
   readonly transactionalId?: string | null;
 }
 
-/** Produces to one partition, and resolves with that partition's part of the answer, its error by name. */
+/** Produces to one partition and resolves with that partition's response, including the name of its error. */
 export async function produce(at: Sender, topic: TestTopic, records: Uint8Array | null, wish: ProduceWish = {}) {
   const version = wish.version ?? 9;
   const answer = await at.send(Produce, version, produceRequest(topic, records, wish));
@@ -111,15 +111,18 @@ export function fetchRequest(topics: readonly TestTopic[], wish: FetchWish = {})
   };
 }
 
-/** Fetches one partition, and resolves with that partition's part of the answer, its error by name, its values as text. */
+/**
+ * Fetches one partition and resolves with that partition's response, including its error name and its values as
+ * strings.
+ */
 export async function fetch(at: Sender, topic: TestTopic, wish: FetchWish = {}) {
   const answer = await at.send(Fetch, wish.version ?? 12, fetchRequest([topic], wish));
   const only = answer.responses[0]?.partitions[0];
-  if (only === undefined) throw new Error(`no partition in the answer: ${errorName(answer.errorCode)}`);
+  if (only === undefined) throw new Error(`the response has no partition: ${errorName(answer.errorCode)}`);
   return { ...only, error: errorName(only.errorCode), values: valuesIn(only.records) };
 }
 
-/** The values of all records, as text. */
+/** Returns the values of all records as strings. */
 export function valuesIn(records: Uint8Array | null): string[] {
   const values: string[] = [];
   for (const batch of batchesIn(records ?? new Uint8Array(0))) {

@@ -33,14 +33,14 @@ describe('list-offsets', () => {
     await produce(broker, topic, batchOf([at(5000), at(4000)]));
   });
 
-  it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])('knows both ends and a time, in version %i', async (version) => {
+  it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])('v%i finds the earliest offset, the latest offset and an offset by timestamp', async (version) => {
     const leaderEpoch = version >= 4 ? 0 : -1;
     expect(await list(topic, -1n, version)).toEqual({ offset: 5n, timestamp: -1n, leaderEpoch });
     expect(await list(topic, -2n, version)).toEqual({ offset: 0n, timestamp: -1n, leaderEpoch });
     expect(await list(topic, 1500n, version)).toEqual({ offset: 1n, timestamp: 3000n, leaderEpoch });
   });
 
-  it('finds the first record at or after a time, inside compressed batches too', async () => {
+  it('finds the first record at or after a timestamp, including inside compressed batches', async () => {
     const found = async (timestamp: bigint) => Object.values(await list(topic, timestamp)).slice(0, 2);
     expect(await found(0n)).toEqual([0n, 1000n]);
     expect(await found(1000n)).toEqual([0n, 1000n]);
@@ -48,13 +48,13 @@ describe('list-offsets', () => {
     expect(await found(5001n)).toEqual([-1n, -1n]);
   });
 
-  it('finds the record with the largest timestamp, from version 7 on', async () => {
+  it('finds the record with the largest timestamp from v7', async () => {
     expect(await list(topic, -3n, 7)).toEqual({ offset: 3n, timestamp: 5000n, leaderEpoch: 0 });
     expect(await list(await topicOf(), -3n, 7)).toEqual({ offset: -1n, timestamp: -1n, leaderEpoch: -1 });
     expect(await list(topic, -3n, 6)).toBe('UNSUPPORTED_VERSION');
   });
 
-  it('answers what belongs to tiered storage as a log without it', async () => {
+  it('responds to tiered storage queries as a log without tiered storage', async () => {
     expect(await list(topic, -4n, 8)).toMatchObject({ offset: 0n });
     expect(await list(topic, -5n, 9)).toMatchObject({ offset: -1n });
     expect(await list(topic, -6n, 11)).toMatchObject({ offset: -1n });
@@ -62,7 +62,7 @@ describe('list-offsets', () => {
     expect(await list(topic, -7n, 11)).toBe('UNSUPPORTED_VERSION');
   });
 
-  it('refuses stale and unknown epochs, unknown partitions, and a partition that stands twice', async () => {
+  it('rejects an unknown epoch, an unknown partition and a duplicate partition', async () => {
     expect(await list(topic, -1n, 9, { currentLeaderEpoch: 3 })).toBe('UNKNOWN_LEADER_EPOCH');
     expect(await list(topic, -1n, 9, { partitionIndex: 3 })).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     const twice = [0, 0].map((partitionIndex) => ({ partitionIndex, timestamp: -1n }));
@@ -73,7 +73,7 @@ describe('list-offsets', () => {
 });
 
 describe('offset-for-leader-epoch', () => {
-  it.each([2, 3, 4])('tells where an epoch ended, in version %i', async (version) => {
+  it.each([2, 3, 4])('v%i returns the end offset of an epoch', async (version) => {
     const topic = await topicOf();
     await produce(broker, topic, batchOf(['a', 'b']));
     const asked = [
@@ -101,7 +101,7 @@ describe('delete-records', () => {
     return errorCode === 0 ? lowWatermark : errorName(errorCode);
   };
 
-  it.each([0, 1, 2])('moves the start of the log, which stays there, in version %i', async (version) => {
+  it.each([0, 1, 2])('v%i advances the log start offset durably', async (version) => {
     const topic = await topicOf();
     for (const value of ['a', 'b', 'c']) await produce(broker, topic, batchOf([value]));
     expect(await remove(topic, 2n, version)).toBe(2n);
@@ -115,7 +115,7 @@ describe('delete-records', () => {
     expect(await produce(broker, topic, batchOf(['d']))).toMatchObject({ baseOffset: 3n, logStartOffset: 3n });
   });
 
-  it('refuses what lies above the watermark, a compacted topic, the broker’s own, and what is not there', async () => {
+  it('rejects an offset above the high watermark, and compacted, internal and unknown topics', async () => {
     const topic = await topicOf();
     expect(await remove(topic, 1n)).toBe('OFFSET_OUT_OF_RANGE');
     expect(await remove(topic, -2n)).toBe('OFFSET_OUT_OF_RANGE');
@@ -126,7 +126,7 @@ describe('delete-records', () => {
 });
 
 describe('describe-log-dirs', () => {
-  it.each([1, 2, 3, 4, 5])('tells the directory and what its partitions hold, in version %i', async (version) => {
+  it.each([1, 2, 3, 4, 5])('v%i returns the directory and the size of its partitions', async (version) => {
     const topic = await topicOf({}, 2);
     const batch = batchOf(['a']);
     await produce(broker, topic, batch);
@@ -152,7 +152,7 @@ describe('describe-log-dirs', () => {
     else expect(totalBytes >= usableBytes && usableBytes > 0n).toBe(true);
   });
 
-  it('tells of all topics when none are named', async () => {
+  it('returns all topics for a null topic list', async () => {
     const topic = await topicOf();
     const { results } = await broker.send(DescribeLogDirs, 4, { topics: null });
     expect(results[0]!.topics.map(({ name }) => name)).toContain(topic.name);

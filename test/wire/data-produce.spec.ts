@@ -27,7 +27,7 @@ const withChecksum = (bytes: Uint8Array): Uint8Array => {
 };
 
 describe('produce', () => {
-  it.each([3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13])('appends a batch and tells where, in version %i', async (version) => {
+  it.each([3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13])('v%i appends a batch and returns its offset', async (version) => {
     const topic = await topicOf();
     const first = await produce(broker, topic, batchOf(['a', 'b']), { version });
     const logStartOffset = version >= 5 ? 0n : -1n;
@@ -37,14 +37,14 @@ describe('produce', () => {
     expect((await fetch(broker, topic)).values).toEqual(['a', 'b', 'c']);
   });
 
-  it('ends the connection of a client that sends version 2, as Kafka does', async () => {
+  it('closes the connection of a client that sends v2, as Kafka does', async () => {
     const client = broker.connect();
     const frame = [0, 0, 0, 22, 0, 0, 0, 2, 0, 0, 0, 1, 255, 255, 0, 1, 0, 0, 3, 232, 0, 0, 0, 0, 0, 0];
     client.sendBytes(new Uint8Array(frame));
     await client.closed;
   });
 
-  it('is not answered with acks=0, and what was sent is there before the next request is answered', async () => {
+  it('sends no response for acks=0, and appends the batch before it responds to the next request', async () => {
     const topic = await topicOf();
     const client = broker.connect();
     client.sendOnly(Produce, 9, produceRequest(topic, batchOf(['quiet']), { acks: 0 }));
@@ -53,13 +53,13 @@ describe('produce', () => {
     client.close();
   });
 
-  it('ends the connection when a produce with acks=0 fails, for there is no other way to tell', async () => {
+  it('closes the connection when a request with acks=0 fails, because that is the only way to report the error', async () => {
     const client = broker.connect();
     client.sendOnly(Produce, 9, produceRequest({ name: 'nowhere', id: NO_ID }, batchOf(['x']), { acks: 0 }));
     await client.closed;
   });
 
-  it('refuses acks of 2 in each partition', async () => {
+  it('rejects acks=2 for each partition', async () => {
     expect(await produce(broker, await topicOf(), batchOf(['a']), { acks: 2 })).toMatchObject({
       error: 'INVALID_REQUIRED_ACKS',
       baseOffset: -1n,
@@ -67,7 +67,7 @@ describe('produce', () => {
     });
   });
 
-  it('knows no topic, id or partition that is not there, and makes none', async () => {
+  it('rejects an unknown topic, topic id or partition without creating it', async () => {
     const topic = await topicOf();
     const nowhere = { name: 'nowhere', id: UNKNOWN_ID };
     expect((await produce(broker, nowhere, batchOf(['a']))).error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
@@ -77,7 +77,7 @@ describe('produce', () => {
     expect(byId.error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('lets each partition of a request succeed or fail for itself, and answers in the request’s order', async () => {
+  it('handles each partition independently and responds in request order', async () => {
     const topic = await topicOf({}, 3);
     const partitionData = [
       { index: 2, records: batchOf(['two']) },
@@ -95,7 +95,7 @@ describe('produce', () => {
     ]);
   });
 
-  it('refuses what is no whole, sound batch of a producer', async () => {
+  it('rejects anything but one complete, valid producer batch', async () => {
     const topic = await topicOf({ 'max.message.bytes': '1000' });
     const error = async (records: Uint8Array | null, version = 9) =>
       (await produce(broker, topic, records, { version })).error;
@@ -112,7 +112,7 @@ describe('produce', () => {
     expect((await fetch(broker, topic)).values).toEqual(['a']);
   });
 
-  it('tells which records are wrong, from version 8 on', async () => {
+  it('identifies the invalid records from v8', async () => {
     const topic = await topicOf({ 'cleanup.policy': 'compact' });
     const records = batchOf([{ key: utf8('k'), value: utf8('good') }, 'no key', 'no key either']);
     const told = await produce(broker, topic, records, { version: 8 });
@@ -127,7 +127,7 @@ describe('produce', () => {
     expect((await fetch(broker, topic)).values).toEqual([]);
   });
 
-  it('stamps the append time when the topic wants it, and tells it', async () => {
+  it('sets and returns the append time for a topic with LogAppendTime', async () => {
     const topic = await topicOf({ 'message.timestamp.type': 'LogAppendTime' });
     const before = BigInt(Date.now());
     const { logAppendTimeMs } = await produce(broker, topic, batchOf(['a'], { compression: 'gzip' }));
@@ -136,7 +136,7 @@ describe('produce', () => {
     expect(new DataView(records!.buffer, records!.byteOffset).getBigInt64(35)).toBe(logAppendTimeMs);
   });
 
-  it('takes nothing for the broker’s own topics, but from an admin client', async () => {
+  it('rejects writes to internal topics except from an admin client', async () => {
     const offsets = await createTopic(broker, '__share_group_state', { 'cleanup.policy': 'delete' });
     for (const version of [12, 13]) {
       expect((await produce(broker, offsets, batchOf(['a']), { version })).error).toBe('INVALID_TOPIC_EXCEPTION');
@@ -146,7 +146,7 @@ describe('produce', () => {
     admin.close();
   });
 
-  it('refuses transactional batches as those of an id that nobody knows', async () => {
+  it('rejects transactional batches as having an unknown transactional id', async () => {
     const topic = await topicOf();
     const records = batchOf(['a'], { producerId: 5n, producerEpoch: 0, baseSequence: 0, isTransactional: true });
     expect((await produce(broker, topic, records)).error).toBe('TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
@@ -156,13 +156,13 @@ describe('produce', () => {
   });
 });
 
-describe('produce before the disk has it', () => {
-  it.each([1, -1])('is not answered with acks=%i, nor shown to readers', async (acks) => {
+describe('produce before the batch is synced to disk', () => {
+  it.each([1, -1])('with acks=%i gets no response and is not visible to consumers', async (acks) => {
     const topic = await topicOf({ 'trunkline.flush': 'group-commit' });
     disk.hold();
     let answered = false;
     const answer = produce(broker, topic, batchOf(['a']), { acks }).finally(() => (answered = true));
-    await until('the sync has begun', () => disk.held > 0);
+    await until('the sync has started', () => disk.held > 0);
     const reader = broker.connect();
     expect(await fetch(reader, topic)).toMatchObject({ error: 'NONE', values: [], highWatermark: 0n });
     expect(answered).toBe(false);
@@ -172,7 +172,7 @@ describe('produce before the disk has it', () => {
     reader.close();
   });
 
-  it('answers five in flight in their order, once the sync has ended', async () => {
+  it('responds to five in-flight requests in order once the sync completes', async () => {
     const topic = await topicOf({ 'trunkline.flush': 'group-commit' });
     const client = broker.connect();
     disk.hold();
@@ -183,7 +183,7 @@ describe('produce before the disk has it', () => {
       return answer;
     });
     const { log } = broker.broker.parts.replicas.partition(topic.name, 0)!;
-    await until('all five are in the log, though the first is not answered', () => log.endOffset === 5);
+    await until('all five batches are in the log while the first response is pending', () => log.endOffset === 5);
     expect([order, log.durableEnd]).toEqual([[], 0]);
     disk.release();
     expect((await Promise.all(answers)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n, 3n, 4n]);
@@ -191,13 +191,13 @@ describe('produce before the disk has it', () => {
     client.close();
   });
 
-  it('times out when the disk takes too long, though the batch is in the log', async () => {
+  it('times out when the sync takes too long, although the batch is in the log', async () => {
     const topic = await topicOf({ 'trunkline.flush': 'group-commit' });
     disk.hold();
     const told = await produce(broker, topic, batchOf(['late']), { timeoutMs: 1 });
     expect(told).toMatchObject({ error: 'REQUEST_TIMED_OUT', baseOffset: 0n });
     disk.release();
-    await until('it is committed', async () => (await fetch(broker, topic)).values[0] === 'late');
+    await until('the batch is committed', async () => (await fetch(broker, topic)).values[0] === 'late');
   });
 });
 
@@ -207,7 +207,7 @@ describe('an idempotent producer', () => {
       batchOf([value], { producerId, producerEpoch, baseSequence });
   };
 
-  it('is answered with the first offsets when it repeats one of its last five batches', async () => {
+  it('gets the original offsets when it repeats one of its last five batches', async () => {
     const topic = await topicOf();
     const batch = from(100n);
     for (let sequence = 0; sequence < 6; sequence++) {
@@ -221,7 +221,7 @@ describe('an idempotent producer', () => {
     expect((await fetch(broker, topic)).values).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5']);
   });
 
-  it('may not leave a gap, and runs over from the last sequence to 0', async () => {
+  it('may not skip a sequence number, and wraps from the largest one to 0', async () => {
     const topic = await topicOf();
     const batch = from(101n);
     expect((await produce(broker, topic, batch('last', 0x7fff_ffff))).error).toBe('NONE');
@@ -230,7 +230,7 @@ describe('an idempotent producer', () => {
     expect(await produce(broker, topic, batch('next', 1))).toMatchObject({ error: 'NONE', baseOffset: 2n });
   });
 
-  it('is fenced by a newer epoch, which begins at sequence 0', async () => {
+  it('is fenced by a newer epoch, which starts at sequence 0', async () => {
     const topic = await topicOf();
     const batch = from(102n);
     expect((await produce(broker, topic, batch('a', 0, 3))).error).toBe('NONE');
@@ -240,7 +240,7 @@ describe('an idempotent producer', () => {
     expect((await fetch(broker, topic)).values).toEqual(['a', 'c']);
   });
 
-  it('that the partition does not know may begin anywhere', async () => {
+  it('may start at any sequence number if the partition does not know it', async () => {
     expect((await produce(broker, await topicOf(), from(103n)('a', 77))).error).toBe('NONE');
   });
 
@@ -255,7 +255,7 @@ describe('an idempotent producer', () => {
     expect((await fetch(broker, topic)).values).toEqual(['a', 'b']);
   });
 
-  it('gets its duplicates sorted out of five in flight', async () => {
+  it('has its duplicates removed from pipelined requests', async () => {
     const topic = await topicOf({ 'trunkline.flush': 'group-commit' });
     const batch = from(105n);
     const client = broker.connect();

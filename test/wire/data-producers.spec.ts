@@ -16,20 +16,20 @@ const init = async (version: number, more: object = {}) => {
 };
 
 describe('init-producer-id', () => {
-  it.each([0, 1, 2, 3, 4, 5])('gives every producer an id of its own, in version %i', async (version) => {
+  it.each([0, 1, 2, 3, 4, 5])('v%i gives each producer its own id', async (version) => {
     const [first, second] = [await init(version), await init(version)];
     expect(first).toMatchObject({ error: 'NONE', producerEpoch: 0 });
     expect(second.producerId).not.toBe(first.producerId);
   });
 
-  it('gives a new one to a producer that had one', async () => {
+  it('gives a new id to a producer that already has one', async () => {
     const { producerId } = await init(5);
     const again = await init(5, { producerId, producerEpoch: 0 });
     expect(again).toMatchObject({ error: 'NONE', producerEpoch: 0 });
     expect(again.producerId).not.toBe(producerId);
   });
 
-  it('never gives one twice, over many blocks, at once and across a restart', async () => {
+  it('never issues an id twice, across many blocks, concurrent requests and a restart', async () => {
     const seen = new Set<bigint>();
     const many = async (): Promise<void> => {
       const given = await Promise.all(Array.from({ length: 1500 }, () => broker.broker.parts.producerIds.next()));
@@ -41,13 +41,13 @@ describe('init-producer-id', () => {
     expect(seen.size).toBe(3000);
   });
 
-  it('refuses half an identity', async () => {
+  it('rejects a producer id without an epoch, and an epoch without an id', async () => {
     const refused = { error: 'INVALID_REQUEST', producerId: -1n, producerEpoch: -1 };
     expect(await init(3, { producerId: 7n })).toEqual(refused);
     expect(await init(3, { producerEpoch: 7 })).toEqual(refused);
   });
 
-  it('checks what a transactional producer asks, and has no coordinator for it', async () => {
+  it('validates a transactional request and reports that there is no coordinator', async () => {
     const error = async (more: object) => (await init(4, more)).error;
     expect(await error({ transactionalId: '' })).toBe('INVALID_REQUEST');
     expect(await error({ transactionalId: 'tx', transactionTimeoutMs: 0 })).toBe('INVALID_TRANSACTION_TIMEOUT');
@@ -57,7 +57,7 @@ describe('init-producer-id', () => {
 });
 
 describe('describe-producers', () => {
-  it('tells whom a partition remembers', async () => {
+  it('returns the producer state of a partition', async () => {
     const topic = await createTopic(broker, 'remembered');
     await produce(broker, topic, batchOf(['a', 'b'], { producerId: 9n, producerEpoch: 2, baseSequence: 5 }));
     const body = { topics: [{ name: topic.name, partitionIndexes: [0, 4] }] };

@@ -22,7 +22,7 @@ afterAll(() => broker.stop());
 let topics = 0;
 const topicOf = () => createTopic(broker, `session-${topics++}`);
 
-/** A client with a fetch session, as KIP-227 has it. */
+/** A client with an incremental fetch session (KIP-227). */
 class Session {
   sessionId = 0;
   sessionEpoch = 0;
@@ -32,7 +32,7 @@ class Session {
     readonly version: number,
   ) {}
 
-  /** Gives the slot back, as a client does that goes. */
+  /** Closes the session to free its cache slot, as a client does when it shuts down. */
   async end(): Promise<void> {
     const { sessionId } = this;
     await this.client.send(
@@ -43,7 +43,7 @@ class Session {
     this.client.close();
   }
 
-  /** What the answer says of each partition: values, or the error. */
+  /** Fetches and returns the values or the error of each partition in the response. */
   async fetch(asked: readonly TestTopic[], wish: { offset?: number; maxWaitMs?: number; forget?: TestTopic } = {}) {
     const { sessionId, sessionEpoch, version } = this;
     const request = fetchRequest(asked, { version, sessionId, sessionEpoch, ...wish });
@@ -60,8 +60,8 @@ class Session {
   }
 }
 
-describe.each([12, 13])('a fetch session of version %i', (version) => {
-  it('tells what is new, and nothing twice', async () => {
+describe.each([12, 13])('a fetch session in v%i', (version) => {
+  it('returns only new records and repeats none', async () => {
     const [first, second] = [await topicOf(), await topicOf()];
     await produce(broker, first, batchOf(['a']));
     const session = new Session(broker.connect(), version);
@@ -77,27 +77,27 @@ describe.each([12, 13])('a fetch session of version %i', (version) => {
     await session.end();
   });
 
-  it('is woken while it waits', async () => {
+  it('completes a waiting fetch when records arrive', async () => {
     const topic = await topicOf();
     const session = new Session(broker.connect(), version);
     await session.fetch([topic]);
     const waits = session.fetch([], { maxWaitMs: 60_000 });
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
     expect(await waits).toEqual([['news']]);
     await session.end();
   });
 
-  it('tells of a topic that goes, and waits from then on instead of saying it again at once', async () => {
+  it('reports a deleted topic, then long-polls instead of repeating the error immediately', async () => {
     const topic = await topicOf();
     const session = new Session(broker.connect(), version);
     await session.fetch([topic]);
     const waits = session.fetch([], { maxWaitMs: 60_000 });
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await deleteTopic(broker, topic);
     expect(await waits).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
     const again = session.fetch([], { maxWaitMs: 50 });
-    await until('it is parked', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     expect(await again).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
     const anew = await createTopic(broker, topic.name);
     await produce(broker, anew, batchOf(['other']));
@@ -107,7 +107,7 @@ describe.each([12, 13])('a fetch session of version %i', (version) => {
 });
 
 describe('fetch sessions', () => {
-  it('refuse an unknown id, a wrong epoch, and a change between names and ids', async () => {
+  it('reject an unknown id, a wrong epoch, and a switch between topic names and ids', async () => {
     const topic = await topicOf();
     const session = new Session(broker.connect(), 12);
     await session.fetch([topic]);
@@ -125,7 +125,7 @@ describe('fetch sessions', () => {
     await session.end();
   });
 
-  it('are told to those who come too late that there is none, and serve them in full', async () => {
+  it('fall back to full fetches without a session when the cache is full', async () => {
     const topic = await topicOf();
     await produce(broker, topic, batchOf(['a']));
     const client = broker.connect();

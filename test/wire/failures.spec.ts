@@ -24,7 +24,7 @@ const context = {
 };
 
 it.each(HANDLERS.map((handler) => [handler.api.name, handler] as const))(
-  'a failed %s has an answer in every version that is served',
+  'a failed %s has an error response in every served version',
   (name, handler) => {
     const [first, last] = servedVersions(handler);
     const unanswered: string[] = [];

@@ -23,7 +23,7 @@ afterAll(() => broker.stop());
 const versions = ([first, last]: readonly [number, number]): number[] =>
   Array.from({ length: last - first + 1 }, (_, index) => first + index);
 
-/** A stable group of one, which owns everything. */
+/** Creates a stable group with one member that owns everything. */
 async function stableGroup(group: string): Promise<{ memberId: string; generationId: number }> {
   const { memberId, generationId } = await join(broker, { group });
   await sync(broker, { group, memberId, generationId }, { [memberId]: 'all' });
@@ -31,7 +31,7 @@ async function stableGroup(group: string): Promise<{ memberId: string; generatio
 }
 
 describe('FindCoordinator', () => {
-  it('makes the topic of groups when it is first asked, and is answered when it is there', async () => {
+  it('creates the offsets topic on the first request and responds once the topic exists', async () => {
     const fresh = await startTestBroker({ config: { 'offsets.topic.num.partitions': '7' } });
     try {
       const before = await fresh.send(DescribeGroups, 5, { groups: ['g'] });
@@ -65,7 +65,7 @@ describe('FindCoordinator', () => {
     }
   });
 
-  it.each(versions([4, 6]))('v%d: several keys, each with an answer', async (version) => {
+  it.each(versions([4, 6]))('v%d: several keys, each with its own result', async (version) => {
     const { coordinators } = await broker.send(FindCoordinator, version, {
       keyType: 0,
       coordinatorKeys: ['a', '', 'b'],
@@ -83,7 +83,7 @@ describe('FindCoordinator', () => {
 
 describe('DescribeGroups', () => {
   it.each(versions(DescribeGroups.versions))(
-    'v%d: a stable group, one that is forming, an empty one, an unknown one',
+    'v%d: a stable, a rebalancing, an empty and an unknown group',
     async (version) => {
       const stable = await stableGroup(`stable-${version}`);
       const forming = await join(broker, { group: `forming-${version}`, version: 5, instanceId: 'i' });
@@ -115,7 +115,7 @@ describe('DescribeGroups', () => {
 });
 
 describe('ListGroups', () => {
-  it.each(versions(ListGroups.versions))('v%d: what there is, by state and type in any case', async (version) => {
+  it.each(versions(ListGroups.versions))('v%d: lists groups and filters case-insensitively by state and type', async (version) => {
     const group = `listed-${version}`;
     await stableGroup(group);
     const list = async (states: string[] = [], types: string[] = []): Promise<string[]> => {
@@ -143,7 +143,7 @@ describe('ListGroups', () => {
 });
 
 describe('DeleteGroups', () => {
-  it.each(versions(DeleteGroups.versions))('v%d: empty groups go, whatever else is asked', async (version) => {
+  it.each(versions(DeleteGroups.versions))('v%d: deletes empty groups even if others in the request fail', async (version) => {
     const group = `delete-${version}`;
     const { memberId } = await stableGroup(group);
     await commit(broker, { 't/0': 4 }, { group: `${group}-offsets` });
@@ -165,7 +165,7 @@ describe('DeleteGroups', () => {
 });
 
 describe('OffsetDelete', () => {
-  it('removes single offsets, but not of topics that the group reads', async () => {
+  it('deletes individual offsets, except those of subscribed topics', async () => {
     const group = 'trimmed';
     const member = await stableGroup(group);
     await commit(broker, { 't/0': 1, 'u/0': 2 }, { group, ...member });

@@ -18,8 +18,8 @@ async function isPending(promise: Promise<unknown>): Promise<boolean> {
   return (await Promise.race([promise, Promise.resolve(pending)])) === pending;
 }
 
-describe('what a coordinator answers', () => {
-  it('is on the disk for good before: commits, assignments, deletions', async () => {
+describe('the group coordinator', () => {
+  it('responds to assignments and commits only after they are synced to disk', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     broker = await startGroupBroker({ disk, dataDir: '/data' });
     await createTopic(broker, 't');
@@ -42,7 +42,7 @@ describe('what a coordinator answers', () => {
     other.close();
   });
 
-  it('shares a sync with what others asked at the same time', async () => {
+  it('shares one disk sync between concurrent commits', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     broker = await startGroupBroker({ disk, dataDir: '/data', config: { 'offsets.topic.num.partitions': '1' } });
     await createTopic(broker, 't', {}, 20);
@@ -51,10 +51,10 @@ describe('what a coordinator answers', () => {
     const answers = connections.map((connection, at) =>
       commit(connection, { [`t/${at}`]: at }, { group: `g${at % 7}` }),
     );
-    await until('the first is being written', () => disk.held === 1);
+    await until('the first commit is being written', () => disk.held === 1);
     expect(await isPending(Promise.race(answers))).toBe(true);
     disk.step();
-    await until('the others are being written', () => disk.held === 1);
+    await until('the other commits are being written', () => disk.held === 1);
     disk.step();
     expect(await Promise.all(answers)).toEqual(Array.from({ length: 20 }, () => ['NONE']));
     expect(disk.held).toBe(0);
@@ -62,7 +62,7 @@ describe('what a coordinator answers', () => {
     for (const connection of connections) connection.close();
   });
 
-  it('is NOT_COORDINATOR for who waits on a log that failed, and other groups live', async () => {
+  it('returns NOT_COORDINATOR to requests that wait on a failed log, while other groups keep working', async () => {
     const disk = new SimDisk({ seed: 1 });
     broker = await startGroupBroker({ disk, dataDir: '/data' });
     await createTopic(broker, 't');
@@ -89,8 +89,8 @@ describe('what a coordinator answers', () => {
   });
 });
 
-describe('a restart of the broker', () => {
-  it('keeps groups: members that poll go on in their generation, and find each other again when they do not', async () => {
+describe('a broker restart', () => {
+  it('keeps groups: members continue in their generation and can rejoin', async () => {
     broker = await startGroupBroker();
     await createTopic(broker, 't');
     const { memberId, generationId } = await join(broker, { version: 3 });
@@ -116,7 +116,7 @@ describe('a restart of the broker', () => {
     waiting.close();
   });
 
-  it('answers COORDINATOR_LOAD_IN_PROGRESS while it reads a large log, never empty offsets or unknown members', async () => {
+  it('returns COORDINATOR_LOAD_IN_PROGRESS while a large log loads, never empty offsets or unknown members', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     const config = { 'offsets.topic.num.partitions': '1' };
     broker = await startGroupBroker({ disk, dataDir: '/data', config });
@@ -131,7 +131,7 @@ describe('a restart of the broker', () => {
     await commit(broker, { 't/0': 399 }, { memberId, generationId });
     const restarted = broker.restart();
     disk.hold('read', OFFSETS_LOG);
-    await until('the broker serves, while the log is being read', () => {
+    await until('the broker serves requests while the log is loading', () => {
       if (broker!.broker.ready) return disk.held > 0;
       disk.step();
       return false;
@@ -143,7 +143,7 @@ describe('a restart of the broker', () => {
     expect(await commit(broker, { 't/0': 1 }, { memberId, generationId })).toEqual(['COORDINATOR_LOAD_IN_PROGRESS']);
     expect(await heartbeat(broker, { memberId, generationId })).toBe('NONE');
     disk.release();
-    await until('it is loaded', async () => (await fetched(broker!, 't/0')) !== 'COORDINATOR_LOAD_IN_PROGRESS');
+    await until('the log is loaded', async () => (await fetched(broker!, 't/0')) !== 'COORDINATOR_LOAD_IN_PROGRESS');
     expect(await fetched(broker, 't/0')).toMatchObject({ offset: 399 });
     expect(await heartbeat(broker, { memberId, generationId })).toBe('NONE');
     expect(await heartbeat(broker, { memberId, generationId: 9 })).toBe('ILLEGAL_GENERATION');

@@ -16,7 +16,7 @@ import type { Sender } from './data-fixture.js';
 
 export const NO_ID = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid;
 
-/** A broker for tests of groups: few partitions of `__consumer_offsets`, sessions as short as they may be. */
+/** Starts a broker for group tests, with few `__consumer_offsets` partitions and a ready coordinator. */
 export async function startGroupBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const config = { 'offsets.topic.num.partitions': '3', 'auto.create.topics.enable': 'false', ...options.config };
   const broker = await startTestBroker({ ...options, config });
@@ -24,7 +24,7 @@ export async function startGroupBroker(options: TestBrokerOptions = {}): Promise
   return broker;
 }
 
-/** What consumers say of themselves when they join: version 0 of their protocol. */
+/** Encodes the JoinGroup metadata of a consumer in version 0 of the consumer protocol. */
 export function subscription(topics: readonly string[]): Uint8Array {
   const body = concatBytes(encodeBody(ConsumerProtocolSubscription, 0, { topics: [...topics], userData: null }));
   return concatBytes([new Uint8Array(2), body]);
@@ -41,7 +41,7 @@ export interface JoinWish {
   readonly protocols?: readonly { readonly name: string; readonly metadata: Uint8Array }[];
 }
 
-/** Joins once; the error by name. */
+/** Sends one JoinGroup request and returns the response with its error name. */
 export async function join(at: Sender, wish: JoinWish = {}) {
   const version = wish.version ?? 3;
   const answer = await at.send(JoinGroup, version, {
@@ -56,7 +56,7 @@ export async function join(at: Sender, wish: JoinWish = {}) {
   return { ...answer, error: errorName(answer.errorCode) };
 }
 
-/** Joins with an id, which it gets first where the version wants it so. */
+/** Joins the group, obtaining a member id first if the version requires one. */
 export async function joinFully(at: Sender, wish: JoinWish = {}) {
   const first = await join(at, wish);
   return first.error === 'MEMBER_ID_REQUIRED' ? join(at, { ...wish, memberId: first.memberId }) : first;
@@ -114,7 +114,7 @@ export interface CommitWish {
   readonly metadata?: string | null;
 }
 
-/** Commits one offset a place (`t/0`), and gives the errors by name in their order. */
+/** Commits one offset per partition (keyed as `t/0`) and returns the error names in the same order. */
 export async function commit(
   at: Sender,
   offsets: Readonly<Record<string, number>>,
@@ -141,7 +141,7 @@ export async function commit(
   return answer.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorName(errorCode)));
 }
 
-/** What a group has committed for a partition, as version 7 tells it; the group's error by name when it has one. */
+/** Returns a group's committed offset for a partition using OffsetFetch v7, or the name of the group's error. */
 export async function fetched(at: Sender, place: string, group = 'g') {
   const [name = '', index = '0'] = place.split('/');
   const topics = [{ name, partitionIndexes: [Number(index)] }];

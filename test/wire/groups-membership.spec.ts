@@ -13,7 +13,7 @@ const versions = ([first, last]: readonly [number, number]): number[] =>
   Array.from({ length: last - first + 1 }, (_, index) => first + index);
 
 describe('JoinGroup', () => {
-  it.each(versions(JoinGroup.versions))('v%d: a member alone joins, and leads', async (version) => {
+  it.each(versions(JoinGroup.versions))('v%d: a single member joins and becomes the leader', async (version) => {
     const group = `join-${version}`;
     const first = await join(broker, { group, version });
     expect(first.error).toBe(version >= 4 ? 'MEMBER_ID_REQUIRED' : 'NONE');
@@ -31,7 +31,7 @@ describe('JoinGroup', () => {
     expect(answer.memberId).toMatch(/^test-.{22}$/);
   });
 
-  it.each(versions(JoinGroup.versions))('v%d: what is wrong is told at once', async (version) => {
+  it.each(versions(JoinGroup.versions))('v%d: an invalid request is rejected immediately', async (version) => {
     const none = version >= 7 ? null : '';
     const refused = { generationId: -1, protocolName: none, leader: '', members: [] };
     expect(await join(broker, { version, group: '' })).toMatchObject({ error: 'INVALID_GROUP_ID', ...refused });
@@ -56,12 +56,12 @@ describe('JoinGroup', () => {
     });
   });
 
-  it('a group has 200 members at the most when nobody says otherwise', async () => {
+  it('limits a group to 200 members by default', async () => {
     const group = 'crowd';
     const others = Array.from({ length: 201 }, () => broker.connect());
     try {
       const first = await join(broker, { group });
-      // The others wait until the first comes back; those that wait count.
+      // The other members wait for the first to rejoin. Waiting members count towards the limit.
       const waiting = others.slice(0, 200).map((other) => join(other, { group }));
       const last = await join(others[200]!, { group });
       expect([last.error, last.memberId]).toEqual(['GROUP_MAX_SIZE_REACHED', '']);
@@ -73,7 +73,7 @@ describe('JoinGroup', () => {
     }
   });
 
-  it('v0 has no rebalance timeout: the session timeout serves for both', async () => {
+  it('v0 uses the session timeout as the rebalance timeout', async () => {
     const { memberId } = await join(broker, { group: 'old', version: 0, sessionTimeoutMs: 6_000 });
     await sync(broker, { group: 'old', version: 0, generationId: 1, memberId }, { [memberId]: 'all' });
     const group = broker.broker.parts.groups.shardOf('old').machine;
@@ -89,7 +89,7 @@ describe('JoinGroup', () => {
     other.close();
   });
 
-  it('waits for the other members, and tells all of the same generation', async () => {
+  it('waits for the other members and returns the same generation to all', async () => {
     const group = 'sharing';
     const [one, two] = [broker.connect('one'), broker.connect('two')];
     const leader = await joinFully(one, { group, version: 9 });
@@ -116,14 +116,14 @@ describe('JoinGroup', () => {
     const text = 'a'.repeat(700_000);
     expect((await sync(broker, { group: 'large', ...answer }, { [answer.memberId]: text })).text).toBe(text);
     await broker.restart();
-    const again = await until('the group is read again', async () => {
+    const again = await until('the group is loaded', async () => {
       const synced = await sync(broker, { group: 'large', ...answer });
       return synced.error === 'COORDINATOR_LOAD_IN_PROGRESS' ? undefined : synced;
     });
     expect([again.error, again.text === text]).toEqual(['NONE', true]);
   });
 
-  it('with a static id comes back without a rebalance, and fences who it was', async () => {
+  it('lets a static member rejoin without a rebalance and fences its previous member id', async () => {
     const wish = { group: 'static', version: 9, instanceId: 'i1' };
     const first = await join(broker, wish);
     await sync(broker, { group: 'static', version: 5, ...first, instanceId: 'i1' }, { [first.memberId]: 'mine' });
@@ -139,7 +139,7 @@ describe('JoinGroup', () => {
 });
 
 describe('SyncGroup', () => {
-  it.each(versions(SyncGroup.versions))('v%d: gives the assignment, and says what is wrong', async (version) => {
+  it.each(versions(SyncGroup.versions))('v%d: returns the assignment and rejects invalid requests', async (version) => {
     const group = `sync-${version}`;
     const { memberId, generationId } = await join(broker, { group });
     const wish = { group, version, memberId, generationId };
@@ -154,7 +154,7 @@ describe('SyncGroup', () => {
     expect(await sync(broker, wish)).toMatchObject({ error: 'NONE', text: 'all' });
   });
 
-  it('v5 wants type and name of the protocol, and checks them', async () => {
+  it('v5 requires and validates the protocol type and name', async () => {
     const { memberId, generationId } = await join(broker, { group: 'typed' });
     const ask = async (protocolType: string | null, protocolName: string | null): Promise<string> => {
       const wish = { groupId: 'typed', generationId, memberId, groupInstanceId: null, assignments: [] };
@@ -169,7 +169,7 @@ describe('SyncGroup', () => {
 });
 
 describe('Heartbeat', () => {
-  it.each(versions(Heartbeat.versions))('v%d: says whether the member is one', async (version) => {
+  it.each(versions(Heartbeat.versions))('v%d: reports whether the membership is valid', async (version) => {
     const group = `beat-${version}`;
     const { memberId, generationId } = await join(broker, { group });
     const wish = { group, version, memberId, generationId };
@@ -183,7 +183,7 @@ describe('Heartbeat', () => {
 });
 
 describe('LeaveGroup', () => {
-  it.each(versions(LeaveGroup.versions))('v%d: a member goes', async (version) => {
+  it.each(versions(LeaveGroup.versions))('v%d: removes a member', async (version) => {
     const group = `leave-${version}`;
     const { memberId } = await join(broker, { group });
     expect(await leave(broker, 'nobody', group, version)).toBe('UNKNOWN_MEMBER_ID');
@@ -193,7 +193,7 @@ describe('LeaveGroup', () => {
     expect(await leave(broker, memberId, group, version)).toBe('UNKNOWN_MEMBER_ID');
   });
 
-  it('v3 and up removes several, each with an answer of its own, static ones by their instance', async () => {
+  it('v3 and later removes several members with a result for each, and static members by instance id', async () => {
     const group = 'leaving';
     const { memberId } = await join(broker, { group, version: 5, instanceId: 'i1' });
     const ask = [

@@ -19,7 +19,7 @@ const NOTHING = { committedOffset: -1n, committedLeaderEpoch: -1, metadata: '', 
 const UNKNOWN_ID = 'AAAAAAAAQQ2AAAAAAAAAAA' as Uuid;
 
 describe('OffsetCommit and OffsetFetch', () => {
-  it.each(versions([2, 9]))('v%d: what is committed comes back unchanged', async (version) => {
+  it.each(versions([2, 9]))('v%d: a committed offset is read back unchanged', async (version) => {
     const group = `commit-${version}`;
     const metadata = `of ${version}: é`;
     const wish = { group, version, metadata, leaderEpoch: 4 };
@@ -36,7 +36,7 @@ describe('OffsetCommit and OffsetFetch', () => {
     expect(await fetched(broker, 't/0', group)).toEqual({ offset: 6, leaderEpoch: -1, metadata: '' });
   });
 
-  it('v10 names topics by id, and says which it does not know', async () => {
+  it('v10 identifies topics by id and reports unknown ids', async () => {
     const partitions = [{ partitionIndex: 1, committedOffset: 8n, committedLeaderEpoch: 2, committedMetadata: 'ten' }];
     const missing = [{ partitionIndex: 9, committedOffset: 8n, committedMetadata: '' }];
     const member = { groupId: 'by-id', generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
@@ -90,7 +90,7 @@ describe('OffsetCommit and OffsetFetch', () => {
     expect((await broker.send(OffsetFetch, version, { groupId: 'nobody-s', topics: null })).topics).toEqual([]);
   });
 
-  it.each([8, 9])('OffsetFetch v%d: several groups, each for itself', async (version) => {
+  it.each([8, 9])('OffsetFetch v%d: several groups, each with its own result', async (version) => {
     await commit(broker, { 't/0': 3 }, { group: 'first' });
     await commit(broker, { 't/1': 4 }, { group: 'second' });
     const groups = [
@@ -110,14 +110,14 @@ describe('OffsetCommit and OffsetFetch', () => {
     ]);
   });
 
-  it('refuse too much metadata for that partition only', async () => {
+  it('reject oversized metadata for that partition only', async () => {
     expect(await commit(broker, { 't/0': 1 }, { group: 'long', metadata: 'm'.repeat(4097) })).toEqual([
       'OFFSET_METADATA_TOO_LARGE',
     ]);
     expect(await commit(broker, { 't/0': 1 }, { group: 'long', metadata: 'm'.repeat(4096) })).toEqual(['NONE']);
   });
 
-  it('take commits of the generation only, and of nobody while nobody is in the group', async () => {
+  it('accept commits only from the current generation, or from non-members while the group is empty', async () => {
     const group = 'members';
     const { memberId, generationId } = await join(broker, { group });
     const wish = { group, memberId, generationId };
@@ -135,7 +135,7 @@ describe('OffsetCommit and OffsetFetch', () => {
     expect(await fetched(broker, 't/0', group)).toMatchObject({ offset: 1 });
   });
 
-  it('v2 to v4 may bring a retention of their own', async () => {
+  it('v2 to v4 can set their own retention time', async () => {
     await commit(broker, { 't/0': 1 }, { group: 'brief', version: 4, retentionMs: 1_000 });
     const stored = broker.broker.parts.groups.shardOf('brief').machine.offset('brief', 't', 0);
     expect(stored!.expiresMs - stored!.committedMs).toBe(1_000);
@@ -143,7 +143,7 @@ describe('OffsetCommit and OffsetFetch', () => {
     expect(broker.broker.parts.groups.shardOf('brief').machine.offset('brief', 't', 0)!.expiresMs).toBe(-1);
   });
 
-  it('forget a topic that was deleted, also when another one of its name comes', async () => {
+  it('drop the offsets of a deleted topic, even if a topic with the same name is created', async () => {
     const doomed = await createTopic(broker, 'doomed');
     await commit(broker, { 'doomed/0': 5, 't/0': 6 }, { group: 'reader' });
     await deleteTopic(broker, doomed);

@@ -1,13 +1,13 @@
 import type { TestBroker } from '@trunkline/testing';
 
-/** An answer that takes longer is a hang: nothing here waits for anything but the disk, ms. */
+/** A response that takes longer than this counts as a hang. These requests wait only for the disk. */
 const ANSWER_MS_MAX = 8_000;
 
-/** The answer, or an error that says that there was none. */
+/** Resolves with the response, or rejects if it does not arrive in time. */
 export async function answerWithin<T>(answer: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer within ${ANSWER_MS_MAX} ms: it hangs`)), ANSWER_MS_MAX);
+    timer = setTimeout(() => reject(new Error(`the request hangs: no response within ${ANSWER_MS_MAX} ms`)), ANSWER_MS_MAX);
   });
   try {
     return await Promise.race([answer, late]);
@@ -16,7 +16,7 @@ export async function answerWithin<T>(answer: Promise<T>): Promise<T> {
   }
 }
 
-/** The port of a broker over sockets. */
+/** Returns the port of a broker that listens on TCP. */
 export function portOf({ broker }: TestBroker): number {
   const address = broker.addresses[0]?.address;
   if (address === undefined || !('port' in address)) throw new Error('the broker does not listen on a port');

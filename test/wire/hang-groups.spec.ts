@@ -5,7 +5,7 @@ import { RawClient, type TestBroker, until } from '@trunkline/testing';
 import { commit, heartbeat, join, joinFully, leave, startGroupBroker, subscription, sync } from './groups-fixture.js';
 import { answerWithin, portOf } from './hang-fixture.js';
 
-// Apache Kafka never answers some of these, so our broker is asked alone.
+// Apache Kafka never responds to some of these requests, so only our broker is tested.
 let broker: TestBroker;
 beforeAll(async () => {
   broker = await startGroupBroker({ network: new NodeNetwork() });
@@ -21,16 +21,16 @@ const connect = async (): Promise<RawClient> => {
   return client;
 };
 
-/** Bytes that are no subscription of a consumer. */
+/** Byte sequences that are not a valid consumer subscription. */
 const GARBAGE: Readonly<Record<string, Uint8Array>> = {
   'no bytes': new Uint8Array(0),
   'one byte': Uint8Array.of(0),
-  'a version alone': Uint8Array.of(0, 0),
-  'a version below zero': Uint8Array.of(0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0),
-  'a version of the future and nothing else': Uint8Array.of(0x7f, 0xff),
+  'only a version': Uint8Array.of(0, 0),
+  'a negative version': Uint8Array.of(0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0),
+  'only a future version': Uint8Array.of(0x7f, 0xff),
   'two billion topics': Uint8Array.of(0, 0, 0x7f, 0xff, 0xff, 0xff),
   'minus two topics': Uint8Array.of(0, 0, 0xff, 0xff, 0xff, 0xfe),
-  'a topic name that ends early': Uint8Array.of(0, 0, 0, 0, 0, 1, 0, 9, 0x61),
+  'a truncated topic name': Uint8Array.of(0, 0, 0, 0, 0, 1, 0, 9, 0x61),
   'a topic name that is not UTF-8': Uint8Array.of(0, 0, 0, 0, 0, 1, 0, 2, 0xc3, 0x28, 0xff, 0xff, 0xff, 0xff),
   noise: Uint8Array.from({ length: 999 }, (_, at) => (at * 7919) % 256),
 };
@@ -44,7 +44,7 @@ const newGroup = (): string => `hang-${groups++}`;
 describe.each(kinds)('a member whose metadata is %s', (kind) => {
   const bad = range(GARBAGE[kind]!);
 
-  it.each([0, 3, 4, 5, 9])('v%d: leads a group alone, and joins it again', async (version) => {
+  it.each([0, 3, 4, 5, 9])('v%d: leads a group as its only member and rejoins it', async (version) => {
     const client = await connect();
     const wish = { group: newGroup(), version, protocols: bad };
     const first = await answerWithin(joinFully(client, wish));
@@ -56,15 +56,15 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
   });
 
   it.each([
-    ['follows a good leader', good, bad],
-    ['leads good followers', bad, good],
-    ['leads its like', bad, bad],
-  ])('%s: both are answered, get their parts, and one goes on without the other', async (_what, leads, follows) => {
+    ['follows a valid leader', good, bad],
+    ['leads a valid follower', bad, good],
+    ['leads a follower with the same metadata', bad, bad],
+  ])('%s: both get responses and assignments, and one continues without the other', async (_what, leads, follows) => {
     const [one, two] = [await connect(), await connect()];
     const group = newGroup();
     const first = await answerWithin(joinFully(one, { group, protocols: leads }));
     const joining = joinFully(two, { group, protocols: follows });
-    await until('the leader is told', async () => (await heartbeat(one, { group, ...first })) !== 'NONE');
+    await until('the leader sees the rebalance', async () => (await heartbeat(one, { group, ...first })) !== 'NONE');
     const again = join(one, { group, protocols: leads, memberId: first.memberId });
     const [leader, follower] = await answerWithin(Promise.all([again, joining]));
     expect([leader.error, follower.error, leader.members.length]).toEqual(['NONE', 'NONE', 2]);
@@ -78,7 +78,7 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
     expect(alone).toMatchObject({ error: 'NONE', leader: follower.memberId });
   });
 
-  it('was a good one before, and becomes a good one again', async () => {
+  it('can alternate between valid and invalid metadata', async () => {
     const client = await connect();
     const group = newGroup();
     const { memberId } = await answerWithin(joinFully(client, { group, protocols: good }));
@@ -90,7 +90,7 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
     }
   });
 
-  it('has a static id and comes back as another process', async () => {
+  it('can rejoin as a static member from another process', async () => {
     const group = newGroup();
     for (const [before, after] of [
       [good, bad],
@@ -108,7 +108,7 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
     }
   });
 
-  it('is seen and committed for, and its group is emptied like others', async () => {
+  it('can be described, commit offsets and leave like any other member', async () => {
     const client = await connect();
     const group = newGroup();
     const joined = await answerWithin(joinFully(client, { group, protocols: bad }));
@@ -127,8 +127,8 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
   });
 });
 
-describe('groups of members with unreadable metadata', () => {
-  it('are read again after a restart, and go on', async () => {
+describe('groups whose members have unparsable metadata', () => {
+  it('are loaded after a restart and continue', async () => {
     const client = await connect();
     const joined = new Map<string, Awaited<ReturnType<typeof joinFully>>>();
     for (const kind of kinds) {
@@ -140,13 +140,13 @@ describe('groups of members with unreadable metadata', () => {
     await broker.restart();
     const after = await connect();
     for (const [group, member] of joined) {
-      await until('the group is read again', async () => (await heartbeat(after, { group, ...member })) === 'NONE');
+      await until('the group is loaded', async () => (await heartbeat(after, { group, ...member })) === 'NONE');
       const synced = await answerWithin(sync(after, { group, ...member }));
       expect([synced.error, synced.text]).toEqual(['NONE', 'mine']);
     }
   });
 
-  it('lose a member whose session ends, and its partner is answered', async () => {
+  it('drop a member that does not rejoin in time and respond to the other member', async () => {
     const [one, two] = [await connect(), await connect()];
     const group = newGroup();
     const bad = range(GARBAGE['noise']!);

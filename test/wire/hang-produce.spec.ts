@@ -5,7 +5,7 @@ import { ConnectionEnded, RawClient, type TestBroker } from '@trunkline/testing'
 import { type TestTopic, batchOf, createTopic, startDataBroker } from './data-fixture.js';
 import { answerWithin, portOf } from './hang-fixture.js';
 
-// Apache Kafka never answers some of these, so our broker is asked alone.
+// Apache Kafka never responds to some of these requests, so only our broker is tested.
 let broker: TestBroker;
 let topic: TestTopic;
 beforeAll(async () => {
@@ -28,10 +28,10 @@ async function produceTo(client: RawClient, version: number, acks: number, place
   }));
 }
 
-describe('a produce in which some partitions have null records', () => {
+describe('a Produce request in which some partitions have null records', () => {
   const versions = Array.from({ length: Produce.versions[1] - 2 }, (_, at) => at + 3);
   it.each(versions.flatMap((version) => [[version, -1] as const, [version, 1] as const]))(
-    'v%d, acks=%d: is answered, the others are appended, and the connection goes on',
+    'v%d, acks=%d: gets a response, the other partitions are appended, and the connection stays open',
     async (version, acks) => {
       const client = await RawClient.connect(portOf(broker));
       const orders: (string | null)[][] = [
@@ -54,7 +54,7 @@ describe('a produce in which some partitions have null records', () => {
     },
   );
 
-  it('answers every one of many in flight, in their order', async () => {
+  it('gets its response in order when many requests are in flight', async () => {
     const client = await RawClient.connect(portOf(broker));
     const answers = await Promise.all(
       Array.from({ length: 40 }, (_, at) => produceTo(client, 9, at % 3 === 0 ? 1 : -1, at % 2 ? VALID : ['a', 'b'])),
@@ -63,7 +63,7 @@ describe('a produce in which some partitions have null records', () => {
     client.close();
   });
 
-  it('with acks=0 ends the connection, for nothing else could tell', async () => {
+  it('closes the connection with acks=0, because that is the only way to report the error', async () => {
     const client = await RawClient.connect(portOf(broker));
     const ended = produceTo(client, 9, 0, VALID).catch((reason: unknown) => reason);
     expect(await ended).toBeInstanceOf(ConnectionEnded);

@@ -6,13 +6,13 @@ import { describe, expect, it } from '@jest/globals';
 import * as protocol from '@trunkline/protocol';
 import { itUnless, whyFileMissing } from '@trunkline/testing';
 
-// Every table of ours against the published field tables. The two are laid out per version, each by code of its own, so
-// that a range, a default or a tag that differs shows wherever it matters.
+// Compares each of our message tables with the published field tables. Separate code lays out each side per version, so
+// a different range, default or tag shows up in every version that it affects.
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const PUBLISHED = here('../../../shared/kafka-messages');
 const FOLDERS = ['messages', 'metadata-records', 'coordinator-records'];
-/** Tables of ours that Kafka has in its clients' code only. */
+/** Our tables that Kafka defines only in its client code. */
 const OWN = ['StickyUserData', 'CooperativeStickyUserData'];
 
 interface PublishedField {
@@ -38,7 +38,7 @@ interface PublishedTable {
   readonly commonStructs?: readonly PublishedField[];
 }
 
-/** A field as one version has it. */
+/** A field as it appears in one version. */
 type Laid =
   | { readonly name: string; readonly absent: true; readonly ignorable: boolean }
   | {
@@ -94,7 +94,7 @@ class Published {
   }
 }
 
-/** One field, `ShareFetchRequest`'s `PartitionMaxBytes`, went with a version that has gone. */
+/** One field, `PartitionMaxBytes` of `ShareFetchRequest`, existed only in a version that has been removed. */
 function isInAnyVersion(table: PublishedTable): (field: PublishedField) => boolean {
   return (field) => versionsOf(table).some((version) => within(version, field.versions ?? field.taggedVersions));
 }
@@ -136,7 +136,7 @@ function ourDefault(fallback: unknown): string {
   return typeof fallback === 'bigint' ? fallback.toString() : JSON.stringify(fallback);
 }
 
-/** A default that is written out and is the type's own zero says nothing. */
+/** Normalises a layout: an explicit default that equals the type's zero value is the same as no default. */
 function plain(laid: Laid): Laid {
   if ('absent' in laid) return laid;
   const zero = ZERO[laid.type] ?? '0';
@@ -173,7 +173,7 @@ function versionsIn([first, last]: readonly [number, number]): readonly number[]
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }
 
-/** All versions of a table, laid out. */
+/** The layout of every version of a table. */
 type Layout = Readonly<Record<number, { readonly flexible: boolean; readonly fields: readonly Laid[] }>>;
 
 function publishedLayout(table: PublishedTable): Layout {
@@ -205,7 +205,10 @@ function differences(table: PublishedTable, message: protocol.Message): readonly
     .map(({ version, left, right }) => `version ${version}: ${left} <> ${right}`);
 }
 
-/** Digests of all versions of every table: what stands for the published tables where their folder is absent. */
+/**
+ * Computes a digest over all versions of each table. The digests replace the published tables when their folder is
+ * absent.
+ */
 function digests(layouts: readonly (readonly [string, Layout])[]): Readonly<Record<string, string>> {
   const sum = (layout: Layout): string =>
     createHash('sha256').update(JSON.stringify(layout)).digest('hex').slice(0, 16);
@@ -216,7 +219,7 @@ function digests(layouts: readonly (readonly [string, Layout])[]): Readonly<Reco
 
 const skipReason = whyFileMissing(PUBLISHED);
 
-describe('tables of the protocol', () => {
+describe('protocol tables', () => {
   it('have golden bytes in their first and last version', () => {
     const lines = readFileSync(here('./golden/messages.jsonl'), 'utf8').trim().split('\n');
     const proven = new Set(lines.map((line) => JSON.parse(line) as { name: string; version: number }).map(keyOf));
@@ -250,7 +253,7 @@ describe('tables of the protocol', () => {
     expect(digests(theirs.map((table) => [table.name, publishedLayout(table)]))).toEqual(golden);
   });
 
-  itUnless(skipReason, 'are all published ones and no others, under their keys', () => {
+  itUnless(skipReason, 'contain only published tables, each with its published API key', () => {
     const all = new Map(tables().map((table) => [table.name, table]));
     const keys = [...ours().values()].map((message) => ({
       name: message.name,

@@ -15,7 +15,7 @@ const GOLDEN = here('./golden');
 const PUBLISHED = here('../../../shared/kafka-messages/vectors');
 const libs = { protocol, kernel, records, platform };
 
-/** The golden folder with one line of one file changed, removed afterwards. */
+/** Runs `run` on a temporary copy of one golden file with its first line changed. */
 function withChangedLine<T>(file: string, change: (line: string) => string, run: (folder: string) => T): T {
   const folder = mkdtempSync(join(tmpdir(), 'trunkline-vectors-'));
   try {
@@ -29,7 +29,7 @@ function withChangedLine<T>(file: string, change: (line: string) => string, run:
   }
 }
 
-describe('vectors of the protocol', () => {
+describe('protocol vectors', () => {
   it('reads and writes the golden bytes of every message', () => {
     const { count, differing } = checkFolder(GOLDEN, libs);
     expect(differing).toEqual([]);
@@ -42,7 +42,7 @@ describe('vectors of the protocol', () => {
     expect(count).toBeGreaterThan(7000);
   });
 
-  it('refuses what is malformed at once, whatever its lengths claim', () => {
+  it('rejects malformed input quickly, whatever lengths it claims', () => {
     const folder = existsSync(PUBLISHED) ? PUBLISHED : GOLDEN;
     const lines = readFileSync(join(folder, 'malformed.jsonl'), 'utf8').trim().split('\n');
     const bodies = lines.map((line) => JSON.parse(line) as { name: string; version: number; hex: string });
@@ -51,7 +51,7 @@ describe('vectors of the protocol', () => {
     );
     const slowest = bodies.map(({ name, version, hex }) => {
       const bytes = new Uint8Array(Buffer.from(hex, 'hex'));
-      const begun = process.threadCpuUsage(); // Others may be busy: what counts is the work.
+      const begun = process.threadCpuUsage(); // Measure CPU time, because the machine may be busy.
       expect(() => protocol.decodeBody(messages.get(name)!, version, bytes)).toThrow('MALFORMED');
       const { user, system } = process.threadCpuUsage(begun);
       return (user + system) / 1e3;
@@ -60,7 +60,7 @@ describe('vectors of the protocol', () => {
     expect(slowest[Math.floor(slowest.length * 0.9)]).toBeLessThan(5);
   });
 
-  it('names a vector whose bytes differ', () => {
+  it('reports a vector whose bytes differ', () => {
     const { differing } = withChangedLine(
       'murmur2.jsonl',
       (line) => line.replace('"murmur2":', '"murmur2":1'),
@@ -71,7 +71,7 @@ describe('vectors of the protocol', () => {
     ]);
   });
 
-  it('names a message whose bytes do not end where they should', () => {
+  it('reports a message with trailing bytes', () => {
     const { differing } = withChangedLine(
       'messages.jsonl',
       (line) => line.replace(/("hex":".*)"/, (_line, hex: string) => `${hex}00"`),

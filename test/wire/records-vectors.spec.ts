@@ -13,7 +13,7 @@ import {
 } from '@trunkline/records';
 import { whyFileMissing } from '@trunkline/testing';
 
-// Written by Kafka's own codec. Where the folder with all of them is absent, the project's own selection stands in.
+// Kafka's own codec wrote these vectors. If the full published set is absent, the project's golden subset is used.
 const ALL = new URL('../../../shared/kafka-messages/vectors/records.jsonl', import.meta.url);
 const GOLDEN = new URL('golden/records.jsonl', import.meta.url);
 
@@ -85,7 +85,7 @@ describe('record batches as Kafka writes them', () => {
     }
   });
 
-  it('refuses the message sets of old, as a broker does', () => {
+  it('rejects legacy message sets, as a broker does', () => {
     const rules = {
       messageBytesMax: 1e6,
       timestampType: 'CreateTime',
@@ -109,7 +109,7 @@ function sees(batch: RecordBatch, wanted: VectorBatch): void {
   expect(batch.checksumHolds(crc32c)).toBe(wanted.valid);
   if (!wanted.valid) return;
   if (!Number.isSafeInteger(wanted['baseOffset'])) {
-    expect(Number.isSafeInteger(batch.baseOffset)).toBe(false); // Rounded, and seen to be so: no log takes it.
+    expect(Number.isSafeInteger(batch.baseOffset)).toBe(false); // The offset is rounded and detectably unsafe, so no log accepts it.
     return;
   }
   expect({
@@ -192,7 +192,10 @@ function expected({ offset, timestamp, key, value, headers }: VectorRecord): unk
   };
 }
 
-/** int64 beyond what a number holds: such offsets and times are read rounded, and cannot be written back. */
+/**
+ * Whether an offset or timestamp exceeds the safe integer range. Such values are read rounded and cannot be written
+ * back.
+ */
 function isBeyond(records: readonly VectorRecord[]): boolean {
   return records.some(({ offset, timestamp }) => !Number.isSafeInteger(offset) || !Number.isSafeInteger(timestamp));
 }
@@ -200,7 +203,7 @@ function isBeyond(records: readonly VectorRecord[]): boolean {
 function newRecords(batch: RecordBatch, records: readonly VectorRecord[]): NewRecord[] {
   return records.map(({ offset, timestamp, key, value, headers }, at) => ({
     offsetDelta: offset - batch.baseOffset,
-    // Under LogAppendTime the records' own times are only in their deltas; the first of these vectors has 0, then 100.
+    // With LogAppendTime, the records' own timestamps exist only as deltas. The first such vector has 0, then 100.
     timestampMs: batch.timestampType === 'LogAppendTime' ? batch.baseTimestamp + deltasOf(batch)[at]! : timestamp,
     key: bytesOf(key),
     value: bytesOf(value),

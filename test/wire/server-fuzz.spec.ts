@@ -11,7 +11,7 @@ import { batchOf } from './data-fixture.js';
 
 const SEED = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
 const RUNS = Number(process.env['RUNS'] ?? 1500);
-/** A connection whose request is parked is given up after so long. */
+/** The fuzzer closes a connection whose request is still pending after this time. */
 const PATIENCE_MS = 20;
 console.log(`fuzzing a listening broker with SEED=${SEED} (RUNS=${RUNS})`);
 
@@ -23,7 +23,7 @@ interface Golden {
 
 const served = HANDLERS.map((handler) => ({ key: handler.api.key, versions: servedVersions(handler) }));
 
-/** Real requests of every API that is served, each with its header: what mutations begin from. */
+/** The seed corpus for mutations: real requests of every served API, each with its header. */
 const corpus = readFileSync(new URL('golden/messages.jsonl', import.meta.url), 'utf8')
   .trim()
   .split('\n')
@@ -68,7 +68,7 @@ function mutated(bytes: Uint8Array, { kind, at, byte }: { kind: string; at: numb
   return copy;
 }
 
-/** Frames with a right size, with a wrong one, or bytes without any. */
+/** Frames with a correct size prefix, frames with a wrong one, or unframed bytes. */
 const stream = fc.oneof(
   {
     arbitrary: fc.array(body, { minLength: 1, maxLength: 3 }).map((bodies) => concatBytes(bodies.map(framed))),
@@ -89,7 +89,7 @@ function framed(bytes: Uint8Array): Uint8Array {
   return concatBytes([int32(bytes.byteLength), bytes]);
 }
 
-/** Sends the bytes in one or two pieces, and resolves when the broker has answered, closed, or parked it. */
+/** Sends the bytes in one or two writes. Resolves when the broker responds or closes, or the request stays pending. */
 function throwAt(port: number, bytes: Uint8Array, cut: number): Promise<void> {
   return new Promise((resolve) => {
     const socket: Socket = connect({ port, host: '127.0.0.1', noDelay: true });
@@ -105,7 +105,7 @@ function throwAt(port: number, bytes: Uint8Array, cut: number): Promise<void> {
   });
 }
 
-describe('a listening broker under fuzz', () => {
+describe('a listening broker under fuzzing', () => {
   const errors: string[] = [];
   const logger: Logger = { ...silentLogger, error: (message) => void errors.push(message) };
   let broker: TestBroker;
@@ -125,7 +125,7 @@ describe('a listening broker under fuzz', () => {
   });
   afterAll(() => broker.stop());
 
-  /** What an honest client does meanwhile. Every answer has to come, and to be right. */
+  /** One round of requests from a well-behaved client. Every response must arrive and be correct. */
   async function witnessed(round: number): Promise<void> {
     const versions = await witness.send(ApiVersions, 3, { clientSoftwareName: 'w', clientSoftwareVersion: '1' });
     expect(versions.errorCode).toBe(0);
@@ -139,7 +139,7 @@ describe('a listening broker under fuzz', () => {
     expect({ code: partition!.errorCode, offset: partition!.baseOffset }).toEqual({ code: 0, offset: BigInt(round) });
   }
 
-  it('answers or closes, holds nothing back, and lets others work', async () => {
+  it('responds or closes, retains no request memory, and keeps serving other clients', async () => {
     expect(corpus.length).toBeGreaterThan(70);
     let round = 0;
     await fc.assert(
@@ -152,14 +152,14 @@ describe('a listening broker under fuzz', () => {
       { seed: SEED, numRuns: Math.ceil(RUNS / 8), endOnFailure: true },
     );
     const { metrics } = broker.broker;
-    await until('the fuzzer’s connections are gone', () => metrics.connectionsOpen === 1);
+    await until('the fuzzer’s connections are closed', () => metrics.connectionsOpen === 1);
     const handled = [...metrics.apis.values()].reduce((sum, { requests }) => sum + requests, 0) - 2 * round;
-    console.log(`${handled} requests came as far as a handler`);
+    console.log(`${handled} requests reached a handler`);
     expect(broker.broker.requestMemoryBytes()).toBe(0);
     await witnessed(round);
   }, 120_000);
 
-  it('keeps working while a crowd sends halves of requests, huge sizes and nothing at all', async () => {
+  it('keeps working while many clients send partial requests, huge sizes or nothing', async () => {
     const [half] = [concatBytes(encodeRequest(Metadata, 1, { correlationId: 1, clientId: 'half' }, { topics: [] }))];
     const crowd = await Promise.all(
       Array.from({ length: 300 }, async (_, at) => {
@@ -169,11 +169,11 @@ describe('a listening broker under fuzz', () => {
         return client;
       }),
     );
-    await until('the crowd is there', () => broker.broker.metrics.connectionsOpen === 301);
+    await until('all clients are connected', () => broker.broker.metrics.connectionsOpen === 301);
     const versions = await witness.send(ApiVersions, 3, { clientSoftwareName: 'w', clientSoftwareVersion: '1' });
     expect(versions.errorCode).toBe(0);
     for (const client of crowd) client.close();
-    await until('the crowd is gone', () => broker.broker.metrics.connectionsOpen === 1);
+    await until('all clients are disconnected', () => broker.broker.metrics.connectionsOpen === 1);
     expect(broker.broker.requestMemoryBytes()).toBe(0);
   });
 });

@@ -1,5 +1,6 @@
-// `npm run wire:vectors -- DIR`: decodes and encodes every vector of a folder shaped like ../shared/kafka-messages/vectors
-// with the built libs, names what differs, and ends with `N of N vectors equal`. Exit code 0 only when all are.
+// `npm run wire:vectors -- DIR` uses the built libs to decode and encode every vector in a folder that is laid out like
+// ../shared/kafka-messages/vectors. It prints the differences and then `N of N vectors equal`. The exit code is 0 only
+// if all vectors are equal.
 import { existsSync, statSync } from 'node:fs';
 import { checkFolder } from './vectors/folder.mjs';
 
@@ -8,7 +9,7 @@ const DIFFERENCES_SHOWN_MAX = 200;
 async function main() {
   const folder = process.argv[2];
   if (folder === undefined) return stop('usage: npm run wire:vectors -- DIR');
-  if (!existsSync(folder) || !statSync(folder).isDirectory()) return stop(`${folder} is no folder`);
+  if (!existsSync(folder) || !statSync(folder).isDirectory()) return stop(`${folder} is not a folder`);
   const [protocol, kernel, records, platform] = await Promise.all([
     import('@trunkline/protocol'),
     import('@trunkline/kernel'),

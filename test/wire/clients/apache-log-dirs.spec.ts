@@ -29,7 +29,7 @@ interface Described {
   }[];
 }
 
-describeUnless(leftOut, 'Apache Kafka’s own tools on a broker with two data directories', () => {
+describeUnless(leftOut, 'Apache Kafka’s tools on a broker with two data directories', () => {
   const root = mkdtempSync(join(tmpdir(), 'trunkline-tools-dirs-'));
   const dirs = [join(root, 'a'), join(root, 'b')] as const;
   let broker: TestProcess;
@@ -60,7 +60,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on a broker with two data di
     return Object.fromEntries(rows);
   };
 
-  it('describe them, and move a partition from one to the other', async () => {
+  it('describe the directories and move a partition from one to the other', async () => {
     const client = await RawClient.connect(port);
     const topic = { name: 'moved', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
     await client.send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
@@ -77,7 +77,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on a broker with two data di
       java('org.apache.kafka.tools.reassign.ReassignPartitionsCommand', ['--reassignment-json-file', plan, ...args]);
     const begun = await reassign('--execute', '--replica-alter-log-dirs-throttle', '1000000');
     expect(begun).toContain(`Successfully started moving log directory to ${to} for replica moved-0 with broker 1`);
-    await until('it has moved', async () => (await whereIs()).join() === to);
+    await until('the partition has moved', async () => (await whereIs()).join() === to);
     expect(await reassign('--verify')).toContain('Reassignment of replica moved-0-1 completed successfully');
     expect(await describeDirs()).toEqual({ [from!]: [], [to]: ['moved-0'] });
     client.close();

@@ -16,7 +16,7 @@ import { run } from './client-process.js';
 const jars = apacheKafkaJars();
 const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
 
-describeUnless(leftOut, 'Apache Kafka’s own tools on the broker app', () => {
+describeUnless(leftOut, 'Apache Kafka’s tools on the broker app', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-tools-'));
   let broker: TestProcess;
   let address: string;
@@ -57,7 +57,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on the broker app', () => {
     expect(await topics('--list')).not.toContain('tools');
   });
 
-  it('change and show configs', async () => {
+  it('alter and describe configs', async () => {
     await topics('--create', '--topic', 'configured');
     const configs = (...args: string[]): Promise<string> =>
       java('kafka.admin.ConfigCommand', ['--bootstrap-server', address, '--entity-type', 'topics', ...args]);
@@ -67,7 +67,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on the broker app', () => {
     expect(await configs('--entity-name', 'configured', '--describe')).not.toContain('max.message.bytes=2000000');
   });
 
-  it('produce from a console, and consume on another', async () => {
+  it('produce with the console producer and consume with the console consumer', async () => {
     await topics('--create', '--topic', 'console');
     const input = Array.from({ length: 20 }, (_, index) => `line ${index}\n`).join('');
     await java('org.apache.kafka.tools.ConsoleProducer', ['--bootstrap-server', address, '--topic', 'console'], input);
@@ -83,7 +83,7 @@ describeUnless(leftOut, 'Apache Kafka’s own tools on the broker app', () => {
     expect(groups).toMatch(/console\s+console\s+\d+\s+\d+\s+\d+\s+0/);
   });
 
-  it('verify that what a producer was told is what a consumer gets', async () => {
+  it('verify that a consumer receives exactly the acknowledged records', async () => {
     await topics('--create', '--topic', 'verified', '--partitions', '2');
     const produced = await java(
       'org.apache.kafka.tools.VerifiableProducer',

@@ -5,14 +5,14 @@ import { until, whyLeftOut } from '@trunkline/testing';
 
 const PROGRAMS = fileURLToPath(new URL('./programs/', import.meta.url));
 
-/** A Kafka client in another language or library, as a program of its own. */
+/** A Kafka client from another language or library, run as a separate program. */
 export interface ClientProgram {
   readonly name: string;
   readonly command: string;
   readonly program: readonly string[];
-  /** Codecs that it can write here. */
+  /** The compression codecs that the client can write in this setup. */
   readonly codecs: readonly string[];
-  /** Why it is left out of this run. */
+  /** Why this run skips the client. */
   readonly leftOut?: string | undefined;
 }
 
@@ -42,7 +42,7 @@ export interface PrintedRecord {
   readonly value: string;
 }
 
-/** Runs a client to its end and resolves with what it printed; rejects with that when it failed. */
+/** Runs a client until it exits and resolves with its stdout. Rejects with its output if it fails. */
 export function run(command: string, args: readonly string[], input = ''): Promise<string> {
   return new Promise((resolve, reject) => {
     const { NODE_OPTIONS: _ours, ...env } = process.env;
@@ -56,16 +56,16 @@ export function run(command: string, args: readonly string[], input = ''): Promi
     child.once('close', (code, signal) => {
       clearTimeout(late);
       if (code === 0) resolve(said);
-      else reject(new Error(`${command} ${args.join(' ')} ended with ${code ?? signal}: ${errors}${said}`));
+      else reject(new Error(`${command} ${args.join(' ')} exited with ${code ?? signal}: ${errors}${said}`));
     });
     child.stdin.end(input);
   });
 }
 
-/** A member of a consumer group in a process of its own. */
+/** A consumer group member that runs in its own process. */
 export class ConsumerProcess {
   readonly records: PrintedRecord[] = [];
-  /** Partitions of the last assignment, undefined before the first. */
+  /** The partitions of the latest assignment, or undefined before the first one. */
   assigned: readonly number[] | undefined;
   readonly #child: ChildProcess;
   readonly #ended: Promise<number | null>;
@@ -93,11 +93,11 @@ export class ConsumerProcess {
   /** Waits until it has read `count` records. */
   async read(count: number): Promise<void> {
     await until(`${count} records`, () => this.records.length >= count, 60_000).catch((reason: Error) => {
-      throw new Error(`${reason.message}: it read ${this.records.length}; it said ${this.#errors}`);
+      throw new Error(`${reason.message}: read ${this.records.length} records; stderr: ${this.#errors}`);
     });
   }
 
-  /** Lets it commit and leave. */
+  /** Stops the consumer gracefully, so that it commits and leaves the group. */
   async stop(): Promise<void> {
     this.#child.kill('SIGTERM');
     const late = setTimeout(() => this.#child.kill('SIGKILL'), 15_000);

@@ -40,14 +40,14 @@ describe('real clients on the broker app', () => {
     describeUnless(client.leftOut, client.name, () => {
       const topic = (what: string): string => `${what}-${client.name.replace(/\W+/g, '-')}`;
 
-      it('makes a topic by asking for it, produces, and consumes from the beginning', async () => {
+      it('auto-creates a topic, produces, and consumes from the beginning', async () => {
         await produce(client, topic('first'), 50, 'v');
         const reader = consume(client, topic('first'), topic('readers'));
         await reader.read(50);
         expect(reader.values.toSorted()).toEqual(expected('v', 50));
       });
 
-      it('commits, leaves, and resumes where it was', async () => {
+      it('commits, leaves, and resumes at the committed offsets', async () => {
         await produce(client, topic('resume'), 40, 'a');
         const first = consume(client, topic('resume'), topic('resumers'));
         await first.read(40);
@@ -61,12 +61,12 @@ describe('real clients on the broker app', () => {
       it('shares the partitions of a topic among the members of a group', async () => {
         await produce(client, topic('shared'), 4, 'warm');
         const one = consume(client, topic('shared'), topic('sharers'));
-        await until('the first has every partition', () => one.assigned?.length === 4, 30_000);
+        await until('the first member has every partition', () => one.assigned?.length === 4, 30_000);
         const two = consume(client, topic('shared'), topic('sharers'));
-        await until('both have two', () => one.assigned?.length === 2 && two.assigned?.length === 2, 30_000);
+        await until('each member has two partitions', () => one.assigned?.length === 2 && two.assigned?.length === 2, 30_000);
         await produce(client, topic('shared'), 100, 'x');
         const read = (): string[] => [...one.values, ...two.values].filter((value) => value.startsWith('x'));
-        await until('every record', () => new Set(read()).size === 100, 30_000);
+        await until('every record is read', () => new Set(read()).size === 100, 30_000);
         expect(read().toSorted()).toEqual(expected('x', 100));
         expect(one.values.some((value) => value.startsWith('x'))).toBe(true);
         expect(two.values.some((value) => value.startsWith('x'))).toBe(true);
@@ -76,7 +76,7 @@ describe('real clients on the broker app', () => {
         const name = topic(`codec-${codec}`);
         await produce(client, name, 200, 'z', codec);
         for (const other of CLIENTS.filter(({ leftOut }) => leftOut === undefined)) {
-          // kafkajs reads gzip alone without plug-ins.
+          // Without plug-ins, gzip is the only codec that kafkajs reads.
           if (other.name === 'kafkajs' && codec !== 'none' && codec !== 'gzip') continue;
           const reader = consume(other, name, `${name}-by-${other.name.replace(/\W+/g, '-')}`);
           await reader.read(200);
@@ -85,7 +85,7 @@ describe('real clients on the broker app', () => {
         }
       });
 
-      it('goes on after the broker was killed and started again, without losing or repeating committed work', async () => {
+      it('continues after the broker is killed and restarted, without losing or repeating committed work', async () => {
         const name = topic('restart');
         await produce(client, name, 60, 'before');
         const reader = consume(client, name, topic('restarters'));

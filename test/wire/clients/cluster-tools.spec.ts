@@ -8,7 +8,7 @@ import { KafkaTools } from './kafka-tools.js';
 
 const jars = apacheKafkaJars();
 const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
-/** What the brokers of the client's behaviours, and those of the engines, leave free. */
+/** A port range that the client conformance specs and the engine specs do not use. */
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 130;
 const SETTINGS = {
   'broker.rack': 'here',
@@ -17,8 +17,8 @@ const SETTINGS = {
 };
 
 /**
- * What is printed here is what Apache Kafka's own three nodes have its tools print, letter by letter but for ids, ports
- * and directories: `CLUSTER=kafka` runs the same on them.
+ * The snapshots match what these tools print against three Apache Kafka nodes, except for ids, ports and directories.
+ * Set `CLUSTER=kafka` to run the same specs against Apache Kafka.
  */
 describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-cluster-tools-'));
@@ -55,7 +55,7 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
       60_000,
     );
 
-  it('describe, change and move its partitions', async () => {
+  it('describe the cluster, alter configs and reassign partitions', async () => {
     const move = plan('move.json', [{ topic: 'orders', partition: 0, replicas: [2, 3] }]);
     expect(
       await print(
@@ -105,7 +105,7 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
      "
     `);
     await until(
-      'it has moved',
+      'the reassignment has completed',
       async () => (await tools.run('kafka-reassign-partitions --list')).startsWith('No '),
       60_000,
     );
@@ -130,13 +130,13 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
     `);
   });
 
-  it('tell the truth while a node is dead, and once it is back', async () => {
+  it('report the correct state while a node is down and after it restarts', async () => {
     await tools.run('kafka-topics --create --topic spread --replica-assignment 1:2:3,2:3:1');
     await tools.run('kafka-topics --create --topic lone --replica-assignment 2');
     await wholeAgain();
     await nodes.kill(2);
     await until(
-      'it is fenced',
+      'the node is fenced',
       async () => !(await tools.run('kafka-cluster list-endpoints')).includes('\n2 '),
       60_000,
     );
@@ -185,7 +185,7 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
   });
 });
 
-/** Without what differs from run to run. */
+/** Removes the parts of the output that differ between runs. */
 function plain(said: string): string {
   return said
     .replaceAll(/TopicId: \S{22}/g, 'TopicId: …')

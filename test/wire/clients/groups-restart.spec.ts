@@ -9,7 +9,7 @@ import { CLIENTS, ConsumerProcess, run } from './client-process.js';
 const PARTITIONS = 4;
 const here = CLIENTS.filter(({ command }) => command === process.execPath);
 
-describe('members that poll while the broker is killed and started again', () => {
+describe('group members that poll while the broker is killed and restarted', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-groups-'));
   const settings = { 'num.partitions': `${PARTITIONS}`, 'offsets.topic.num.partitions': '4', 'http.listener': 'off' };
   const members: ConsumerProcess[] = [];
@@ -37,7 +37,7 @@ describe('members that poll while the broker is killed and started again', () =>
     }
   }
 
-  /** Records that the group has not committed. */
+  /** Returns the number of records that the group has not committed. */
   async function lag(group: string, topic: string): Promise<number> {
     const indexes = Array.from({ length: PARTITIONS }, (_, index) => index);
     return ask(async (client) => {
@@ -58,7 +58,7 @@ describe('members that poll while the broker is killed and started again', () =>
     });
   }
 
-  it.each(here)('$name: nothing is lost, and nothing that was committed comes again', async (client) => {
+  it.each(here)('$name: no record is lost and no committed record is redelivered', async (client) => {
     const topic = `polled-${client.name.replace(/\W+/g, '-')}`;
     const group = `${topic}-group`;
     const produce = (prefix: string): Promise<string> =>
@@ -70,8 +70,8 @@ describe('members that poll while the broker is killed and started again', () =>
       members.push(new ConsumerProcess(client, `127.0.0.1:${port}`, topic, group));
     const read = (prefix: string): string[] =>
       members.flatMap(({ values }) => values).filter((value) => value.startsWith(prefix));
-    await until('both share', () => members.every(({ assigned }) => assigned?.length === 2), 30_000);
-    await until('all is committed', async () => (await lag(group, topic)) === 0, 30_000);
+    await until('each member has two partitions', () => members.every(({ assigned }) => assigned?.length === 2), 30_000);
+    await until('all offsets are committed', async () => (await lag(group, topic)) === 0, 30_000);
     const already = read('before').length;
 
     await broker.kill();
@@ -79,8 +79,8 @@ describe('members that poll while the broker is killed and started again', () =>
     const described = await ask((raw) => raw.send(DescribeGroups, 5, { groups: [group] }));
     expect(described.groups[0]!.members).toHaveLength(2);
     await produce('after');
-    await until('all is read', () => new Set(read('after')).size === 80, 60_000);
-    await until('all is committed', async () => (await lag(group, topic)) === 0, 30_000);
+    await until('all records are read', () => new Set(read('after')).size === 80, 60_000);
+    await until('all offsets are committed', async () => (await lag(group, topic)) === 0, 30_000);
     expect(read('after').toSorted()).toEqual(expected('after'));
     expect(read('before')).toHaveLength(already);
     expect([...new Set(read('before'))].toSorted()).toEqual(expected('before'));

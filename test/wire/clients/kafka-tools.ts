@@ -13,7 +13,7 @@ const TOOLS = {
   'kafka-topics': 'org.apache.kafka.tools.TopicCommand',
 } as const;
 
-/** Apache Kafka's command-line tools, in one process of Java. */
+/** Runs Apache Kafka's command-line tools in a single JVM. */
 export class KafkaTools {
   readonly #java: ChildProcess;
   readonly #answers: AsyncIterator<string>;
@@ -33,16 +33,16 @@ export class KafkaTools {
     this.#answers = createInterface({ input: this.#java.stdout! })[Symbol.asyncIterator]();
   }
 
-  /** Runs a line such as `kafka-topics --list`, and gives what it printed, on both streams. One at a time. */
+  /** Runs a command such as `kafka-topics --list` and returns its stdout and stderr. Run one command at a time. */
   async run(line: string): Promise<string> {
     const [name = '', ...args] = line.split(' ');
     const tool = TOOLS[name as keyof typeof TOOLS];
-    if (tool === undefined) throw new Error(`no tool ${name}; there are ${Object.keys(TOOLS).join(', ')}`);
+    if (tool === undefined) throw new Error(`unknown tool ${name}; expected one of ${Object.keys(TOOLS).join(', ')}`);
     const place = ['--bootstrap-server', this.bootstrap];
     const words = name === 'kafka-cluster' ? [args[0], ...place, ...args.slice(1)] : [...place, ...args];
     this.#java.stdin!.write(`${[tool, ...words].join('\t')}\n`);
     const { value, done } = await this.#answers.next();
-    if (done === true) throw new Error(`Java ended while ${line} ran`);
+    if (done === true) throw new Error(`the JVM exited while running ${line}`);
     return Buffer.from(value.split(' ')[1] ?? '', 'base64').toString();
   }
 

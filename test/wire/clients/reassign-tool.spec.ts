@@ -19,7 +19,7 @@ const BATCH_BYTES = 100_000;
 const BATCHES = 60;
 const TOPIC_CONFIGS = 2;
 const BROKER_CONFIGS = 4;
-/** Java starts some six times. */
+/** The tests start about six JVMs. */
 const TEST_MS_MAX = 300_000;
 
 describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
@@ -32,7 +32,7 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
     client = await RawClient.connect(PORT);
     const assignments = [{ partitionIndex: 0, brokerIds: [1, 2] }];
     const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
-    await until('the topic is made', async () => {
+    await until('the topic is created', async () => {
       const { topics } = await client.send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
       return errorName(topics[0]!.errorCode) === 'NONE';
     });
@@ -67,7 +67,7 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
     return topics[0]!.partitions[0]!.replicaNodes.join();
   }
 
-  /** What of throttles is set on a resource; each broker tells of itself. */
+  /** Returns the throttle configs that are set on a resource. Each broker describes only itself. */
   async function throttlesOf(port: number, resourceType: number, resourceName: string): Promise<readonly string[]> {
     const asked = await RawClient.connect(port);
     const resources = [{ resourceType, resourceName, configurationKeys: null }];
@@ -84,7 +84,7 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
     return (await Promise.all([throttlesOf(PORT, TOPIC_CONFIGS, TOPIC), ...ofBrokers])).flat();
   }
 
-  it('moves a replica at the rate of --throttle, and --verify takes the throttle away', async () => {
+  it('moves a replica at the --throttle rate, and --verify removes the throttle', async () => {
     const beganMs = performance.now();
     const said = await reassign([2, 3], '--execute', '--throttle', `${RATE}`);
     expect(said).toContain('Successfully started partition reassignment');
@@ -102,7 +102,7 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
     expect(await throttles()).toEqual([]);
   }, TEST_MS_MAX); // prettier-ignore
 
-  it('is stopped by --cancel, and everything is as before', async () => {
+  it('stops a reassignment with --cancel and restores the previous state', async () => {
     await reassign([2, 1], '--execute', '--throttle', '1000');
     expect(await replicas()).toBe('2,1,3');
     expect(await reassign([2, 1], '--verify')).toContain('still in progress');

@@ -6,13 +6,16 @@ import type { RawClient } from '@trunkline/testing';
 import type { Conversation } from './conversation.js';
 import type { Topic } from './topics.js';
 
-/** Where a field of a batch's header begins. */
+/** The byte positions of the fields in a batch header. */
 export const AT = { baseOffset: 0, length: 8, magic: 16, crc: 17, attributes: 21, lastOffsetDelta: 23, count: 57 };
 
-/** A moment that lies within the bounds of every broker's clock today: the scenarios' records begin here. */
+/** The timestamp of the scenarios' first record. It is recent enough for every broker's timestamp limits. */
 export const MOMENT_MS = Date.now() - 60_000;
 
-/** One batch of these values, or whole records, a millisecond apart from {@link MOMENT_MS}. */
+/**
+ * Builds one batch from values or complete records. Values get timestamps 1 ms apart, starting at {@link
+ * BASE_TIMESTAMP_MS}.
+ */
 export function batch(values: readonly (string | NewRecord)[], options: Partial<BatchOptions> = {}): Uint8Array {
   const records = values.map((value, index) =>
     typeof value === 'string' ? { value: utf8(value), timestampMs: MOMENT_MS + index } : value,
@@ -20,14 +23,14 @@ export function batch(values: readonly (string | NewRecord)[], options: Partial<
   return buildBatch(records, { crc32c, codecs: compression, ...options });
 }
 
-/** The batch with some bytes overwritten; its checksum is made right again. */
+/** Returns a copy of the batch with some bytes overwritten and the checksum recomputed. */
 export function patched(bytes: Uint8Array, at: number, ...written: number[]): Uint8Array {
   const copy = broken(bytes, at, ...written);
   new DataView(copy.buffer).setUint32(AT.crc, crc32c(copy.subarray(AT.attributes)));
   return copy;
 }
 
-/** The batch with some bytes overwritten and its checksum as it was. */
+/** Returns a copy of the batch with some bytes overwritten and the original checksum. */
 export function broken(bytes: Uint8Array, at: number, ...written: number[]): Uint8Array {
   const copy = new Uint8Array(bytes);
   copy.set(written, at);
@@ -47,7 +50,7 @@ export function produceBody({ name, id }: Topic, records: Uint8Array | null, wis
   return { transactionalId, acks, timeoutMs, topicData };
 }
 
-/** Produces one batch and keeps the answer. */
+/** Produces one batch and records the response. */
 export async function produce(
   on: Conversation,
   client: RawClient,
@@ -59,12 +62,12 @@ export async function produce(
   return on.ask(client, label, Produce, wish.version ?? 9, produceBody(topic, records, wish));
 }
 
-/** Produces batches one behind the other, as preparation: nothing is kept, an error ends the scenario. */
+/** Produces batches in sequence as test setup. Nothing is recorded, and an error fails the scenario. */
 export async function fill(client: RawClient, topic: Topic, batches: readonly Uint8Array[], partition = 0) {
   for (const records of batches) {
     const answer: ProduceResponse = await client.send(Produce, 9, produceBody(topic, records, { partition }));
     const code = answer.responses[0]?.partitionResponses[0]?.errorCode;
-    if (code !== 0) throw new Error(`the records of ${topic.name} were refused: ${code}`);
+    if (code !== 0) throw new Error(`producing to ${topic.name} failed with error ${code}`);
   }
 }
 
@@ -102,7 +105,7 @@ export function fetchBody(topics: readonly Topic[], wish: FetchWish = {}) {
   };
 }
 
-/** Fetches from one topic and keeps the answer, records byte by byte. */
+/** Fetches from one topic and records the response, including the exact record bytes. */
 export async function fetch(
   on: Conversation,
   client: RawClient,
@@ -113,7 +116,7 @@ export async function fetch(
   return on.ask(client, label, Fetch, wish.version ?? 12, fetchBody([topic], wish));
 }
 
-/** What a log keeps of its batches, read from a partition's beginning; kept without times and checksums. */
+/** Reads a partition from the beginning and records its batch headers, without exact timestamps or checksums. */
 export async function keepBatches(on: Conversation, client: RawClient, label: string, topic: Topic): Promise<void> {
   const answer = await client.send(Fetch, 12, fetchBody([topic]));
   const bytes = answer.responses[0]?.partitions[0]?.records ?? new Uint8Array(0);

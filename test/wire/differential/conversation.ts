@@ -2,22 +2,22 @@ import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
 import { ConnectionEnded, RawClient } from '@trunkline/testing';
 import { normalised } from './normalise.js';
 
-/** What a broker said at one step: its answer with what may differ taken out, or that it closed the connection. */
+/** The outcome of one step: the broker's normalised response, or the fact that it closed the connection. */
 export interface Step {
   readonly label: string;
   readonly said: unknown;
 }
 
-/** What a scenario may say about one answer. */
+/** How one response is compared. */
 export interface StepOptions {
-  /** Names of fields, at any depth, that are not compared in this answer, beside those that never are. */
+  /** Fields, at any depth, that are not compared in this response, in addition to those that are never compared. */
   readonly differs?: readonly string[];
-  /** Names of lists, at any depth, whose order means nothing. */
+  /** Lists, at any depth, whose order is not significant. */
   readonly unordered?: readonly string[];
 }
 
 /**
- * One broker asked by one scenario. Every answer is kept, to be compared with what the other broker said to the same.
+ * The exchange between one scenario and one broker. It records every response for comparison with the other broker's.
  */
 export class Conversation {
   readonly #steps: Step[] = [];
@@ -25,7 +25,7 @@ export class Conversation {
 
   constructor(
     readonly port: number,
-    /** Different for each run, so that names made of it are new on this broker. */
+    /** Unique to each run, so that names derived from it are new to the broker. */
     readonly run: string,
   ) {}
 
@@ -33,19 +33,19 @@ export class Conversation {
     return this.#steps;
   }
 
-  /** A name that no earlier scenario used; reads the same on both brokers. */
+  /** Returns a name that no earlier run used. It is the same on both brokers. */
   name(base: string): string {
     return `${base}-${this.run}`;
   }
 
-  /** A connection of its own; it is closed with the conversation. */
+  /** Opens a new connection that is closed with the conversation. */
   async connect(clientId: string | null = 'differential'): Promise<RawClient> {
     const client = await RawClient.connect(this.port, '127.0.0.1', clientId);
     this.#clients.push(client);
     return client;
   }
 
-  /** Asks and keeps the answer. Returns it as it came; undefined when the connection was closed instead. */
+  /** Sends a request and records the response. Returns the raw response, or undefined if the connection was closed. */
   async ask<A extends AnyApi>(
     client: RawClient,
     label: string,
@@ -54,20 +54,20 @@ export class Conversation {
     body: Encodable<A['request']>,
     options: StepOptions = {},
   ): Promise<Decoded<A['response']> | undefined> {
-    const kept = this.#step(`${label} (${api.name} v${version})`); // In the order of asking, whatever is answered first.
+    const kept = this.#step(`${label} (${api.name} v${version})`); // Steps are in request order, whichever response arrives first.
     const answer = await this.#settled(client.send(api, version, body));
     kept.said = normalised(answer ?? 'the connection was closed', options);
     return answer;
   }
 
-  /** Sends bytes as they are and keeps whether the connection survived. */
+  /** Sends raw bytes, waits for the broker to close the connection, and records that. */
   async throws(client: RawClient, label: string, bytes: Uint8Array): Promise<void> {
     client.sendBytes(bytes);
     await client.closed;
     this.keep(label, 'the connection was closed');
   }
 
-  /** Keeps something else that was seen: it must be the same on both. */
+  /** Records any other observation that must be the same on both brokers. */
   keep(label: string, said: unknown, options: StepOptions = {}): void {
     this.#step(label).said = normalised(said, options);
   }

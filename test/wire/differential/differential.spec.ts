@@ -17,7 +17,7 @@ import { Conversation } from './conversation.js';
 import type { Scenario } from './scenario.js';
 import { SCENARIOS } from './scenarios/index.js';
 
-/** The same on both brokers, so that answers can be compared. */
+/** Both brokers use these settings, so that their responses are comparable. */
 const SETTINGS = {
   'node.id': '1',
   'num.partitions': '2',
@@ -29,7 +29,7 @@ const SETTINGS = {
 const areJarsMissing = apacheKafkaJars() === undefined;
 const leftOut = areJarsMissing ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4.3.1');
 
-describeUnless(leftOut, 'asked the same, Apache Kafka 4.3.1 and our broker', () => {
+describeUnless(leftOut, 'responses of Apache Kafka 4.3.1 and our broker to the same requests', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-differential-'));
   const run = Date.now().toString(36);
   const counts = { equal: 0, decided: 0 };
@@ -47,7 +47,7 @@ describeUnless(leftOut, 'asked the same, Apache Kafka 4.3.1 and our broker', () 
     await kafka.close();
     rmSync(dataDir, { recursive: true, force: true });
     const { equal, decided } = counts;
-    console.log(`differential: ${SCENARIOS.length} scenarios, ${equal} equal, ${decided} decided`);
+    console.log(`differential: ${SCENARIOS.length} scenarios, ${equal} equal, ${decided} intentionally different`);
   });
 
   const converse = async (port: number, scenario: Scenario): Promise<readonly unknown[]> => {

@@ -23,13 +23,13 @@ import { makeTopic } from './topics.js';
 const areJarsMissing = apacheKafkaJars() === undefined;
 const leftOut = areJarsMissing ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4.3.1');
 
-/** Where a broker has its two directories. */
+/** A broker's port and the parent of its two data directories. */
 interface Place {
   readonly port: number;
   readonly root: string;
 }
 
-/** Partition 0 in each directory, as `a` or `a+` for a copy that is being made. */
+/** Returns the directories that hold partition 0, as `a`, or as `a+` for a future replica that is being copied. */
 async function whereIs(client: RawClient, topic: string): Promise<string> {
   const { results } = await client.send(DescribeLogDirs, 4, { topics: [{ topic, partitions: [0] }] });
   const found = results.flatMap(({ logDir, topics }) =>
@@ -40,7 +40,7 @@ async function whereIs(client: RawClient, topic: string): Promise<string> {
   return found.toSorted().join(' ');
 }
 
-/** What a broker says to a row of requests to move replicas. */
+/** Sends a series of requests to move replicas and returns the broker's results. */
 async function story({ port, root }: Place, run: string): Promise<readonly string[]> {
   const on = new Conversation(port, run);
   const said: string[] = [];
@@ -55,7 +55,7 @@ async function story({ port, root }: Place, run: string): Promise<readonly strin
       said.push(`${topic === name ? 'topic' : topic} ${partitions.join()} to ${dir}: ${codes.join()}`);
     };
     const settled = (dir: string): Promise<unknown> =>
-      until(`it is in ${dir}`, async () => (await whereIs(client, name)) === dir);
+      until(`the replica is in ${dir}`, async () => (await whereIs(client, name)) === dir);
     const first = await whereIs(client, name);
     await move('a', name, [0]);
     await settled('a');
@@ -66,14 +66,14 @@ async function story({ port, root }: Place, run: string): Promise<readonly strin
     await move('a', 'no-such-topic', [0]);
     await move('a', name, [7]);
     await move('a', name, []);
-    said.push(`at first in one: ${['a', 'b'].includes(first)}, at last in ${await whereIs(client, name)}`);
+    said.push(`started in one directory: ${['a', 'b'].includes(first)}, ended in ${await whereIs(client, name)}`);
   } finally {
     on.close();
   }
   return said;
 }
 
-describeUnless(leftOut, 'two data directories, in Apache Kafka 4.3.1 and in our broker', () => {
+describeUnless(leftOut, 'two data directories in Apache Kafka 4.3.1 and in our broker', () => {
   const root = mkdtempSync(join(tmpdir(), 'trunkline-two-dirs-'));
   let kafka: ApacheKafka | undefined;
   let broker: TestProcess | undefined;
@@ -96,10 +96,10 @@ describeUnless(leftOut, 'two data directories, in Apache Kafka 4.3.1 and in our 
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('answers requests to move replicas alike', async () => {
+  it('responds identically to requests that move replicas', async () => {
     const run = Date.now().toString(36);
     const [theirs, ours] = await Promise.all([story(places.kafka, run), story(places.ours, run)]);
     expect(ours).toEqual(theirs);
-    expect(ours.at(-1)).toBe('at first in one: true, at last in b');
+    expect(ours.at(-1)).toBe('started in one directory: true, ended in b');
   });
 });

@@ -12,10 +12,10 @@ import type { RawClient } from '@trunkline/testing';
 import type { Conversation } from './conversation.js';
 import { makeGroup } from './topics.js';
 
-/** What a consumer of these topics brings to JoinGroup. */
+/** Encodes the JoinGroup metadata of a consumer that subscribes to these topics. */
 export const subscription = (...topics: string[]): Uint8Array => encodeSubscription(1, { topics, userData: null });
 
-/** What a leader hands out. */
+/** Encodes an assignment as the group leader sends it. */
 export const assignment = (topic: string, ...partitions: number[]): Uint8Array =>
   encodeAssignment(1, { assignedPartitions: [{ topic, partitions }], userData: null });
 
@@ -29,7 +29,10 @@ export interface JoinWish {
   readonly protocols?: readonly (readonly [name: string, metadata: Uint8Array | string])[];
 }
 
-/** One member of a group over one connection. Every answer is kept; what it learns is used in what it asks next. */
+/**
+ * A group member on its own connection. It records every response and uses the returned id and generation in later
+ * requests.
+ */
 export class Member {
   memberId = '';
   generationId = -1;
@@ -55,7 +58,7 @@ export class Member {
     return member;
   }
 
-  /** Joins, asking twice where the version wants the member id first. */
+  /** Joins the group, with a second request if the version requires a member id first. */
   async join(wish: JoinWish = {}): Promise<Decoded<(typeof JoinGroup)['response']> | undefined> {
     const first = await this.joinOnce(wish);
     return first?.errorCode === 79 ? this.joinOnce(wish) : first;
@@ -83,7 +86,7 @@ export class Member {
     return answer;
   }
 
-  /** Syncs; members given here get what stands beside them, as a leader says. */
+  /** Sends SyncGroup. The leader passes each member's assignment in `assigned`. */
   async sync(assigned: readonly (readonly [string, Uint8Array])[] = [], wish: SyncWish = {}) {
     const version = wish.version ?? 3;
     return this.on.ask(this.client, `${this.label} syncs`, SyncGroup, version, {
@@ -97,7 +100,7 @@ export class Member {
     });
   }
 
-  async heartbeat(label = 'beats', wish: SyncWish = {}) {
+  async heartbeat(label = 'heartbeats', wish: SyncWish = {}) {
     const version = wish.version ?? 3;
     return this.on.ask(this.client, `${this.label} ${label}`, Heartbeat, version, {
       groupId: this.groupId,

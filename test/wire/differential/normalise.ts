@@ -1,8 +1,8 @@
 import { ZERO_UUID } from '@trunkline/kernel';
 
 /**
- * Fields that differ between two brokers by their nature: who and where they are, when something happened, and what they
- * drew by chance. Their presence is still compared: what is empty, zero or null on one must be so on the other.
+ * Fields that always differ between two brokers: identities, addresses, times and random values. Their presence is
+ * still compared: a value that is empty, -1, the zero UUID or null on one broker must be the same on the other.
  */
 const BY_NATURE: ReadonlySet<string> = new Set(
   [
@@ -17,7 +17,7 @@ export interface Normalising {
   readonly unordered?: readonly string[];
 }
 
-/** The value with everything that may differ replaced by whether it is there. */
+/** Replaces each field that may differ with a marker for whether it is present. */
 export function normalised(value: unknown, { differs = [], unordered = [] }: Normalising): unknown {
   const ignored = new Set(differs);
   const walk = (name: string, at: unknown): unknown => {
@@ -46,9 +46,12 @@ function presence(value: unknown): unknown {
   return '(some)';
 }
 
-/** Where something failed, ours says why more often than Kafka does; where nothing failed, null is not the same as "". */
+/**
+ * On failure, our broker includes an error message more often than Kafka does. On success, null must not be confused
+ * with "".
+ */
 function errorMessage(text: unknown, failed: boolean): unknown {
-  return failed ? '(a text or none)' : presence(text);
+  return failed ? '(optional message)' : presence(text);
 }
 
 function byText(left: unknown, right: unknown): number {

@@ -16,10 +16,10 @@ const SEED = Number(process.env['SEED'] ?? 1);
 const CASES = 10_000;
 const BROKERS = [1, 2, 3, 4, 5] as NodeId[];
 const DIRECTORY = 'vfGtoePVQe6LnQmv1UZ9Zg' as Uuid;
-/** The fields of an answer, in their order. */
+/** The fields of a result, in order. */
 const FIELDS = ['isr', 'elr', 'last leader', 'leader', 'recovery', 'replicas', 'adding', 'removing'] as const;
 
-/** A partition as it may be, the brokers that are up, and what is asked for. */
+/** A possible partition state, the active brokers, and the requested update. */
 interface Case {
   readonly partition: PartitionImage;
   readonly minIsr: number;
@@ -68,7 +68,7 @@ class Cases {
       case 2: {
         if (leader === -1) return { active, wish: { election } };
         const wanted = [leader, ...this.#some(replicas, 50).filter((id) => id !== leader)];
-        // Who asks for an ISR is up.
+        // The leader that requests an ISR change is active.
         return { active: [...new Set([...active, leader])], wish: { isr: wanted, leaderRecoveryState: 0, election } };
       }
       default:
@@ -119,7 +119,7 @@ function ours({ partition, minIsr, active, wish }: Case): readonly string[] {
   ];
 }
 
-/** An answer with sets in one order, and without what it says again though it is so already. */
+/** Normalises a result: sorts the ELR and treats an ELR that equals the current one as unchanged. */
 function plain(answer: readonly string[], { partition }: Case): Readonly<Record<string, string>> {
   const fields = Object.fromEntries(FIELDS.map((name, place) => [name, answer[place] ?? '=']));
   const sorted = (text: string): string => (text === '=' ? '=' : text.split(',').toSorted().join());
@@ -127,7 +127,10 @@ function plain(answer: readonly string[], { partition }: Case): Readonly<Record<
   return { ...fields, elr: elr === sorted(told(partition.elr)) ? '=' : elr };
 }
 
-/** Kafka keeps eligible whom the end of a move has removed; we do not (README of metadata). */
+/**
+ * Drops removed replicas from the ELR. Kafka keeps a replica eligible after a completed reassignment removed it; our
+ * controller does not.
+ */
 function withoutRemoved(answer: readonly string[], { partition }: Case): readonly string[] {
   const [isr = '=', elr = '=', ...rest] = answer;
   const replicas = rest[3] === '=' || rest[3] === undefined ? told(partition.replicas) : rest[3];
@@ -136,7 +139,7 @@ function withoutRemoved(answer: readonly string[], { partition }: Case): readonl
   return [isr, kept.length === 0 ? '-' : kept.join(), ...rest];
 }
 
-describeUnless(leftOut, 'the sums of partitions, beside Apache Kafka’s controller', () => {
+describeUnless(leftOut, 'partition changes compared with Apache Kafka’s controller', () => {
   const answersOf = (cases: readonly Case[]): readonly (readonly string[])[] => {
     const program = join(import.meta.dirname, 'controller', 'PartitionChanges.java');
     const input = `${cases.map(lineOf).join('\n')}\n`;
@@ -148,7 +151,7 @@ describeUnless(leftOut, 'the sums of partitions, beside Apache Kafka’s control
       .map((line) => line.split(' '));
   };
 
-  it('are the same for partitions that stay where they are', () => {
+  it('are identical for partitions without a reassignment', () => {
     const random = new Cases();
     const cases = Array.from({ length: CASES }, () => random.one(false));
     const theirs = answersOf(cases);
@@ -161,7 +164,7 @@ describeUnless(leftOut, 'the sums of partitions, beside Apache Kafka’s control
     }
   });
 
-  it('are the same for partitions that move, but for moves that we end later', () => {
+  it('are identical during a reassignment, except where our controller completes it later', () => {
     const random = new Cases();
     const cases = Array.from({ length: CASES }, () => random.one(true));
     const theirs = answersOf(cases);

@@ -26,10 +26,13 @@ export const describeBody = (
   includeDocumentation: false,
 });
 
-/** Ours alone, and one that differs by a feature (see below): left out where all configs are compared. */
+/**
+ * Configs that are excluded when all configs are compared. Only our broker has the first; the second depends on the ELR
+ * feature.
+ */
 export const OTHER_CONFIGS = new Set(['trunkline.flush', 'min.insync.replicas']);
 
-/** Described configs whose order means nothing. */
+/** The order of described configs is not significant. */
 export const ANY_ORDER = { unordered: ['configs'] };
 
 export const describe = (
@@ -40,7 +43,7 @@ export const describe = (
   keys: readonly string[] | null,
 ) => on.ask(client, `configs of ${type}`, DescribeConfigs, 4, describeBody(type, name, keys), ANY_ORDER);
 
-/** Waits until a topic's config reads so, as preparation. */
+/** Waits, as test setup, until a config of the resource has the given value. */
 export async function reads(client: RawClient, type: number, name: string, key: string, value: string): Promise<void> {
   await until(`${name} has ${key}=${value}`, async () => {
     const { results } = await client.send(DescribeConfigs, 4, describeBody(type, name, [key]));

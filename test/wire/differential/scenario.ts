@@ -1,25 +1,28 @@
 import type { AnyApi } from '@trunkline/protocol';
 import type { Conversation } from './conversation.js';
 
-/** A small program that asks a broker things, in order. It runs once on each broker. */
+/** A sequence of requests that runs once against each broker. */
 export interface Scenario {
   readonly name: string;
   readonly run: (on: Conversation) => Promise<void>;
-  /** Set where ours is meant to answer otherwise: why. Such a scenario must differ, or the decision is out of date. */
+  /**
+   * Why our broker intentionally responds differently. Such a scenario must differ; otherwise the reason is out of
+   * date.
+   */
   readonly decided?: string;
 }
 
-/** Gathers scenarios of one family. */
+/** Builds the scenarios of one family. */
 export function scenarios(family: string, made: Readonly<Record<string, Scenario['run']>>): Scenario[] {
   return Object.entries(made).map(([name, run]) => ({ name: `${family}: ${name}`, run }));
 }
 
-/** A scenario that differs on purpose. */
+/** Marks a scenario as intentionally different. */
 export function decided(scenario: Scenario, reason: string): Scenario {
   return { ...scenario, decided: reason };
 }
 
-/** One scenario a version, for every version from `min` to `max` of an API. */
+/** Builds one scenario for each version of an API from `min` to `max`. */
 export function everyVersion(
   family: string,
   api: AnyApi,

@@ -3,7 +3,7 @@ import { CreateTopics, DescribeGroups, FindCoordinator, ListOffsets, Metadata } 
 import { type RawClient, until } from '@trunkline/testing';
 import type { Conversation } from './conversation.js';
 
-/** A topic as the broker asked has it. */
+/** A topic on the broker under test. */
 export interface Topic {
   readonly name: string;
   readonly id: Uuid;
@@ -17,9 +17,7 @@ export interface TopicWish {
 /** A topic that no broker has. */
 export const NO_TOPIC: Topic = { name: 'no-such-topic', id: 'BBBBBBBBBBBBBBBBBBBBBA' as Uuid };
 
-/**
- * Makes a topic and waits until it can be used. Apache Kafka answers before that, so none of this is compared.
- */
+/** Creates a topic and waits until it is usable. Apache Kafka responds before that, so nothing here is recorded. */
 export async function makeTopic(
   on: Conversation,
   client: RawClient,
@@ -32,9 +30,9 @@ export async function makeTopic(
   const answer = await client.send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
   const [made] = answer.topics;
   if (made === undefined || made.errorCode !== 0) {
-    throw new Error(`${name} was not made: ${made?.errorCode} ${made?.errorMessage}`);
+    throw new Error(`creating ${name} failed: ${made?.errorCode} ${made?.errorMessage}`);
   }
-  // A topic of this name that was just deleted may still show, and would pass for usable.
+  // A just-deleted topic with this name may still be in the metadata and would appear usable.
   await until(`${name} has its id`, async () => {
     const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
     const { topics } = await client.send(Metadata, 12, asked);
@@ -44,7 +42,7 @@ export async function makeTopic(
   return { name, id: made.topicId };
 }
 
-/** Waits until every partition of the topic has a leader that answers; and until there are so many of them. */
+/** Waits until the topic has at least `minPartitions` partitions and each has a leader that responds. */
 export async function usable(client: RawClient, name: string, least = 1): Promise<void> {
   await until(`${name} is usable`, async () => {
     const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
@@ -59,23 +57,23 @@ export async function usable(client: RawClient, name: string, least = 1): Promis
   });
 }
 
-/** Waits until the topic is gone. */
+/** Waits until the topic no longer exists. */
 export async function gone(client: RawClient, name: string): Promise<void> {
-  await until(`${name} is gone`, async () => {
+  await until(`${name} no longer exists`, async () => {
     const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
     const { topics } = await client.send(Metadata, 9, asked);
     return topics[0]?.errorCode === 3;
   });
 }
 
-/** A group that no earlier scenario used, once its coordinator answers: Apache Kafka makes the coordinator's topic late. */
+/** Returns an unused group id once its coordinator responds. Apache Kafka creates the offsets topic lazily. */
 export async function makeGroup(on: Conversation, client: RawClient, base: string): Promise<string> {
   const groupId = on.name(base);
   await coordinated(client, groupId);
   return groupId;
 }
 
-/** Waits until the group's coordinator answers. */
+/** Waits until the group's coordinator responds. */
 export async function coordinated(client: RawClient, groupId: string): Promise<void> {
   await until(`the coordinator of ${groupId}`, async () => {
     const found = await client.send(FindCoordinator, 2, { key: groupId, keyType: 0 });

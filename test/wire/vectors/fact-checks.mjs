@@ -1,4 +1,4 @@
-// What a line of the files that are not about one message must fulfil.
+// Checks for the vector files that do not describe a single message.
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { difference, fromBase64, fromHex, same, toBase64, toHex } from './json-form.mjs';
 
@@ -11,26 +11,26 @@ export function primitives({ Reader, Writer }) {
     uuid: (reader) => reader.uuid(),
   };
   return ({ type, value, hex, decodeOnly, left, error }) => {
-    if (!(type in read)) return `no type ${type}`;
+    if (!(type in read)) return `unknown type ${type}`;
     const reader = new Reader(fromHex(hex));
     if (error !== undefined) return refusal(() => read[type](reader));
     const seen = read[type](reader);
-    if (!(type === 'float64' ? Object.is(seen, Number(value)) : same(seen, value))) return `reading gives ${seen}`;
+    if (!(type === 'float64' ? Object.is(seen, Number(value)) : same(seen, value))) return `read ${seen}`;
     if (reader.remaining !== (left ?? 0)) return `${reader.remaining} bytes are left over`;
     if (decodeOnly === true) return undefined;
     const writer = new Writer();
     writer.begin();
     writer[type](type === 'varlong' ? BigInt(value) : value);
     const written = toHex(Buffer.concat(writer.finish()));
-    return written === hex ? undefined : `writing gives ${written}`;
+    return written === hex ? undefined : `wrote ${written}`;
   };
 }
 
 function refusal(run) {
   try {
-    return `is read as ${run()}`;
+    return `was read as ${run()} instead of being rejected`;
   } catch (error) {
-    return error.code === 'MALFORMED' ? undefined : `is refused with ${error.stack}`;
+    return error.code === 'MALFORMED' ? undefined : `was rejected with an unexpected error: ${error.stack}`;
   }
 }
 
@@ -56,7 +56,7 @@ function byCount(partition, compute) {
 export function apis(protocol) {
   return (line) => {
     const api = protocol.apiByKey(line.apiKey);
-    if (!line.hasVersions) return api === undefined ? undefined : 'has a table, though no version exists';
+    if (!line.hasVersions) return api === undefined ? undefined : 'has a table although the API has no versions';
     if (api === undefined) return 'no table';
     const [first, last] = api.versions;
     const versions = Array.from({ length: last - first + 1 }, (_, index) => first + index);
@@ -85,7 +85,7 @@ export function apis(protocol) {
   };
 }
 
-/** The lists of enums.json that code of ours holds; each gives what differs. */
+/** Checks the lists in enums.json that our code also defines. Each check returns the difference, if any. */
 export function enums({ protocol, kernel, records }) {
   const lists = {
     errors: (rows) => {
@@ -118,7 +118,7 @@ export function crc32cLines({ crc32c, crc32cInJs }) {
   };
 }
 
-/** A whole SCRAM exchange (RFC 5802) computed by node:crypto: it proves the vectors, not code of ours. */
+/** Computes a full SCRAM exchange (RFC 5802) with node:crypto. This verifies the vectors, not our code. */
 export function scram() {
   return (line) => {
     const name = line.mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512';

@@ -1,6 +1,6 @@
-/** What a run over a folder of vectors found. */
+/** The result of checking a folder of vectors. */
 export interface FolderResult {
-  /** Vectors in the folder. */
+  /** The number of vectors in the folder. */
   readonly count: number;
   readonly differing: readonly { readonly file: string; readonly line: number; readonly why: string }[];
   readonly notes: readonly string[];

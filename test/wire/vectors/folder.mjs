@@ -1,4 +1,4 @@
-// Goes through a folder shaped like ../shared/kafka-messages/vectors and holds every line against our libs.
+// Checks every line of a folder that is laid out like ../shared/kafka-messages/vectors against our libs.
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import {
@@ -26,7 +26,7 @@ import { isOldMessageSet, isRounded, recordLines } from './record-checks.mjs';
 
 const MESSAGE_FOLDERS = ['messages', 'metadata-records', 'coordinator-records'];
 
-/** The check of each file beside the folders of messages. */
+/** The check for each file outside the message folders. */
 function checks({ protocol, kernel, records, platform }) {
   return {
     'apis.jsonl': () => apis(protocol),
@@ -48,8 +48,8 @@ function checks({ protocol, kernel, records, platform }) {
 }
 
 /**
- * Checks every vector of `folder` and gives how many there are, which differ (file, line, why), and what a reader of the
- * result must know.
+ * Checks every vector in `folder`. Returns the number of vectors, those that differ (file, line and reason), and notes
+ * for interpreting the result.
  */
 export function checkFolder(folder, libs) {
   const result = { count: 0, differing: [], notes: [] };
@@ -98,14 +98,14 @@ function checkLines(result, file, path, check) {
   }
   if (oldSets > 0)
     result.notes.push(
-      `records.jsonl: ${oldSets} old message sets (magic 0, 1) must be refused, and count as equal when they are`,
+      `records.jsonl: ${oldSets} legacy message sets (magic 0, 1) must be rejected, and count as equal when they are`,
     );
   if (roundedSets > 0)
     result.notes.push(
-      `records.jsonl: ${roundedSets} sets hold offsets or timestamps beyond 2^53: compared rounded, as they are held`,
+      `records.jsonl: ${roundedSets} sets have offsets or timestamps beyond 2^53, which are stored and compared rounded`,
     );
   if (file === 'scram.jsonl')
-    result.notes.push('scram.jsonl: held against node:crypto; no lib of ours speaks SCRAM yet');
+    result.notes.push('scram.jsonl: checked against node:crypto, not against our libs');
 }
 
 function nameOf({ name, kind, version, variant }) {
@@ -128,5 +128,5 @@ function checkEnums(result, path, check) {
   }
   const others = Object.keys(lists).filter((name) => !ENUMS_CHECKED.includes(name));
   if (others.length > 0)
-    result.notes.push(`enums.json: ${ENUMS_CHECKED.join(', ')}; not held in code yet: ${others.join(', ')}`);
+    result.notes.push(`enums.json: checked ${ENUMS_CHECKED.join(', ')}; not checked: ${others.join(', ')}`);
 }

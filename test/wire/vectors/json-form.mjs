@@ -1,6 +1,6 @@
-// The JSON form of the vectors, both ways: what Kafka's converters write, and what our codec reads and takes.
+// Converts between the JSON form of the vectors, which Kafka's converters write, and the values that our codec uses.
 
-/** Parses a line; integers of 16 and more digits become bigints, which JSON.parse alone would round. */
+/** Parses a line. Integers with 16 or more digits become bigints, because JSON.parse would round them. */
 export function parseLine(line) {
   const quoted = line.replace(/([:,[])(-?\d{16,})(?=[,\]}])/g, '$1{"$big":"$2"}');
   return JSON.parse(quoted, (_key, value) => (typeof value?.$big === 'string' ? BigInt(value.$big) : value));
@@ -13,7 +13,7 @@ export const toBase64 = (bytes) => Buffer.from(bytes).toString('base64');
 export const fromHex = (text) => new Uint8Array(Buffer.from(text, 'hex'));
 export const toHex = (bytes) => Buffer.from(bytes).toString('hex');
 
-/** What writing takes, from the JSON form. Fields that the JSON leaves out are left out here too. */
+/** Converts the JSON form to the encoder's input. Fields that the JSON omits are omitted here too. */
 export function fromJson(type, json) {
   if (json === null || json === undefined) return json;
   const { shape } = type;
@@ -45,7 +45,10 @@ function primitiveFromJson(name, json) {
   }
 }
 
-/** The JSON form of what was read: without what the version lacks, and without tagged fields at their default. */
+/**
+ * Converts a decoded value to the JSON form, omitting fields that the version lacks and tagged fields with their
+ * default value.
+ */
 export function toJson(type, version, value) {
   if (value === null) return null;
   const { shape } = type;
@@ -56,7 +59,7 @@ export function toJson(type, version, value) {
       const json = {};
       for (const [name, field] of Object.entries(shape.fields)) {
         if (!within(version, field.versions)) continue;
-        if (!(name in value)) throw new Error(`reading left out ${name}`);
+        if (!(name in value)) throw new Error(`the decoded value lacks ${name}`);
         const one = toJson(field, version, value[name]);
         if (field.tag !== undefined && same(one, defaultJson(field, version))) continue;
         json[name] = one;
@@ -96,7 +99,7 @@ function defaultJson(type, version) {
   return Object.fromEntries(fields.map(([name, field]) => [name, defaultJson(field, version)]));
 }
 
-/** Whether two JSON forms are equal; a number and the bigint of the same value are. */
+/** Whether two JSON forms are equal. A number equals the bigint with the same value. */
 export function same(left, right) {
   if (typeof left === 'bigint' || typeof right === 'bigint') {
     return (
@@ -115,7 +118,7 @@ export function same(left, right) {
   );
 }
 
-/** Where two JSON forms part first, as `path: left <> right`; undefined when they are equal. */
+/** Returns the first difference between two JSON forms as `path: left <> right`, or undefined if they are equal. */
 export function difference(left, right, path = '') {
   if (same(left, right)) return undefined;
   const both = [left, right].every((side) => typeof side === 'object' && side !== null);

@@ -1,7 +1,7 @@
-// What a line of each file about messages must fulfil. Every check gives a text for what differs, or undefined.
+// Checks for the vector files that describe messages. Each check returns a description of the difference, or undefined.
 import { difference, fromHex, fromJson, same, toHex, toJson } from './json-form.mjs';
 
-/** Every table of the protocol by its name. */
+/** Returns every protocol table by name. */
 export function messagesByName(protocol) {
   const byName = new Map();
   for (const one of Object.values(protocol)) {
@@ -14,7 +14,10 @@ export function messagesByName(protocol) {
   return byName;
 }
 
-/** Reading gives the JSON and uses up the bytes; writing the JSON, and writing what was read, give the bytes. */
+/**
+ * Checks that decoding consumes all bytes and yields the JSON, and that encoding the JSON or the decoded value yields
+ * the bytes.
+ */
 function bodyCheck(protocol, message, version, json, hex, { writes = true } = {}) {
   if (message === undefined) return `no table has this name`;
   const read = protocol.decodeBody(message, version, fromHex(hex));
@@ -23,7 +26,7 @@ function bodyCheck(protocol, message, version, json, hex, { writes = true } = {}
   if (!writes) return undefined;
   for (const [what, value] of [
     ['the JSON', fromJson(message.type, json)],
-    ['what was read', read],
+    ['the decoded value', read],
   ]) {
     const written = toHex(joined(protocol.encodeBody(message, version, value)));
     if (written !== hex) return `writing ${what}: ${place(written, hex)}`;
@@ -42,13 +45,16 @@ function place(written, hex) {
   return `byte ${byte} is ${written.slice(byte * 2, byte * 2 + 8) || 'missing'}, not ${hex.slice(byte * 2, byte * 2 + 8) || 'there'}`;
 }
 
-/** Lines of `messages`, `metadata-records` and `coordinator-records`: the file's name is the message's. */
+/**
+ * Checks lines from `messages`, `metadata-records` and `coordinator-records`, where the file is named after the
+ * message.
+ */
 export function messageFile(protocol, name) {
   const message = messagesByName(protocol).get(name);
   return ({ version, json, hex }) => bodyCheck(protocol, message, version, json, hex);
 }
 
-/** The project's own selection: lines of all messages in one file, each with its name. */
+/** Checks the project's golden subset, which has all messages in one file and a name on each line. */
 export function namedMessages(protocol) {
   const byName = messagesByName(protocol);
   return ({ name, version, json, hex }) => bodyCheck(protocol, byName.get(name), version, json, hex);
@@ -71,8 +77,8 @@ export function malformed(protocol) {
     const message = byName.get(name);
     if (message === undefined) return 'no table has this name';
     const error = thrownBy(() => protocol.decodeBody(message, version, fromHex(hex)));
-    if (error === undefined) return `is read, though it is wrong: ${why}`;
-    return error.code === protocol.MALFORMED ? undefined : `is refused with ${error.stack}`;
+    if (error === undefined) return `was decoded although it is malformed: ${why}`;
+    return error.code === protocol.MALFORMED ? undefined : `was rejected with an unexpected error: ${error.stack}`;
   };
 }
 
@@ -88,10 +94,10 @@ function thrownBy(run) {
 export function frames(protocol) {
   return (line) => {
     const api = protocol.apiByKey(line.apiKey);
-    if (api === undefined) return 'no api has this key';
+    if (api === undefined) return 'no API has this key';
     const bytes = fromHex(line.hex);
     const size = new DataView(bytes.buffer, bytes.byteOffset, 4).getInt32(0);
-    if (size !== bytes.length - 4) return 'the size in front is wrong';
+    if (size !== bytes.length - 4) return 'the size prefix is wrong';
     const frame = bytes.subarray(4);
     return line.direction === 'request'
       ? requestFrame(protocol, api, line, frame)
@@ -100,7 +106,7 @@ export function frames(protocol) {
 }
 
 function requestFrame(protocol, api, { version, headerVersion, header, body, hex }, frame) {
-  if (protocol.requestHeaderVersion(api, version) !== headerVersion) return 'another header version';
+  if (protocol.requestHeaderVersion(api, version) !== headerVersion) return 'the header version differs';
   const received = protocol.decodeRequestHeader(frame);
   const { apiVersion, correlationId, clientId } = received;
   const seen = { requestApiKey: received.api.key, requestApiVersion: apiVersion, correlationId, clientId };
@@ -108,7 +114,7 @@ function requestFrame(protocol, api, { version, headerVersion, header, body, hex
   if (wrong !== undefined) return `header: ${wrong}`;
   if (body === null) {
     const error = thrownBy(() => protocol.decodeRequestBody(api, apiVersion, received.body));
-    return error?.code === 'UNSUPPORTED_VERSION' ? undefined : 'a body of an unknown version is read';
+    return error?.code === 'UNSUPPORTED_VERSION' ? undefined : 'a body with an unsupported version was decoded';
   }
   const read = protocol.decodeRequestBody(api, apiVersion, received.body);
   const differs = difference(toJson(api.request.type, version, read), body);
@@ -119,7 +125,7 @@ function requestFrame(protocol, api, { version, headerVersion, header, body, hex
 }
 
 function responseFrame(protocol, api, { version, headerVersion, header, body, hex }, frame) {
-  if (protocol.responseHeaderVersion(api, version) !== headerVersion) return 'another header version';
+  if (protocol.responseHeaderVersion(api, version) !== headerVersion) return 'the header version differs';
   const asked = body.errorCode === 35 && api.name === 'ApiVersions' ? [0, api.versions[1]] : [version];
   for (const one of asked) {
     const { correlationId, body: read } = protocol.decodeResponse(api, one, frame);

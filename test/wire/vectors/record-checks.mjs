@@ -17,7 +17,7 @@ function rounded(values) {
   return { ...values, ...Object.fromEntries(unsafe.map((name) => [name, Number(values[name]).toPrecision(15)])) };
 }
 
-/** Old message sets (magic 0 and 1): Kafka 4 neither takes nor gives them, and nor do we. */
+/** Whether a vector has legacy message sets (magic 0 and 1). Neither Kafka 4 nor our libs read or write them. */
 export const isOldMessageSet = ({ batches }) => batches.some(({ magic }) => magic < 2);
 
 export function recordLines({ records, platform }) {
@@ -37,7 +37,7 @@ export function recordLines({ records, platform }) {
 function refusesOld(records, bytes) {
   try {
     const read = [...records.batchesIn(bytes)];
-    return read.length === 0 ? undefined : 'an old message set is read as batches';
+    return read.length === 0 ? undefined : 'a legacy message set was read as batches';
   } catch (error) {
     return typeof error.code === 'string' ? undefined : error.stack;
   }
@@ -53,7 +53,7 @@ function batchCheck({ records, platform }, batch, expected) {
   const plain = batch.recordBytes(platform.compression);
   const { uncompressedRecordsHex, uncompressedRecordsLength, uncompressedRecordsCrc32c } = expected;
   if (uncompressedRecordsHex !== undefined && toHex(plain) !== uncompressedRecordsHex)
-    return 'other uncompressed records';
+    return 'the uncompressed records differ';
   if (uncompressedRecordsLength !== undefined) {
     const sums = { length: plain.length, sum: platform.crc32c(plain) };
     const differs = difference(sums, { length: uncompressedRecordsLength, sum: uncompressedRecordsCrc32c });
@@ -99,7 +99,7 @@ function recordOf({ offset, timestampMs, key, value, headers }) {
   return rounded({ offset, timestamp: timestampMs, key: base64(key), value: base64(value), headers: named });
 }
 
-/** The vector's record with long values spelled out. */
+/** Returns the vector's record with its repeated values expanded. */
 function whole({ offset, timestamp, key, value, headers }) {
   return rounded({ offset, timestamp, key: spelled(key), value: spelled(value), headers });
 }
@@ -111,8 +111,9 @@ function spelled(value) {
 }
 
 /**
- * Builds the batch again from what was read. Uncompressed bytes must be equal (for a batch without compression, all of
- * it); compressed ones need not. Batches that only a cleaner or a log makes are not built.
+ * Rebuilds the batch from the decoded records. The uncompressed record bytes must be equal, and so must the entire
+ * batch if it is not compressed; compressed bytes may differ. Batches that only the cleaner or the log produces are
+ * skipped.
  */
 function written({ records, platform }, batch, read, plain) {
   if (batch.recordCount === 0 || batch.deleteHorizonMs !== undefined || batch.timestampType === 'LogAppendTime')
@@ -135,7 +136,7 @@ function written({ records, platform }, batch, read, plain) {
   }
   const built = builder.build();
   if (!batch.isCompressed)
-    return toHex(built) === toHex(batch.bytes) ? undefined : 'building it again gives other bytes';
+    return toHex(built) === toHex(batch.bytes) ? undefined : 'the rebuilt batch has different bytes';
   const again = records.RecordBatch.parse(built).recordBytes(platform.compression);
-  return toHex(again) === toHex(plain) ? undefined : 'building it again gives other records';
+  return toHex(again) === toHex(plain) ? undefined : 'the rebuilt batch has different records';
 }

@@ -1,5 +1,5 @@
-// kafkajs as a process: `produce BROKER TOPIC COUNT PREFIX CODEC`, or `consume BROKER TOPIC GROUP`.
-// A consumer prints a line when it is assigned and one for each record; SIGTERM makes it leave.
+// Runs kafkajs as a process: `produce BROKER TOPIC COUNT PREFIX CODEC` or `consume BROKER TOPIC GROUP`.
+// A consumer prints one line per assignment and one per record. It leaves the group on SIGTERM.
 import kafkajs from 'kafkajs';
 
 const { CompressionTypes, Kafka, logLevel } = kafkajs;

@@ -1,4 +1,4 @@
-// @platformatic/kafka as a process; the same words as kafkajs.mjs.
+// Runs @platformatic/kafka as a process, with the same arguments and output as kafkajs.mjs.
 import {
   Consumer,
   MessagesStreamFallbackModes,

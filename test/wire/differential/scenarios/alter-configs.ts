@@ -46,7 +46,7 @@ const INCREMENTAL = scenarios('incremental alter configs', {
       await reads(client, TOPIC, name, 'cleanup.policy', value);
     }
   },
-  'what is refused': changes(
+  'invalid changes': changes(
     'refused',
     [['no.such.config', SET, '1']],
     [['no.such.config', DELETE, null]],
@@ -70,7 +70,7 @@ const INCREMENTAL = scenarios('incremental alter configs', {
     [['', SET, '1']],
     [],
   ),
-  'resources that are not there': async (on) => {
+  'unknown resources': async (on) => {
     const client = await on.connect();
     const change: Change = ['retention.ms', SET, '1'];
     for (const [type, name] of [
@@ -87,21 +87,21 @@ const INCREMENTAL = scenarios('incremental alter configs', {
     }
     await on.ask(client, 'nothing', IncrementalAlterConfigs, 1, { resources: [], validateOnly: false });
   },
-  'a resource twice': async (on) => {
+  'a duplicate resource': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'alter-twice');
     const [one] = changeBody(TOPIC, name, [['retention.ms', SET, '7']]).resources;
     const asked = { resources: [one!, one!], validateOnly: true };
     await on.ask(client, 'twice', IncrementalAlterConfigs, 1, asked, { unordered: ['responses'] });
   },
-  'only to validate': async (on) => {
+  'validate only': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'alter-validate');
     const change: Change = ['retention.ms', SET, '7'];
     await on.ask(client, 'validate', IncrementalAlterConfigs, 1, changeBody(TOPIC, name, [change], true));
     await describe(on, client, TOPIC, name, ['retention.ms']);
   },
-  'configs of a broker': async (on) => {
+  'broker configs': async (on) => {
     const client = await on.connect();
     const wishes: Change[] = [
       ['log.retention.ms', SET, '1000000'],
@@ -112,10 +112,10 @@ const INCREMENTAL = scenarios('incremental alter configs', {
     ];
     for (const wish of wishes) {
       await on.ask(client, wish[0], IncrementalAlterConfigs, 1, changeBody(BROKER, NODE_ID, [wish], true));
-      await on.ask(client, `${wish[0]} of all`, IncrementalAlterConfigs, 1, changeBody(BROKER, '', [wish], true));
+      await on.ask(client, `${wish[0]}, cluster-wide`, IncrementalAlterConfigs, 1, changeBody(BROKER, '', [wish], true));
     }
   },
-  'a broker’s default shows in its topics': async (on) => {
+  'topics inherit a broker’s default': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'from-broker');
     const key = 'log.flush.interval.messages';
@@ -139,7 +139,7 @@ const INCREMENTAL = scenarios('incremental alter configs', {
 });
 
 const ALTER = scenarios('alter configs', {
-  'replaces all': async (on) => {
+  'replaces all configs': async (on) => {
     const client = await on.connect();
     const configs = { 'retention.ms': '5000', 'max.message.bytes': '2000' };
     const { name } = await makeTopic(on, client, 'replaces', { configs });
@@ -149,18 +149,18 @@ const ALTER = scenarios('alter configs', {
     await on.ask(client, 'none', AlterConfigs, 2, setBody(TOPIC, name, {}));
     await reads(client, TOPIC, name, 'retention.bytes', '-1');
   },
-  'what is refused': async (on) => {
+  'invalid changes': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'alter-refused');
     for (const values of [{ 'no.such.config': '1' }, { 'retention.ms': 'soon' }, { 'retention.ms': null }]) {
       await on.ask(client, JSON.stringify(values), AlterConfigs, 2, setBody(TOPIC, name, values));
     }
-    await on.ask(client, 'no topic', AlterConfigs, 2, setBody(TOPIC, NO_TOPIC.name, {}));
-    await on.ask(client, 'no broker', AlterConfigs, 2, setBody(BROKER, '99', {}));
-    await on.ask(client, 'no type', AlterConfigs, 2, setBody(99, 'x', {}));
+    await on.ask(client, 'unknown topic', AlterConfigs, 2, setBody(TOPIC, NO_TOPIC.name, {}));
+    await on.ask(client, 'unknown broker', AlterConfigs, 2, setBody(BROKER, '99', {}));
+    await on.ask(client, 'unknown type', AlterConfigs, 2, setBody(99, 'x', {}));
     await describe(on, client, TOPIC, name, ['retention.ms']);
   },
-  'what was read can be written back': async (on) => {
+  'described configs can be written back': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'write-back');
     const { results } = await client.send(DescribeConfigs, 4, describeBody(TOPIC, name, null));
@@ -170,7 +170,7 @@ const ALTER = scenarios('alter configs', {
 });
 
 const UNDEFINED = scenarios('incremental alter configs', {
-  'an operation that nobody has defined': changes('operation', [['retention.ms', 9, '1']]),
+  'an undefined operation': changes('operation', [['retention.ms', 9, '1']]),
 });
 
 export const ALTER_CONFIGS: readonly Scenario[] = [
@@ -190,6 +190,6 @@ export const ALTER_CONFIGS: readonly Scenario[] = [
   }),
   ...ALTER,
   ...UNDEFINED.map((scenario) =>
-    decided(scenario, 'Apache Kafka stumbles with UNKNOWN_SERVER_ERROR; ours says INVALID_REQUEST'),
+    decided(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
   ),
 ];

@@ -25,7 +25,7 @@ import {
 import { type Scenario, decided, everyVersion, scenarios } from '../scenario.js';
 import { NO_TOPIC, makeTopic } from '../topics.js';
 
-/** What two brokers of different directories and listeners must still have in common. */
+/** The parts of a config description that must match although the brokers have different directories and listeners. */
 const outline = ({ results }: Described) =>
   results.map(({ configs, ...rest }) => ({
     ...rest,
@@ -59,7 +59,7 @@ const DESCRIBE = scenarios('describe configs', {
     const documented = { ...describeBody(TOPIC, name, ['cleanup.policy']), includeDocumentation: true };
     await on.ask(client, 'with documentation', DescribeConfigs, 4, documented);
   },
-  'what is not there': async (on) => {
+  'unknown resources': async (on) => {
     const client = await on.connect();
     for (const [type, name] of [
       [TOPIC, NO_TOPIC.name],
@@ -88,13 +88,13 @@ const DESCRIBE = scenarios('describe configs', {
     const unknown: Change = ['retention.ms', SET, '1'];
     await on.ask(client, 'unknown', IncrementalAlterConfigs, 1, changeBody(CLIENT_METRICS, name, [unknown]));
   },
-  'a resource twice': async (on) => {
+  'a duplicate resource': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'twice-configs');
     const one = { resourceType: TOPIC, resourceName: name, configurationKeys: ['retention.ms'] };
     await on.ask(client, 'twice', DescribeConfigs, 4, { resources: [one, one] });
   },
-  'configs of the broker': async (on) => {
+  'broker configs': async (on) => {
     const client = await on.connect();
     const keys = [
       'num.partitions',
@@ -120,7 +120,7 @@ const DESCRIBE = scenarios('describe configs', {
       differs: ['value'],
     });
   },
-  'the broker’s configs that we have are of Kafka’s kind': async (on) => {
+  'our broker configs have the same attributes as Kafka’s': async (on) => {
     const client = await on.connect();
     const keys = ['log.dirs', 'broker.rack', 'num.io.threads', 'queued.max.requests'];
     const answer = await client.send(DescribeConfigs, 4, describeBody(BROKER, NODE_ID, keys));
@@ -137,7 +137,7 @@ const DESCRIBE = scenarios('describe configs', {
     const wrong: Change = ['consumer.session.timeout.ms', SET, '1'];
     await on.ask(client, 'too short', IncrementalAlterConfigs, 1, changeBody(GROUP, group, [wrong]));
     const unknown: Change = ['retention.ms', SET, '1'];
-    await on.ask(client, 'not a group’s', IncrementalAlterConfigs, 1, changeBody(GROUP, group, [unknown]));
+    await on.ask(client, 'not a group config', IncrementalAlterConfigs, 1, changeBody(GROUP, group, [unknown]));
   },
 });
 
@@ -156,12 +156,12 @@ const LISTED = scenarios('list config resources', {
       );
       on.keep(types.join() || 'all', { errorCode: answer.errorCode, shown }, { unordered: ['shown'] });
     }
-    await on.ask(client, 'a type of nobody', ListConfigResources, 1, { resourceTypes: [99] });
+    await on.ask(client, 'an unknown type', ListConfigResources, 1, { resourceTypes: [99] });
   },
 });
 
 const ELR = scenarios('describe configs', {
-  'defaults of all brokers': async (on) => {
+  'cluster-wide defaults': async (on) => {
     const client = await on.connect();
     await on.ask(client, 'defaults', DescribeConfigs, 4, describeBody(BROKER, '', null));
   },
@@ -173,14 +173,14 @@ const ELR = scenarios('describe configs', {
 });
 
 const OWN_DEFAULTS = scenarios('describe configs', {
-  'defaults that are ours': async (on) => {
+  'defaults that differ in our broker': async (on) => {
     const client = await on.connect();
     await describe(on, client, BROKER, NODE_ID, ['group.initial.rebalance.delay.ms', 'node.id']);
   },
 });
 
 const NOT_DYNAMIC = scenarios('describe configs', {
-  'what a broker can change while it runs': async (on) => {
+  'dynamic broker configs': async (on) => {
     const client = await on.connect();
     const keys = ['listeners', 'max.connections'];
     on.keep('outline', outline(await client.send(DescribeConfigs, 4, describeBody(BROKER, NODE_ID, keys))), ANY_ORDER);
@@ -188,7 +188,7 @@ const NOT_DYNAMIC = scenarios('describe configs', {
 });
 
 const LOGGERS = scenarios('list config resources', {
-  'loggers of the broker': async (on) => {
+  'broker loggers': async (on) => {
     const client = await on.connect();
     await on.ask(client, 'loggers', ListConfigResources, 1, { resourceTypes: [BROKER_LOGGER] });
   },
@@ -214,16 +214,16 @@ export const CONFIGS: readonly Scenario[] = [
   ...ELR.map((scenario) =>
     decided(
       scenario,
-      'eligible leader replicas come with replication; with them Kafka keeps this as a cluster default',
+      'with eligible leader replicas enabled, Kafka stores min.insync.replicas as a cluster-wide default',
     ),
   ),
   ...OWN_DEFAULTS.map((scenario) =>
-    decided(scenario, 'no initial rebalance delay (the issue wants 0), and a node has an id without being given one'),
+    decided(scenario, 'our broker defaults to no initial rebalance delay and has a default node id'),
   ),
-  ...NOT_DYNAMIC.map((scenario) => decided(scenario, 'ours reads them at its start, so they are shown as read-only')),
-  ...LOGGERS.map((scenario) => decided(scenario, 'there are no loggers to configure')),
+  ...NOT_DYNAMIC.map((scenario) => decided(scenario, 'our broker reads them at startup, so it describes them as read-only')),
+  ...LOGGERS.map((scenario) => decided(scenario, 'our broker has no configurable loggers')),
   ...scenarios('create topics', {
-    'the answer lists the topic’s configs': async (on) => {
+    'the response lists the topic’s configs': async (on) => {
       const client = await on.connect();
       const configs = [{ name: 'retention.ms', value: '5000' }];
       const topic = {

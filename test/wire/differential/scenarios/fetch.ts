@@ -7,7 +7,7 @@ import { NO_TOPIC, type Topic, makeGroup, makeTopic } from '../topics.js';
 
 type Client = Awaited<ReturnType<Conversation['connect']>>;
 
-/** A topic of six records in three batches, the middle one compressed. */
+/** Creates a topic with six records in three batches. The middle batch is compressed. */
 async function filled(on: Conversation, client: Client, base: string, count = 3): Promise<Topic> {
   const topic = await makeTopic(on, client, base);
   const batches = [batch(['a', 'b']), batch(['c', 'd'], { compression: 'gzip' }), batch(['e', 'f'])];
@@ -19,19 +19,19 @@ async function deleteRecords(client: Client, { name }: Topic, offset: number): P
   const topics = [{ name, partitions: [{ partitionIndex: 0, offset: BigInt(offset) }] }];
   const answer = await client.send(DeleteRecords, 2, { topics, timeoutMs: 10_000 });
   const code = answer.topics[0]?.partitions[0]?.errorCode;
-  if (code !== 0) throw new Error(`the records of ${name} were not deleted: ${code}`);
+  if (code !== 0) throw new Error(`deleting records from ${name} failed with error ${code}`);
 }
 
-/** Apache Kafka answers what is unknown last, ours in the order of the request. */
+/** Apache Kafka lists unknown topics last; our broker keeps the request order. */
 const ANY_ORDER = { unordered: ['responses'] };
 
 const EDGES = scenarios('fetch', {
-  'from within a batch: the batch that holds the offset': async (on) => {
+  'an offset inside a batch returns the whole batch': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'within');
     for (const offset of [0, 1, 2, 3, 5]) await fetch(on, client, `from ${offset}`, topic, { offset });
   },
-  'at the end, above it and below 0': async (on) => {
+  'at the log end, beyond it and below 0': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'ends');
     for (const offset of [6, 7, 1000, -1, -2]) await fetch(on, client, `from ${offset}`, topic, { offset });
@@ -42,7 +42,7 @@ const EDGES = scenarios('fetch', {
     await deleteRecords(client, topic, 3);
     for (const offset of [0, 2, 3]) await fetch(on, client, `from ${offset}`, topic, { offset });
   },
-  'of an empty log': async (on) => {
+  'an empty log': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'empty');
     for (const offset of [0, 1]) await fetch(on, client, `from ${offset}`, topic, { offset, maxWaitMs: 5 });
@@ -55,7 +55,7 @@ const EDGES = scenarios('fetch', {
       await fetch(on, client, `epoch ${currentLeaderEpoch}`, topic, { currentLeaderEpoch, version: 17 });
     }
   },
-  'the epoch that was fetched last': async (on) => {
+  'the last fetched epoch': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'last-fetched');
     for (const lastFetchedEpoch of [0, 1, 9, -1]) {
@@ -75,10 +75,10 @@ const EDGES = scenarios('fetch', {
     }
     await fetch(on, client, 'no id', { name: topic.name, id: ZERO_UUID }, { version: 13 });
   },
-  'a name that is not legal': async (on) => {
-    await fetch(on, await on.connect(), 'bad letters', { name: 'a b', id: NO_TOPIC.id });
+  'an invalid topic name': async (on) => {
+    await fetch(on, await on.connect(), 'invalid characters', { name: 'a b', id: NO_TOPIC.id });
   },
-  'nothing asked': async (on) => {
+  'an empty request': async (on) => {
     const client = await on.connect();
     for (const version of [4, 7, 12, 13]) {
       await on.ask(client, 'no topics', Fetch, version, fetchBody([], { maxWaitMs: 10_000 }));
@@ -87,11 +87,11 @@ const EDGES = scenarios('fetch', {
   'at least one batch whatever the limits': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'one-batch');
-    await fetch(on, client, 'one byte a partition', topic, { partitionMaxBytes: 1 });
-    await fetch(on, client, 'one byte in all', topic, { maxBytes: 1 });
+    await fetch(on, client, 'one byte per partition', topic, { partitionMaxBytes: 1 });
+    await fetch(on, client, 'one byte in total', topic, { maxBytes: 1 });
     await fetch(on, client, 'no bytes', topic, { maxBytes: 0, partitionMaxBytes: 0 });
   },
-  'limits end between batches': async (on) => {
+  'limits that fall between batches': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'limits');
     await fill(client, topic, [batch(['a'.repeat(100)]), batch(['b'.repeat(100)]), batch(['c'.repeat(100)])]);
@@ -99,9 +99,9 @@ const EDGES = scenarios('fetch', {
     for (const partitionMaxBytes of [size - 1, size, 2 * size]) {
       await fetch(on, client, `${partitionMaxBytes - size} above one batch`, topic, { partitionMaxBytes });
     }
-    await fetch(on, client, 'two batches in all', topic, { maxBytes: 2 * size });
+    await fetch(on, client, 'two batches in total', topic, { maxBytes: 2 * size });
   },
-  'the limit of all holds from the second partition on': async (on) => {
+  'the total limit applies from the second partition onwards': async (on) => {
     const client = await on.connect();
     const first = await filled(on, client, 'share-a');
     const second = await filled(on, client, 'share-b');
@@ -111,7 +111,7 @@ const EDGES = scenarios('fetch', {
       await on.ask(client, `${maxBytes} bytes`, Fetch, 12, body);
     }
   },
-  'a partition that is named twice': async (on) => {
+  'a duplicate partition': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'twice', 1);
     await on.ask(client, 'twice', Fetch, 12, fetchBody([topic, topic]));
@@ -125,14 +125,14 @@ const EDGES = scenarios('fetch', {
     await fetch(on, client, 'committed', topic, { isolationLevel: 1 });
     await fetch(on, client, 'committed, at the end', topic, { isolationLevel: 1, offset: 6 });
   },
-  'a wait that ends with records': async (on) => {
+  'a long poll that completes with records': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'waits', 1);
     const waits = fetch(on, client, 'parked', topic, { offset: 2, maxWaitMs: 20_000 });
     await fill(await on.connect(), topic, [batch(['new'])]);
     await waits;
   },
-  'a wait that ends with enough bytes of two partitions': async (on) => {
+  'a long poll that completes with enough bytes from two partitions': async (on) => {
     const client = await on.connect();
     const first = await filled(on, client, 'sum-a', 1);
     const second = await filled(on, client, 'sum-b', 1);
@@ -144,12 +144,12 @@ const EDGES = scenarios('fetch', {
     await fill(other, second, [batch(['x'.repeat(50)])]);
     await waits;
   },
-  'a wait that ends without records': async (on) => {
+  'a long poll that times out': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'in-vain', 1);
     const startedMs = performance.now();
-    await fetch(on, client, 'in vain', topic, { offset: 2, maxWaitMs: 300 });
-    on.keep('it took its time', performance.now() - startedMs >= 290);
+    await fetch(on, client, 'no records', topic, { offset: 2, maxWaitMs: 300 });
+    on.keep('waited for maxWaitMs', performance.now() - startedMs >= 290);
     await fetch(on, client, 'too few bytes', topic, { maxWaitMs: 50, minBytes: 1_000_000 });
   },
   'an offset out of range does not wait': async (on) => {
@@ -157,7 +157,7 @@ const EDGES = scenarios('fetch', {
     const topic = await filled(on, client, 'no-wait', 1);
     const startedMs = performance.now();
     await fetch(on, client, 'out of range', topic, { offset: 99, maxWaitMs: 25_000 });
-    on.keep('at once', performance.now() - startedMs < 5_000);
+    on.keep('responded immediately', performance.now() - startedMs < 5_000);
   },
   'a topic that is deleted while a fetch waits': async (on) => {
     const client = await on.connect();
@@ -166,24 +166,24 @@ const EDGES = scenarios('fetch', {
     const startedMs = performance.now();
     await (await on.connect()).send(DeleteTopics, 4, { topicNames: [topic.name], timeoutMs: 10_000 });
     const code = (await waits).responses[0]?.partitions[0]?.errorCode;
-    on.keep('told at once that it is gone', { refused: code !== 0, atOnce: performance.now() - startedMs < 10_000 });
+    on.keep('the deletion is reported immediately', { refused: code !== 0, atOnce: performance.now() - startedMs < 10_000 });
   },
-  'a fetch of a replica that is none': async (on) => {
+  'a fetch from an unknown replica': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'replica', 1);
     await on.ask(client, 'replica 7', Fetch, 14, { ...fetchBody([topic]), replicaId: 7 });
   },
-  'the debugging consumer of old': async (on) => {
+  'the legacy debugging replica id': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'debugging', 1);
     await on.ask(client, 'replica -2', Fetch, 11, { ...fetchBody([topic]), replicaId: -2 });
   },
-  'a rack without a nearer replica': async (on) => {
+  'a rack without a closer replica': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'rack', 1);
     await on.ask(client, 'rack', Fetch, 12, { ...fetchBody([topic]), rackId: 'a' });
   },
-  'a cluster id that is another': async (on) => {
+  'a different cluster id': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'cluster', 1);
     await on.ask(client, 'cluster', Fetch, 12, { ...fetchBody([topic]), clusterId: 'another' });
@@ -199,7 +199,7 @@ const EDGES = scenarios('fetch', {
 });
 
 const UNDEFINED = scenarios('fetch', {
-  'an isolation level that nobody has defined': async (on) => {
+  'an undefined isolation level': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'isolation', 1);
     await fetch(on, client, 'level 2', topic, { isolationLevel: 2 });
@@ -212,7 +212,7 @@ const UNDEFINED = scenarios('fetch', {
 });
 
 const CUT = scenarios('fetch', {
-  'a limit within a batch': async (on) => {
+  'a limit that falls inside a batch': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'cut');
     await fill(client, topic, [batch(['a'.repeat(100)]), batch(['b'.repeat(100)])]);
@@ -222,17 +222,17 @@ const CUT = scenarios('fetch', {
 });
 
 const UNKNOWN_WAITS = scenarios('fetch', {
-  'an unknown topic beside one without news': async (on) => {
+  'an unknown topic together with one that has no new records': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'unknown-waits', 1);
     const startedMs = performance.now();
     await on.ask(client, 'both', Fetch, 12, fetchBody([topic, NO_TOPIC], { offset: 2, maxWaitMs: 1_500 }), ANY_ORDER);
-    on.keep('at once', performance.now() - startedMs < 1_400);
+    on.keep('responded immediately', performance.now() - startedMs < 1_400);
   },
 });
 
 export const FETCH: readonly Scenario[] = [
-  ...everyVersion('fetch', Fetch, [4, 18], 'reads what is there', async (on, version) => {
+  ...everyVersion('fetch', Fetch, [4, 18], 'reads the stored records', async (on, version) => {
     const client = await on.connect();
     const topic = await filled(on, client, `fetch-v${version}`);
     await fetch(on, client, 'all', topic, { version });
@@ -246,13 +246,13 @@ export const FETCH: readonly Scenario[] = [
   ...UNDEFINED.map((scenario) =>
     decided(
       scenario,
-      'Apache Kafka stumbles with UNKNOWN_SERVER_ERROR; ours says INVALID_REQUEST, or takes it as none',
+      'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST or treats the limit as 0',
     ),
   ),
   ...CUT.map((scenario) =>
-    decided(scenario, 'Apache Kafka cuts the last batch at the limit; ours sends whole batches'),
+    decided(scenario, 'Apache Kafka truncates the last batch at the limit; our broker sends whole batches'),
   ),
   ...UNKNOWN_WAITS.map((scenario) =>
-    decided(scenario, 'ours tells every error at once; Apache Kafka lets an unknown topic wait for the others'),
+    decided(scenario, 'our broker reports every error immediately; Apache Kafka delays an unknown topic until the others are ready'),
   ),
 ];

@@ -53,11 +53,11 @@ const fetchBody = (version: number, groupId: string, topics: readonly Topic[] | 
   return version < 8 ? { groupId, topics: asked } : { groups: [{ groupId, topics: asked }] };
 };
 
-/** Apache Kafka keeps these in hash maps. */
+/** Apache Kafka keeps topics and partitions in hash maps, so their order is arbitrary. */
 const ANY_ORDER = { unordered: ['topics', 'partitions'] };
 
 const COMMIT = scenarios('offset commit', {
-  'offsets, metadata and epochs come back': async (on) => {
+  'offsets, metadata and epochs are read back': async (on) => {
     const { client, topic, groupId } = await setting(on, 'commit');
     await on.ask(client, 'all', OffsetCommit, 8, commitBody(groupId, topic, { leaderEpoch: 3, metadata: 'ä' }));
     await on.ask(client, 'null', OffsetCommit, 8, commitBody(groupId, topic, { partition: 1, metadata: null }));
@@ -88,7 +88,7 @@ const COMMIT = scenarios('offset commit', {
     await on.ask(client, 'empty', OffsetCommit, 8, commitBody('', topic));
     await on.ask(client, 'no topics', OffsetCommit, 8, { ...commitBody(groupId, topic), topics: [] });
   },
-  'members that are none': async (on) => {
+  'unknown members': async (on) => {
     const { client, topic, groupId } = await setting(on, 'commit-none');
     for (const wish of [{ memberId: 'm' }, { generationId: 1 }, { memberId: 'm', generationId: 3 }]) {
       for (const version of [2, 8, 9]) {
@@ -111,16 +111,16 @@ const COMMIT = scenarios('offset commit', {
       { memberId, generationId, instanceId: 'i' },
     ];
     for (const [index, wish] of wishes.entries()) {
-      await on.ask(client, `wish ${index}`, OffsetCommit, 8, commitBody(groupId, topic, wish));
+      await on.ask(client, `commit ${index}`, OffsetCommit, 8, commitBody(groupId, topic, wish));
     }
     await first.join();
     await on.ask(client, 'completing', OffsetCommit, 8, commitBody(groupId, topic, { memberId, generationId: 2 }));
     await first.sync();
     await first.leave();
     await on.ask(client, 'when empty', OffsetCommit, 8, commitBody(groupId, topic, { memberId, generationId: 2 }));
-    await on.ask(client, 'by nobody', OffsetCommit, 8, commitBody(groupId, topic));
+    await on.ask(client, 'without a member', OffsetCommit, 8, commitBody(groupId, topic));
   },
-  'of a static member that was fenced': async (on) => {
+  'by a fenced static member': async (on) => {
     const old = await Member.alone(on, 'commit-fenced', { instanceId: 'i1' });
     const { client, groupId, memberId, generationId } = old;
     const topic = await makeTopic(on, client, 'commit-fenced');
@@ -131,7 +131,7 @@ const COMMIT = scenarios('offset commit', {
 });
 
 const FETCH = scenarios('offset fetch', {
-  'of a group that nobody knows': async (on) => {
+  'an unknown group': async (on) => {
     const { client, topic, groupId } = await setting(on, 'read-unknown');
     for (const version of [1, 5, 9]) {
       await on.ask(client, 'named', OffsetFetch, version, fetchBody(version, groupId, [topic]));
@@ -152,7 +152,7 @@ const FETCH = scenarios('offset fetch', {
       const stable = { ...fetchBody(version, groupId, null), requireStable: version >= 7 };
       await on.ask(client, 'stable', OffsetFetch, version, stable, ANY_ORDER);
     }
-    await on.ask(client, 'one twice', OffsetFetch, 8, fetchBody(8, groupId, [topic], [0, 0]));
+    await on.ask(client, 'duplicate partition', OffsetFetch, 8, fetchBody(8, groupId, [topic], [0, 0]));
   },
   'several groups': async (on) => {
     const { client, topic, groupId } = await setting(on, 'read-several');
@@ -182,7 +182,7 @@ const FETCH = scenarios('offset fetch', {
 });
 
 const ADMIN = scenarios('groups', {
-  'describe: unknown, empty and twice': async (on) => {
+  'describe: unknown, empty and duplicate groups': async (on) => {
     const { client, groupId } = await setting(on, 'describe-unknown');
     for (const version of [0, 5, 6]) {
       await on.ask(client, 'unknown', DescribeGroups, version, { groups: [groupId, groupId] });
@@ -201,7 +201,7 @@ const ADMIN = scenarios('groups', {
     await member.sync([[member.memberId, assignment('t', 0)]]);
     await describe('stable');
     await member.leave();
-    await describe('left by its instance');
+    await describe('after the static member left');
   },
   'list: by states and types': async (on) => {
     const member = await Member.alone(on, 'list-states');
@@ -233,7 +233,7 @@ const ADMIN = scenarios('groups', {
     await on.ask(client, 'none', DeleteGroups, 2, { groupsNames: [] });
     await on.ask(client, 'twice', DeleteGroups, 2, { groupsNames: [unknown, unknown] });
   },
-  'delete: offsets go with it': async (on) => {
+  'delete: removes the offsets too': async (on) => {
     const { client, topic, groupId } = await setting(on, 'delete-offsets');
     await on.ask(client, 'commit', OffsetCommit, 8, commitBody(groupId, topic));
     await on.ask(client, 'delete', DeleteGroups, 2, { groupsNames: [groupId] });
@@ -261,7 +261,7 @@ const ADMIN = scenarios('groups', {
     await on.ask(client, 'empty group id', OffsetDelete, 0, { ...body(topic), groupId: '' });
     await on.ask(client, 'read', OffsetFetch, 5, fetchBody(5, groupId, null), ANY_ORDER);
   },
-  'delete offsets: of a group that is no consumer’s': async (on) => {
+  'delete offsets: a group that is not a consumer group': async (on) => {
     const first = await Member.alone(on, 'offset-delete-connect', {
       protocolType: 'connect',
       protocols: [['sessioned', 'x']],
@@ -279,7 +279,7 @@ export const GROUP_OFFSETS: readonly Scenario[] = [
     await on.ask(client, 'read', OffsetFetch, 5, fetchBody(5, groupId, [topic]));
     await on.ask(
       client,
-      'of nobody',
+      'unknown member',
       OffsetCommit,
       version,
       commitBody(groupId, topic, { memberId: 'm', generationId: 1 }),

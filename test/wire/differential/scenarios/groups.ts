@@ -9,7 +9,7 @@ async function newMember(on: Conversation, base: string, instanceId: string | nu
   return Member.of(on, await makeGroup(on, await on.connect(), base), 'first', instanceId);
 }
 
-/** Waits, without keeping anything, until the member is told that the group rebalances. */
+/** Waits, without recording anything, until a heartbeat reports that the group is rebalancing. */
 async function told(member: Member): Promise<void> {
   const { client, groupId, generationId, memberId } = member;
   await until('the rebalance', async () => {
@@ -18,7 +18,7 @@ async function told(member: Member): Promise<void> {
   });
 }
 
-/** Two members of one group; the first leads. */
+/** Joins two members to one group. The first is the leader. */
 async function pair(on: Conversation, base: string, protocolsOfSecond?: [string, string][]) {
   const first = await Member.alone(on, base);
   const second = await Member.of(on, first.groupId, 'second');
@@ -47,7 +47,7 @@ const JOINING = scenarios('join group', {
     const first = await Member.alone(on, 'join-stranger');
     await (await Member.of(on, first.groupId, 'stranger')).joinOnce({ memberId: 'nobody' });
   },
-  'a protocol type that is another': async (on) => {
+  'a different protocol type': async (on) => {
     const first = await Member.alone(on, 'join-type');
     await (await Member.of(on, first.groupId, 'second')).joinOnce({ protocolType: 'connect' });
   },
@@ -61,7 +61,7 @@ const JOINING = scenarios('join group', {
     await member.joinOnce({ protocols: [], version: 3 });
     await member.joinOnce({ protocolType: '' });
   },
-  'the one protocol that all members know is chosen': async (on) => {
+  'the only protocol that all members support is chosen': async (on) => {
     const wish = { protocols: [['a', subscription('t')] as const, ['b', subscription('t')] as const] };
     const first = await Member.alone(on, 'join-common', wish);
     const second = await Member.of(on, first.groupId, 'second');
@@ -75,12 +75,12 @@ const JOINING = scenarios('join group', {
     await first.join(wish);
     await joins;
   },
-  'metadata that nobody can read': async (on) => {
+  'unparsable metadata': async (on) => {
     const member = await newMember(on, 'join-garbage');
     await member.join({ protocols: [['range', '']] });
     await member.sync();
   },
-  'a protocol type of another kind of group': async (on) => {
+  'a non-consumer protocol type': async (on) => {
     const member = await newMember(on, 'join-connect');
     await member.join({ protocolType: 'connect', protocols: [['sessioned', 'x']] });
     await member.sync([[member.memberId, new Uint8Array([1, 2, 3])]], { version: 5 });
@@ -99,26 +99,26 @@ const JOINING = scenarios('join group', {
     await first.sync();
     await second.sync();
   },
-  'a follower that joins again with the same gets its generation at once': async (on) => {
+  'a follower that rejoins with the same metadata gets its generation immediately': async (on) => {
     const { first, second } = await pair(on, 'join-again');
     await first.sync([[second.memberId, assignment('t', 1)]]);
     await second.join();
     await first.heartbeat();
   },
-  'a member that joins again while the group completes': async (on) => {
+  'a member that rejoins while the rebalance completes': async (on) => {
     const { first, second } = await pair(on, 'join-completing');
     await second.join();
     await first.join();
     await first.sync();
     await second.sync();
   },
-  'the leader that joins again alone starts a generation': async (on) => {
+  'a lone leader that rejoins starts a new generation': async (on) => {
     const first = await Member.alone(on, 'join-leader');
     await first.join();
-    await first.heartbeat('beats before the sync');
+    await first.heartbeat('heartbeats before the sync');
     await first.sync();
   },
-  'an id that was handed out and not used yet': async (on) => {
+  'a member id that was issued but not used yet': async (on) => {
     const member = await newMember(on, 'join-pending');
     await member.joinOnce();
     await member.heartbeat('beats');
@@ -137,12 +137,12 @@ const JOINING = scenarios('join group', {
 });
 
 const STATIC = scenarios('static members', {
-  'no id is asked for first': async (on) => {
+  'no member id is required first': async (on) => {
     const member = await newMember(on, 'static', 'i1');
     await member.joinOnce();
     await member.sync([[member.memberId, assignment('t', 0)]]);
   },
-  'the newcomer takes the place and the old one is fenced': async (on) => {
+  'a new member replaces the old one, which is fenced': async (on) => {
     const old = await Member.alone(on, 'static-fenced', { instanceId: 'i1' });
     const newcomer = await Member.of(on, old.groupId, 'newcomer', 'i1');
     await newcomer.joinOnce();
@@ -153,7 +153,7 @@ const STATIC = scenarios('static members', {
     await newcomer.heartbeat();
     await newcomer.sync();
   },
-  'a leader that comes back is told to skip the assignment': async (on) => {
+  'a returning leader is told to skip the assignment': async (on) => {
     const old = await Member.alone(on, 'static-skip', { instanceId: 'i1', version: 9 });
     const newcomer = await Member.of(on, old.groupId, 'newcomer', 'i1');
     await newcomer.joinOnce({ version: 9 });
@@ -165,7 +165,7 @@ const STATIC = scenarios('static members', {
     await other.joinOnce({ memberId: member.memberId });
     await other.heartbeat('beats', { memberId: member.memberId, generationId: 1 });
   },
-  'leaving by the instance alone': async (on) => {
+  'leaving by instance id only': async (on) => {
     const member = await Member.alone(on, 'static-leave', { instanceId: 'i1' });
     const members = [
       { memberId: '', groupInstanceId: 'i1' },
@@ -180,7 +180,7 @@ const STATIC = scenarios('static members', {
 });
 
 const OTHER_TOPICS = scenarios('static members', {
-  'a newcomer with other topics starts a generation': async (on) => {
+  'a replacement with different topics starts a new generation': async (on) => {
     const old = await Member.alone(on, 'static-other', { instanceId: 'i1' });
     const newcomer = await Member.of(on, old.groupId, 'newcomer', 'i1');
     await newcomer.joinOnce({ protocols: [['range', subscription('t', 'u')]] });
@@ -189,7 +189,7 @@ const OTHER_TOPICS = scenarios('static members', {
 });
 
 const SYNCING = scenarios('sync group', {
-  'of an unknown group and of an empty one': async (on) => {
+  'an unknown group and an empty group id': async (on) => {
     const member = await newMember(on, 'sync-unknown');
     await member.sync([], { memberId: 'nobody', generationId: 1 });
     await (await Member.of(on, '', 'nobody')).sync();
@@ -200,7 +200,7 @@ const SYNCING = scenarios('sync group', {
     await first.sync([], { generationId: 0 });
     await first.sync([], { generationId: 9 });
   },
-  'while the group prepares': async (on) => {
+  'while the group prepares a rebalance': async (on) => {
     const first = await Member.alone(on, 'sync-preparing');
     const second = await Member.of(on, first.groupId, 'second');
     const joins = second.join();
@@ -210,13 +210,13 @@ const SYNCING = scenarios('sync group', {
     await first.join();
     await joins;
   },
-  'another protocol than was chosen': async (on) => {
+  'a protocol other than the chosen one': async (on) => {
     const first = await Member.alone(on, 'sync-protocol');
     await first.sync([], { version: 5, protocolType: 'consumer', protocolName: 'roundrobin' });
     await first.sync([], { version: 5, protocolType: 'connect', protocolName: 'range' });
     await first.sync([], { version: 5, protocolType: 'consumer', protocolName: 'range' });
   },
-  'an assignment for a stranger': async (on) => {
+  'an assignment for an unknown member': async (on) => {
     const member = await newMember(on, 'sync-stranger');
     await member.join();
     await member.sync([
@@ -235,41 +235,41 @@ const SYNCING = scenarios('sync group', {
 const BEATING = scenarios('heartbeat', {
   'in each state': async (on) => {
     const first = await newMember(on, 'beat-states');
-    await first.heartbeat('beats in no group', { memberId: 'nobody', generationId: 1 });
+    await first.heartbeat('heartbeats without a group', { memberId: 'nobody', generationId: 1 });
     await first.join();
-    await first.heartbeat('beats while it completes');
+    await first.heartbeat('heartbeats while the rebalance completes');
     await first.sync();
-    await first.heartbeat('beats when stable');
+    await first.heartbeat('heartbeats when stable');
     await first.leave();
-    await first.heartbeat('beats when empty');
+    await first.heartbeat('heartbeats when empty');
   },
   'an unknown member, an old and a future generation': async (on) => {
     const first = await Member.alone(on, 'beat-old');
-    await first.heartbeat('as nobody', { memberId: 'nobody' });
-    await first.heartbeat('from the past', { generationId: 0 });
-    await first.heartbeat('from the future', { generationId: 5 });
+    await first.heartbeat('as an unknown member', { memberId: 'nobody' });
+    await first.heartbeat('with an old generation', { generationId: 0 });
+    await first.heartbeat('with a future generation', { generationId: 5 });
     await first.heartbeat('as a static member', { instanceId: 'i' });
   },
-  'of an empty group id': async (on) => {
+  'an empty group id': async (on) => {
     await (await Member.of(on, '', 'nobody')).heartbeat();
   },
 });
 
 const LEAVING = scenarios('leave group', {
-  'several members at once, known and unknown': async (on) => {
+  'several members in one request, known and unknown': async (on) => {
     const first = await Member.alone(on, 'leave-several');
     const members = [{ memberId: 'nobody' }, { memberId: first.memberId }, { memberId: first.memberId }];
     await on.ask(first.client, 'three', LeaveGroup, 4, { groupId: first.groupId, members });
     await first.heartbeat();
   },
-  'of an unknown group, of an empty id, of nobody': async (on) => {
+  'an unknown group, an empty group id and no members': async (on) => {
     const { client, groupId } = await newMember(on, 'leave-unknown');
     await on.ask(client, 'unknown', LeaveGroup, 3, { groupId, members: [{ memberId: 'm' }] });
     await on.ask(client, 'unknown', LeaveGroup, 1, { groupId, memberId: 'm' });
     await on.ask(client, 'empty', LeaveGroup, 3, { groupId: '', members: [{ memberId: 'm' }] });
     await on.ask(client, 'nobody', LeaveGroup, 3, { groupId, members: [] });
   },
-  'the next member gets its partitions at once': async (on) => {
+  'the remaining member gets the partitions immediately': async (on) => {
     const { first, second } = await pair(on, 'leave-next');
     await first.sync([[second.memberId, assignment('t', 1)]]);
     await second.leave();
@@ -289,9 +289,9 @@ export const GROUPS: readonly Scenario[] = [
   ...JOINING,
   ...STATIC,
   ...OTHER_TOPICS.map((scenario) =>
-    decided(scenario, 'who comes back with other topics must get them; Apache Kafka keeps the old assignment'),
+    decided(scenario, 'a member that returns with different topics must be assigned them; Apache Kafka keeps the old assignment'),
   ),
-  ...everyVersion('sync group', SyncGroup, [0, 5], 'hands out', async (on, version) => {
+  ...everyVersion('distributes the assignment', SyncGroup, [0, 5], 'hands out', async (on, version) => {
     const member = await newMember(on, `sync-v${version}`);
     await member.join();
     const named = version < 5 ? {} : { protocolType: 'consumer', protocolName: 'range' };
@@ -302,14 +302,14 @@ export const GROUPS: readonly Scenario[] = [
   ...everyVersion('heartbeat', Heartbeat, [0, 4], 'beats', async (on, version) => {
     const member = await Member.alone(on, `beat-v${version}`);
     await member.heartbeat('beats', { version });
-    await member.heartbeat('beats too early', { version, generationId: 7 });
+    await member.heartbeat('heartbeats with a future generation', { version, generationId: 7 });
   }),
   ...BEATING,
   ...everyVersion('leave group', LeaveGroup, [0, 5], 'leaves', async (on, version) => {
     const { client, groupId, memberId } = await Member.alone(on, `leave-v${version}`);
     const asked = version < 3 ? { memberId } : { members: [{ memberId }] };
     await on.ask(client, 'leaves', LeaveGroup, version, { groupId, ...asked });
-    await on.ask(client, 'is gone', LeaveGroup, version, { groupId, ...asked });
+    await on.ask(client, 'already left', LeaveGroup, version, { groupId, ...asked });
   }),
   ...LEAVING,
 ];

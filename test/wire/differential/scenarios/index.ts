@@ -14,7 +14,7 @@ import { PRODUCE_BATCHES } from './produce-batches.js';
 import { PRODUCERS } from './producers.js';
 import { TOPICS } from './topics.js';
 
-/** Every scenario of the differential tests, a file a family. */
+/** All scenarios of the differential tests. Each family has its own file. */
 export const SCENARIOS: readonly Scenario[] = [
   ...CONNECTION,
   ...PRODUCE,

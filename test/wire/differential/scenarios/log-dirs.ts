@@ -6,7 +6,7 @@ import { NO_TOPIC, makeTopic } from '../topics.js';
 const ANY_ORDER = { unordered: ['topics', 'partitions'] };
 
 export const LOG_DIRS: readonly Scenario[] = [
-  ...everyVersion('log dirs', DescribeLogDirs, [1, 5], 'shows sizes', async (on, version) => {
+  ...everyVersion('returns sizes', DescribeLogDirs, [1, 5], 'shows sizes', async (on, version) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, `dirs-v${version}`, { partitions: 2 });
     await fill(client, topic, [batch(['a', 'b']), batch(['c'])]);
@@ -14,14 +14,14 @@ export const LOG_DIRS: readonly Scenario[] = [
     await on.ask(client, 'sizes', DescribeLogDirs, version, { topics }, ANY_ORDER);
   }),
   ...scenarios('log dirs', {
-    'of all topics': async (on) => {
+    'all topics': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'dirs-all', { partitions: 2 });
       const answer = await client.send(DescribeLogDirs, 4, { topics: null });
       const found = answer.results.map((result) => result.topics.filter(({ name }) => name === topic.name));
       on.keep('the topic', found, { unordered: ['partitions'] });
     },
-    'of none, of unknown ones, of one twice': async (on) => {
+    'no topics, unknown topics and a duplicate partition': async (on) => {
       const client = await on.connect();
       const { name } = await makeTopic(on, client, 'dirs-none');
       await on.ask(client, 'none', DescribeLogDirs, 4, { topics: [] });

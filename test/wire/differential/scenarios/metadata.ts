@@ -17,7 +17,7 @@ const byId = (topics: readonly Topic[]) => ({
   allowAutoTopicCreation: false,
 });
 
-/** Apache Kafka answers by name and by error, ours in the order of the request. */
+/** Apache Kafka orders topics by name and by error; our broker keeps the request order. */
 const ANY_ORDER = { unordered: ['topics'] };
 
 const BAD_NAMES = ['', '.', '..', 'a b', 'a/b', 'ä', 'x'.repeat(250), 'a\u0000b', 'a:b'];
@@ -42,22 +42,22 @@ const NAMES = scenarios('metadata', {
     await on.ask(client, 'in version 10', Metadata, 10, body([topic]));
     await on.ask(client, 'null and zero', Metadata, 10, byId([{ name: '', id: ZERO_UUID }]));
   },
-  'names that are not legal': async (on) => {
+  'invalid names': async (on) => {
     const client = await on.connect();
     for (const name of BAD_NAMES) await on.ask(client, `"${name}"`, Metadata, 9, body([{ name }]));
-    for (const name of BAD_NAMES) await on.ask(client, `"${name}", to make`, Metadata, 9, body([{ name }], true));
+    for (const name of BAD_NAMES) await on.ask(client, `"${name}", with auto-creation`, Metadata, 9, body([{ name }], true));
   },
   'a name of 249 characters': async (on) => {
     const client = await on.connect();
     await on.ask(client, 'unknown', Metadata, 9, body([{ name: 'y'.repeat(249) }]));
   },
-  'a topic twice': async (on) => {
+  'a duplicate topic': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'meta-twice');
     await on.ask(client, 'twice', Metadata, 9, body([topic, topic]));
     await on.ask(client, 'unknown twice', Metadata, 9, body([NO_TOPIC, NO_TOPIC]));
   },
-  'none and all': async (on) => {
+  'no topics and all topics': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'meta-all', { partitions: 3 });
     await on.ask(client, 'none', Metadata, 4, body([]));
@@ -70,7 +70,7 @@ const NAMES = scenarios('metadata', {
     ] as const) {
       const answer = await client.send(Metadata, version, { topics });
       const shown = answer.topics.filter(({ name }) => name === topic.name);
-      on.keep(`all of version ${version}`, shown);
+      on.keep(`all topics in v${version}`, shown);
     }
   },
   'the offsets topic is internal': async (on) => {
@@ -89,7 +89,7 @@ const NAMES = scenarios('metadata', {
     const unknown = { ...body([NO_TOPIC]), includeTopicAuthorizedOperations: true };
     await on.ask(client, 'of an unknown topic', Metadata, 12, unknown);
   },
-  'a topic that is made by asking has the broker’s partitions': async (on) => {
+  'an auto-created topic has the broker’s default partition count': async (on) => {
     const client = await on.connect();
     const name = on.name('auto-made');
     await client.send(Metadata, 9, body([{ name }], true));
@@ -100,7 +100,7 @@ const NAMES = scenarios('metadata', {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'col.lides');
     await client.send(Metadata, 9, body([{ name: name.replace('.', '_') }], true));
-    await on.ask(client, 'still not there', Metadata, 9, body([{ name: name.replace('.', '_') }]));
+    await on.ask(client, 'not created', Metadata, 9, body([{ name: name.replace('.', '_') }]));
   },
 });
 
@@ -112,7 +112,7 @@ const NO_ID = scenarios('metadata', {
 });
 
 const AUTO_MADE = scenarios('metadata', {
-  'a topic that is made by asking is in the first answer': async (on) => {
+  'an auto-created topic is in the first response': async (on) => {
     await on.ask(await on.connect(), 'first', Metadata, 9, body([{ name: on.name('first-answer') }], true));
   },
 });
@@ -161,15 +161,15 @@ const PAGES = scenarios('describe topic partitions', {
       await on.ask(client, `from ${page.join('/')}`, DescribeTopicPartitions, 0, asked);
     }
   },
-  'a cursor that names a topic that is not asked for': async (on) => {
+  'a cursor that names a topic outside the request': async (on) => {
     const { client, first, second } = await paged2(on);
     await on.ask(client, 'between', DescribeTopicPartitions, 0, partitionsBody([first, second], 9, ['page-c', 0]));
-    await on.ask(client, 'behind all', DescribeTopicPartitions, 0, partitionsBody([first, second], 9, ['zzz', 0]));
+    await on.ask(client, 'after all', DescribeTopicPartitions, 0, partitionsBody([first, second], 9, ['zzz', 0]));
     await on.ask(client, 'before all', DescribeTopicPartitions, 0, partitionsBody([first, second], 9, ['aaa', 0]));
     const negative = partitionsBody([first, second], 9, [first.name, -1]);
     await on.ask(client, 'a negative partition', DescribeTopicPartitions, 0, negative);
   },
-  'limits that make no sense': async (on) => {
+  'non-positive limits': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'limit-none', { partitions: 2 });
     for (const limit of [0, -1]) {
@@ -188,7 +188,7 @@ async function paged2(on: Conversation): Promise<{ client: Client; first: Topic;
 const cluster = { includeClusterAuthorizedOperations: true };
 
 const CLUSTER = scenarios('cluster', {
-  'of controllers': async (on) => {
+  'controller and unknown endpoint types': async (on) => {
     const asked = { ...cluster, endpointType: 2 };
     await on.ask(await on.connect(), 'controllers', DescribeCluster, 1, asked);
     await on.ask(await on.connect(), 'type 7', DescribeCluster, 1, { ...cluster, endpointType: 7 });
@@ -196,37 +196,37 @@ const CLUSTER = scenarios('cluster', {
   },
   'with fenced brokers': async (on) => {
     const asked = { includeClusterAuthorizedOperations: false, includeFencedBrokers: true };
-    await on.ask(await on.connect(), 'fenced too', DescribeCluster, 2, asked);
+    await on.ask(await on.connect(), 'including fenced', DescribeCluster, 2, asked);
   },
 });
 
 const COORDINATOR = scenarios('find coordinator', {
-  'of an empty group': async (on) => {
+  'an empty group id': async (on) => {
     const client = await on.connect();
     await coordinated(client, 'x');
     await on.ask(client, 'empty', FindCoordinator, 2, { key: '', keyType: 0 });
     await on.ask(client, 'empty', FindCoordinator, 4, { keyType: 0, coordinatorKeys: [''] });
   },
-  'of several groups at once': async (on) => {
+  'several groups in one request': async (on) => {
     const client = await on.connect();
     await coordinated(client, 'x');
     await on.ask(client, 'three', FindCoordinator, 4, { keyType: 0, coordinatorKeys: ['a', 'b', 'a'] });
     await on.ask(client, 'none', FindCoordinator, 5, { keyType: 0, coordinatorKeys: [] });
   },
-  'of a type that nobody has defined': async (on) => {
+  'an undefined key type': async (on) => {
     const client = await on.connect();
     for (const keyType of [3, 9, -1]) {
       await on.ask(client, `type ${keyType}`, FindCoordinator, 2, { key: 'a', keyType });
       await on.ask(client, `type ${keyType}`, FindCoordinator, 6, { keyType, coordinatorKeys: ['a'] });
     }
   },
-  'of share groups below version 6': async (on) => {
+  'share groups below version 6': async (on) => {
     await on.ask(await on.connect(), 'share', FindCoordinator, 5, { keyType: 2, coordinatorKeys: ['g:AAAA:0'] });
   },
 });
 
 export const METADATA: readonly Scenario[] = [
-  ...everyVersion('metadata', Metadata, [0, 13], 'shows a topic', async (on, version) => {
+  ...everyVersion('metadata', Metadata, [0, 13], 'returns a topic', async (on, version) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, `meta-v${version}`, { partitions: 2 });
     await on.ask(client, 'known', Metadata, version, { ...body([topic]), allowAutoTopicCreation: true });
@@ -234,17 +234,17 @@ export const METADATA: readonly Scenario[] = [
   }),
   ...NAMES,
   ...NO_ID.map((scenario) =>
-    decided(scenario, 'Apache Kafka stumbles with UNKNOWN_SERVER_ERROR; ours says INVALID_REQUEST'),
+    decided(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
   ),
-  ...AUTO_MADE.map((scenario) => decided(scenario, 'metadata is applied before the answer: no client must ask twice')),
+  ...AUTO_MADE.map((scenario) => decided(scenario, 'our broker applies the metadata before it responds, so clients need no second request')),
   ...PAGES,
-  ...everyVersion('cluster', DescribeCluster, [0, 2], 'shows the broker', async (on, version) => {
+  ...everyVersion('cluster', DescribeCluster, [0, 2], 'returns the broker', async (on, version) => {
     await on.ask(await on.connect(), 'cluster', DescribeCluster, version, cluster);
     const asked = { includeClusterAuthorizedOperations: false };
     await on.ask(await on.connect(), 'without operations', DescribeCluster, version, asked);
   }),
   ...CLUSTER,
-  ...everyVersion('find coordinator', FindCoordinator, [0, 6], 'of a group', async (on, version) => {
+  ...everyVersion('finds a group’s coordinator', FindCoordinator, [0, 6], 'of a group', async (on, version) => {
     const client = await on.connect();
     await coordinated(client, 'x');
     const key = on.name('found');

@@ -25,7 +25,7 @@ function listBody({ name }: Topic, timestamps: readonly number[], currentLeaderE
 const SPECIAL = [-1, -2, -3, -4, -5, -6, -7];
 
 const LIST = scenarios('list offsets', {
-  'by time, within batches': async (on) => {
+  'by timestamp, inside batches': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'by-time');
     for (const plus of [-1000, 0, 1, 10, 15, 21, 50, 60, 100, 101, 120, 149, 150, 151, 200, 201, 9999]) {
@@ -33,12 +33,12 @@ const LIST = scenarios('list offsets', {
     }
     await on.ask(client, 'time 0', ListOffsets, 7, listBody(topic, [0]));
   },
-  'of an empty log': async (on) => {
+  'an empty log': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'list-empty');
     for (const at of [...SPECIAL, 0, MOMENT_MS]) await on.ask(client, `${at}`, ListOffsets, 11, listBody(topic, [at]));
   },
-  'the largest time of LogAppendTime': async (on) => {
+  'the largest timestamp with LogAppendTime': async (on) => {
     const client = await on.connect();
     const configs = { 'message.timestamp.type': 'LogAppendTime' };
     const topic = await makeTopic(on, client, 'list-append-time', { configs });
@@ -54,24 +54,24 @@ const LIST = scenarios('list offsets', {
       await on.ask(client, `${at - MOMENT_MS}`, ListOffsets, 8, listBody(topic, [at]));
     }
   },
-  'a partition that is named twice': async (on) => {
+  'a duplicate partition': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'list-twice');
     await on.ask(client, 'twice', ListOffsets, 5, listBody(topic, [-1, -2]));
     const [asked] = listBody(topic, [-1]).topics;
     const body = { ...listBody(topic, []), topics: [asked!, asked!] };
-    await on.ask(client, 'the topic twice', ListOffsets, 5, body);
+    await on.ask(client, 'duplicate topic', ListOffsets, 5, body);
   },
   'unknown topics and partitions': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'list-unknown');
     for (const version of [1, 4, 11]) {
-      await on.ask(client, 'no topic', ListOffsets, version, listBody(NO_TOPIC, [-1]));
-      await on.ask(client, 'no partition', ListOffsets, version, listBody(topic, [-2], -1, 9));
+      await on.ask(client, 'unknown topic', ListOffsets, version, listBody(NO_TOPIC, [-1]));
+      await on.ask(client, 'unknown partition', ListOffsets, version, listBody(topic, [-2], -1, 9));
     }
     await on.ask(client, 'nothing', ListOffsets, 5, { ...listBody(topic, []), topics: [] });
     await on.ask(client, 'no partitions', ListOffsets, 5, listBody(topic, []));
-    await on.ask(client, 'bad letters', ListOffsets, 5, listBody({ ...NO_TOPIC, name: 'a b' }, [-1]));
+    await on.ask(client, 'invalid characters', ListOffsets, 5, listBody({ ...NO_TOPIC, name: 'a b' }, [-1]));
   },
   'leader epochs': async (on) => {
     const client = await on.connect();
@@ -88,7 +88,7 @@ const LIST = scenarios('list offsets', {
       await on.ask(client, `${at}`, ListOffsets, 8, { ...listBody(topic, [at]), isolationLevel: 1 });
     }
   },
-  'as a replica and for debugging': async (on) => {
+  'with a replica id and the debugging id': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'list-replica');
     for (const replicaId of [1, 7, -2]) {
@@ -98,7 +98,7 @@ const LIST = scenarios('list offsets', {
 });
 
 const TIMELESS = scenarios('list offsets', {
-  'of records without a time': async (on) => {
+  'records without timestamps': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'list-timeless');
     await fill(client, topic, [batch([{ value: null }, { value: null }])]);
@@ -107,7 +107,7 @@ const TIMELESS = scenarios('list offsets', {
 });
 
 const ISOLATION = scenarios('list offsets', {
-  'an isolation level that nobody has defined': async (on) => {
+  'an undefined isolation level': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'list-level');
     await on.ask(client, 'level 7', ListOffsets, 8, { ...listBody(topic, [-1]), isolationLevel: 7 });
@@ -120,7 +120,7 @@ function deleteBody({ name }: Topic, offsets: readonly number[], partitionIndex 
 }
 
 const DELETE = scenarios('delete records', {
-  'below, at and above what is there': async (on) => {
+  'below, at and beyond the log bounds': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'delete');
     for (const offset of [4, 2, 4, 0, 100, 10, -2, 9, 9, -1]) {
@@ -133,17 +133,17 @@ const DELETE = scenarios('delete records', {
     await on.ask(client, 'all', DeleteRecords, 1, deleteBody(topic, [-1]));
     await on.ask(client, 'then', ListOffsets, 5, listBody(topic, [-2]));
     await fill(client, topic, [batch(['a'])]);
-    await on.ask(client, 'the end then', ListOffsets, 5, listBody(topic, [-1]));
+    await on.ask(client, 'the new log end', ListOffsets, 5, listBody(topic, [-1]));
   },
   'unknown topics and partitions': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'delete-unknown');
-    await on.ask(client, 'no topic', DeleteRecords, 2, deleteBody(NO_TOPIC, [0]));
-    await on.ask(client, 'no partition', DeleteRecords, 2, deleteBody(topic, [0], 9));
+    await on.ask(client, 'unknown topic', DeleteRecords, 2, deleteBody(NO_TOPIC, [0]));
+    await on.ask(client, 'unknown partition', DeleteRecords, 2, deleteBody(topic, [0], 9));
     await on.ask(client, 'nothing', DeleteRecords, 2, { topics: [], timeoutMs: 1000 });
     await on.ask(client, 'no partitions', DeleteRecords, 2, deleteBody(topic, []));
   },
-  'of a compacted topic': async (on) => {
+  'a compacted topic': async (on) => {
     const client = await on.connect();
     const compact = await makeTopic(on, client, 'delete-compact', { configs: { 'cleanup.policy': 'compact' } });
     await on.ask(client, 'compact', DeleteRecords, 2, deleteBody(compact, [0]));
@@ -151,7 +151,7 @@ const DELETE = scenarios('delete records', {
     const both = await makeTopic(on, client, 'delete-both', { configs });
     await on.ask(client, 'compact and delete', DeleteRecords, 2, deleteBody(both, [0]));
   },
-  'of the offsets topic': async (on) => {
+  'the offsets topic': async (on) => {
     const body = deleteBody({ ...NO_TOPIC, name: '__consumer_offsets' }, [0]);
     const client = await on.connect();
     await makeGroup(on, client, 'delete-internal');
@@ -175,7 +175,7 @@ const EPOCHS = scenarios('epochs', {
       await on.ask(client, `current ${current}`, OffsetForLeaderEpoch, 3, epochBody(topic, [0], current));
     }
   },
-  'of an empty log': async (on) => {
+  'an empty log': async (on) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, 'epoch-empty');
     for (const epoch of [0, 1]) {
@@ -185,8 +185,8 @@ const EPOCHS = scenarios('epochs', {
   'unknown topics and partitions': async (on) => {
     const client = await on.connect();
     const topic = await filled(on, client, 'epoch-unknown');
-    await on.ask(client, 'no topic', OffsetForLeaderEpoch, 4, epochBody(NO_TOPIC, [0]));
-    await on.ask(client, 'no partition', OffsetForLeaderEpoch, 4, epochBody(topic, [0], -1, 9));
+    await on.ask(client, 'unknown topic', OffsetForLeaderEpoch, 4, epochBody(NO_TOPIC, [0]));
+    await on.ask(client, 'unknown partition', OffsetForLeaderEpoch, 4, epochBody(topic, [0], -1, 9));
     await on.ask(client, 'nothing', OffsetForLeaderEpoch, 4, { replicaId: -1, topics: [] });
     await on.ask(client, 'as a replica', OffsetForLeaderEpoch, 3, { ...epochBody(topic, [0]), replicaId: 7 });
   },
@@ -201,7 +201,7 @@ const BELOW_ZERO = scenarios('epochs', {
 });
 
 export const OFFSETS: readonly Scenario[] = [
-  ...everyVersion('list offsets', ListOffsets, [1, 11], 'beginning, end and time', async (on, version) => {
+  ...everyVersion('earliest, latest and by timestamp', ListOffsets, [1, 11], 'beginning, end and time', async (on, version) => {
     const client = await on.connect();
     const topic = await filled(on, client, `list-v${version}`);
     for (const at of [...SPECIAL, MOMENT_MS + 60]) {
@@ -210,25 +210,25 @@ export const OFFSETS: readonly Scenario[] = [
   }),
   ...LIST,
   ...TIMELESS.map((scenario) =>
-    decided(scenario, 'without times there is no largest: -1, -1; Apache Kafka names the first offset at time -1'),
+    decided(scenario, 'without timestamps our broker returns -1, -1 for the largest; Apache Kafka returns the first offset with timestamp -1'),
   ),
   ...ISOLATION.map((scenario) =>
-    decided(scenario, 'Apache Kafka stumbles with UNKNOWN_SERVER_ERROR; ours says INVALID_REQUEST'),
+    decided(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
   ),
-  ...everyVersion('delete records', DeleteRecords, [0, 2], 'moves the start', async (on, version) => {
+  ...everyVersion('advances the log start offset', DeleteRecords, [0, 2], 'moves the start', async (on, version) => {
     const client = await on.connect();
     const topic = await filled(on, client, `delete-v${version}`);
     await on.ask(client, 'two', DeleteRecords, version, deleteBody(topic, [2]));
     await on.ask(client, 'start', ListOffsets, 5, listBody(topic, [-2]));
   }),
   ...DELETE,
-  ...everyVersion('epochs', OffsetForLeaderEpoch, [2, 4], 'tells the end', async (on, version) => {
+  ...everyVersion('epochs', OffsetForLeaderEpoch, [2, 4], 'returns the end offset', async (on, version) => {
     const client = await on.connect();
     const topic = await filled(on, client, `epoch-v${version}`);
     await on.ask(client, 'current', OffsetForLeaderEpoch, version, epochBody(topic, [0]));
   }),
   ...EPOCHS,
   ...BELOW_ZERO.map((scenario) =>
-    decided(scenario, 'no epoch is below zero; Apache Kafka takes -2 for one before the first and gives it back'),
+    decided(scenario, 'epochs are never negative; Apache Kafka treats -2 as an epoch before the first and echoes it'),
   ),
 ];

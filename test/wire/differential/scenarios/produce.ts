@@ -4,7 +4,7 @@ import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 import { NO_TOPIC, makeGroup, makeTopic } from '../topics.js';
 
 export const PRODUCE: readonly Scenario[] = [
-  ...everyVersion('produce', Produce, [3, 13], 'appends and answers the offset', async (on, version) => {
+  ...everyVersion('produce', Produce, [3, 13], 'appends and returns the offset', async (on, version) => {
     const client = await on.connect();
     const topic = await makeTopic(on, client, `produce-v${version}`);
     await produce(on, client, 'first', topic, batch(['a', 'b']), { version });
@@ -15,18 +15,18 @@ export const PRODUCE: readonly Scenario[] = [
     await keepBatches(on, client, 'log', topic);
   }),
   ...scenarios('produce', {
-    'versions 0 to 2 close the connection though they are advertised': async (on) => {
+    'versions 0 to 2 close the connection although they are advertised': async (on) => {
       const frame = new Uint8Array([0, 0, 0, 10, 0, 0, 0, 2, 0, 0, 0, 1, 0xff, 0xff]);
       await on.throws(await on.connect(), 'version 2', frame);
     },
-    'acks=2 is refused for each partition': async (on) => {
+    'acks=2 is rejected for each partition': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'acks-2');
       await produce(on, client, 'acks 2', topic, batch(['a']), { acks: 2 });
       await produce(on, client, 'acks -2, version 11', topic, batch(['a']), { acks: -2, version: 11 });
       await keepBatches(on, client, 'log', topic);
     },
-    'acks=0 is not answered': async (on) => {
+    'acks=0 gets no response': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'acks-0');
       client.sendOnly(Produce, 9, produceBody(topic, batch(['a']), { acks: 0 }));
@@ -38,7 +38,7 @@ export const PRODUCE: readonly Scenario[] = [
       await client.closed;
       on.keep('closed', client.open);
     },
-    'partitions of one request succeed and fail one by one': async (on) => {
+    'partitions of one request succeed or fail independently': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'one-by-one', { partitions: 2 });
       const records = batch(['a']);
@@ -52,12 +52,12 @@ export const PRODUCE: readonly Scenario[] = [
         { name: topic.name, topicId: topic.id, partitionData },
       ];
       const body = { acks: 1, timeoutMs: 5000, topicData };
-      // Apache Kafka answers what failed early last, ours in the order of the request.
+      // Apache Kafka lists partitions that failed early last; our broker keeps the request order.
       const unordered = ['responses', 'partitionResponses'];
       await on.ask(client, 'by name', Produce, 9, body, { unordered });
       await on.ask(client, 'by id', Produce, 13, body, { unordered });
     },
-    'a request without topics is answered without topics': async (on) => {
+    'a request without topics gets a response without topics': async (on) => {
       const body = { acks: -1, timeoutMs: 5000, topicData: [] };
       await on.ask(await on.connect(), 'no topics', Produce, 9, body);
     },
@@ -67,21 +67,21 @@ export const PRODUCE: readonly Scenario[] = [
       const topicData = [{ name, topicId: id, partitionData: [] }];
       await on.ask(client, 'no partitions', Produce, 9, { acks: -1, timeoutMs: 5000, topicData });
     },
-    'a topic name that is not legal': async (on) => {
+    'an invalid topic name': async (on) => {
       const client = await on.connect();
-      await produce(on, client, 'bad letters', { name: 'a b/c', id: NO_TOPIC.id }, batch(['a']));
+      await produce(on, client, 'invalid characters', { name: 'a b/c', id: NO_TOPIC.id }, batch(['a']));
       await produce(on, client, 'empty', { name: '', id: NO_TOPIC.id }, batch(['a']));
     },
     'a negative partition': async (on) => {
       const client = await on.connect();
       await produce(on, client, '-1', await makeTopic(on, client, 'negative'), batch(['a']), { partition: -1 });
     },
-    'the internal topic takes no records of clients': async (on) => {
+    'the internal topic rejects records from clients': async (on) => {
       const client = await on.connect();
       await makeGroup(on, client, 'internal');
       await produce(on, client, 'offsets', { name: '__consumer_offsets', id: NO_TOPIC.id }, batch(['a']));
     },
-    'min.insync.replicas above the replicas there are counts what there are': async (on) => {
+    'min.insync.replicas is capped at the replication factor': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'min-isr', { configs: { 'min.insync.replicas': '2' } });
       await produce(on, client, 'acks all', topic, batch(['a']));
@@ -93,14 +93,14 @@ export const PRODUCE: readonly Scenario[] = [
       const options = { isTransactional: true, producerId: 9000n, producerEpoch: 0, baseSequence: 0 };
       await produce(on, client, 'transactional', topic, batch(['a'], options));
     },
-    'LogAppendTime is answered and stored': async (on) => {
+    'LogAppendTime is returned and stored': async (on) => {
       const client = await on.connect();
       const configs = { 'message.timestamp.type': 'LogAppendTime' };
       const topic = await makeTopic(on, client, 'log-append-time', { configs });
       for (const compression of ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const) {
         await produce(on, client, compression, topic, batch(['a'.repeat(99), 'b'], { compression }));
       }
-      await produce(on, client, 'without a time', topic, batch([{ value: null, timestampMs: -1 }]));
+      await produce(on, client, 'without a timestamp', topic, batch([{ value: null, timestampMs: -1 }]));
       await keepBatches(on, client, 'log', topic);
     },
     'timestamps out of bounds are INVALID_TIMESTAMP': async (on) => {
@@ -115,12 +115,12 @@ export const PRODUCE: readonly Scenario[] = [
       await produce(on, client, 'within', topic, at(now - 1_800_000, now + 1_800_000));
       await produce(on, client, 'none', topic, at(-1));
     },
-    'years in the future are refused by default': async (on) => {
+    'timestamps far in the future are rejected by default': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'future');
       const timestampMs = Date.now() + 366 * 86_400_000;
       await produce(on, client, 'in a year', topic, batch([{ value: null, timestampMs }]));
-      await produce(on, client, 'at the beginning of time', topic, batch([{ value: null, timestampMs: 0 }]));
+      await produce(on, client, 'timestamp 0', topic, batch([{ value: null, timestampMs: 0 }]));
     },
     'a negative timestamp': async (on) => {
       const client = await on.connect();
@@ -128,12 +128,12 @@ export const PRODUCE: readonly Scenario[] = [
       await produce(on, client, '-2', topic, batch([{ value: null, timestampMs: -2 }]));
       await produce(on, client, 'one of two is -1', topic, batch(['a', { value: null, timestampMs: -1 }]));
     },
-    'a topic of its own codec': async (on) => {
+    'a topic with its own compression type': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'gzip-topic', { configs: { 'compression.type': 'gzip' } });
       await produce(on, client, 'gzip', topic, batch(['a'.repeat(500)], { compression: 'gzip' }));
     },
-    'offsets go on through requests': async (on) => {
+    'offsets continue across requests': async (on) => {
       const client = await on.connect();
       const topic = await makeTopic(on, client, 'go-on');
       await fill(client, topic, [batch(['a', 'b', 'c']), batch(['d'], { compression: 'lz4' })]);

@@ -9,7 +9,7 @@ const SEQUENCE_MAX = 2_147_483_647;
 
 interface Producer {
   readonly producerId: bigint;
-  /** Produces records of a sequence and an epoch; keeps the answer. */
+  /** Produces records with the given sequence number and epoch, and records the response. */
   readonly send: (sequence: number, count?: number, epoch?: number) => Promise<void>;
   readonly topic: Topic;
 }
@@ -26,7 +26,7 @@ async function producer(on: Conversation, base: string): Promise<Producer> {
   return { producerId, send, topic };
 }
 
-/** Apache Kafka's first answers say that it has no ids yet. */
+/** Retries, because Apache Kafka has no producer ids to hand out when it has just started. */
 async function newProducerId(client: RawClient): Promise<bigint> {
   return until('a producer id', async () => {
     const body = { transactionalId: null, transactionTimeoutMs: 1 };
@@ -35,7 +35,7 @@ async function newProducerId(client: RawClient): Promise<bigint> {
   });
 }
 
-/** Sends batches of one producer: sequence, count, epoch. */
+/** A scenario that sends batches from one producer. Each batch is [sequence, count, epoch]. */
 const sends =
   (base: string, ...batches: readonly (readonly [number, number?, number?])[]) =>
   async (on: Conversation): Promise<void> => {
@@ -44,13 +44,13 @@ const sends =
   };
 
 export const PRODUCERS: readonly Scenario[] = [
-  ...everyVersion('producers', InitProducerId, [0, 5], 'gives an id', async (on, version) => {
+  ...everyVersion('producers', InitProducerId, [0, 5], 'issues an id', async (on, version) => {
     const client = await on.connect();
     await newProducerId(client);
     await on.ask(client, 'none', InitProducerId, version, { transactionalId: null, transactionTimeoutMs: 1 });
   }),
   ...scenarios('producers', {
-    'ids of an idempotent producer are new each time': async (on) => {
+    'an idempotent producer gets a new id each time': async (on) => {
       const client = await on.connect();
       const body = { transactionalId: null, transactionTimeoutMs: -1, producerId: 5n, producerEpoch: 3 };
       const first = await on.ask(client, 'first', InitProducerId, 4, body);
@@ -67,7 +67,7 @@ export const PRODUCERS: readonly Scenario[] = [
       const body = { transactionalId: '', transactionTimeoutMs: 1000 };
       await on.ask(await on.connect(), 'empty', InitProducerId, 4, body);
     },
-    'sequences follow each other': sends('follow', [0, 2], [2, 1], [3, 3]),
+    'consecutive sequences': sends('follow', [0, 2], [2, 1], [3, 3]),
     'a duplicate of the last batch': sends('duplicate', [0, 2], [2, 1], [2, 1]),
     'a duplicate of each of the last five batches': sends(
       'five',
@@ -76,21 +76,21 @@ export const PRODUCERS: readonly Scenario[] = [
       [5],
     ),
     'a duplicate that is older than five batches': sends('older', [0], [1], [2], [3], [4], [5], [0], [6]),
-    'a batch that begins as a duplicate and is longer': sends('overlap', [0, 2], [0, 3], [1, 1]),
+    'a batch that starts like a duplicate but is longer': sends('overlap', [0, 2], [0, 3], [1, 1]),
     'a gap': sends('gap', [0], [5], [1]),
     'a first sequence that is not 0': sends('first', [7], [8], [10]),
-    'a new epoch begins at 0': sends('epoch', [0], [1, 1, 1], [0, 1, 1], [1, 1, 1]),
+    'a new epoch starts at sequence 0': sends('epoch', [0], [1, 1, 1], [0, 1, 1], [1, 1, 1]),
     'an old epoch': sends('old', [0, 1, 2], [1, 1, 1], [0, 1, 0], [1, 1, 2]),
     'sequences wrap': sends('wrap', [SEQUENCE_MAX - 1, 2], [0, 1], [1, 1]),
     'sequences wrap within a batch': sends('wrap-within', [SEQUENCE_MAX, 3], [2, 1], [SEQUENCE_MAX, 3], [4, 1]),
     'a negative epoch': sends('negative-epoch', [0, 1, -1]),
-    'batches without a producer between its batches': async (on) => {
+    'batches without a producer id between a producer’s batches': async (on) => {
       const { send, topic } = await producer(on, 'between');
       await send(0);
       await produce(on, await on.connect(), 'nobody', topic, batch(['x']));
       await send(1);
     },
-    'DescribeProducers shows what a partition knows': async (on) => {
+    'DescribeProducers returns the producer state of a partition': async (on) => {
       const { send, topic } = await producer(on, 'describe-producers');
       const client = await on.connect();
       const body = { topics: [{ name: topic.name, partitionIndexes: [0] }] };
@@ -98,7 +98,7 @@ export const PRODUCERS: readonly Scenario[] = [
       await send(0, 3, 1);
       await on.ask(client, 'after', DescribeProducers, 0, body);
     },
-    'DescribeProducers of what is not there': async (on) => {
+    'DescribeProducers for unknown topics and partitions': async (on) => {
       const client = await on.connect();
       const { name } = await makeTopic(on, client, 'describe-none');
       const unknown = { name: NO_TOPIC.name, partitionIndexes: [0] };

@@ -10,7 +10,7 @@ type Assignments = readonly (readonly number[])[];
 interface Wish {
   readonly partitions?: number;
   readonly replicas?: number;
-  /** Brokers of each partition, or partition indexes in front. */
+  /** Pairs of a partition index and its brokers. */
   readonly assigned?: readonly (readonly [number, readonly number[]])[];
   readonly configs?: Readonly<Record<string, string | null>>;
 }
@@ -23,10 +23,10 @@ const topic = (name: string, wish: Wish = {}) => ({
   configs: Object.entries(wish.configs ?? {}).map(([key, value]) => ({ name: key, value })),
 });
 
-/** The order of Apache Kafka's answers is that of a hash. */
+/** Apache Kafka returns its results in hash order. */
 const ANY_ORDER = { unordered: ['responses', 'results'] };
 
-/** Asks for topics and keeps the answer, sorted by name: its order means nothing. */
+/** Creates topics and records the response, sorted by name because its order is not significant. */
 const creates = async (
   on: Conversation,
   client: Client,
@@ -36,7 +36,7 @@ const creates = async (
   version = 7,
 ): Promise<void> => {
   const answer = await client.send(CreateTopics, version, { topics, timeoutMs: 10_000, validateOnly });
-  // The list of configs is compared once, by DescribeConfigs; here only that there is one, or none.
+  // The config list is compared once, in the config scenarios. Here only its presence is compared.
   const shown = answer.topics.map((at) => ({ ...at, configs: at.configs === null ? null : at.configs.length > 20 }));
   on.keep(
     label,
@@ -54,14 +54,14 @@ const refuses =
   };
 
 const CREATE = scenarios('create topics', {
-  'a topic that is there': async (on) => {
+  'an existing topic': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'there');
     await creates(on, client, 'again', [topic(name)]);
-    await creates(on, client, 'only to validate', [topic(name)], true);
-    await creates(on, client, 'with other wishes', [topic(name, { partitions: 0, replicas: 9 })]);
+    await creates(on, client, 'validate only', [topic(name)], true);
+    await creates(on, client, 'with different settings', [topic(name, { partitions: 0, replicas: 9 })]);
   },
-  'names that are not legal': async (on) => {
+  'invalid names': async (on) => {
     const client = await on.connect();
     for (const name of ['', '.', '..', 'a b', 'a/b', 'ä', 'x'.repeat(250), 'a,b']) {
       await creates(on, client, name, [topic(name)], true);
@@ -74,12 +74,12 @@ const CREATE = scenarios('create topics', {
     await creates(on, client, 'all underscores', [topic(name.replaceAll('.', '_'))]);
     await creates(on, client, 'all dots', [topic(name.replaceAll('_', '.'))]);
   },
-  'a topic twice in a request': async (on) => {
+  'a duplicate topic in one request': async (on) => {
     const client = await on.connect();
     const name = on.name('twice');
     await creates(on, client, 'twice', [topic(name), topic(name, { partitions: 2 }), topic(on.name('once'))]);
     await usable(client, on.name('once'));
-    await on.ask(client, 'not made', Metadata, 9, {
+    await on.ask(client, 'not created', Metadata, 9, {
       topics: [{ name, topicId: ZERO_UUID }],
       allowAutoTopicCreation: false,
     });
@@ -87,14 +87,14 @@ const CREATE = scenarios('create topics', {
   nothing: async (on) => {
     await creates(on, await on.connect(), 'nothing', []);
   },
-  'defaults of the broker': async (on) => {
+  'broker defaults': async (on) => {
     const client = await on.connect();
     await creates(on, client, '-1 and -1', [topic(on.name('defaults'), { partitions: -1, replicas: -1 })]);
     await usable(client, on.name('defaults'));
   },
-  'partitions that make no sense': refuses({ partitions: 0 }, { partitions: -2 }),
+  'invalid partition counts': refuses({ partitions: 0 }, { partitions: -2 }),
   'more replicas than brokers': refuses({ replicas: 2 }, { replicas: 0 }, { replicas: -2 }, { replicas: 3 }),
-  'assignments by hand': refuses(
+  'manual assignments': refuses(
     { assigned: [[0, [1]]] },
     {
       assigned: [
@@ -124,7 +124,7 @@ const CREATE = scenarios('create topics', {
     { assigned: [[0, [1]]], replicas: 1 },
     { assigned: [[0, [1]]], partitions: 1, replicas: 1 },
   ),
-  'configs that are refused': refuses(
+  'invalid configs': refuses(
     { configs: { 'no.such.config': '1' } },
     { configs: { 'retention.ms': 'soon' } },
     { configs: { 'retention.ms': '-2' } },
@@ -147,14 +147,14 @@ const CREATE = scenarios('create topics', {
     { configs: { 'log.retention.ms': '10' } },
     { configs: { 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '5' } },
   ),
-  'several errors and one that is right': async (on) => {
+  'several invalid topics and one valid topic': async (on) => {
     const client = await on.connect();
     const right = on.name('right');
     const topics = [topic('a b'), topic(right), topic(on.name('wrong'), { replicas: 7 })];
     await creates(on, client, 'mixed', topics, false, 5);
     await usable(client, right);
   },
-  'a topic of the broker’s own': async (on) => {
+  'internal topics': async (on) => {
     const client = await on.connect();
     await creates(on, client, 'metadata', [topic('__cluster_metadata')], true);
     await creates(on, client, 'transactions', [topic('__transaction_state')], true);
@@ -162,14 +162,14 @@ const CREATE = scenarios('create topics', {
 });
 
 const COLLIDE = scenarios('create topics', {
-  'two names of one request that collide': async (on) => {
+  'two colliding names in one request': async (on) => {
     const client = await on.connect();
-    await creates(on, client, 'two of a request', [topic(on.name('co.l')), topic(on.name('co_l'))], true);
+    await creates(on, client, 'two in one request', [topic(on.name('co.l')), topic(on.name('co_l'))], true);
   },
 });
 
 const DELETE = scenarios('delete topics', {
-  'unknown ones': async (on) => {
+  'unknown topics': async (on) => {
     const client = await on.connect();
     const names = { topicNames: [NO_TOPIC.name, 'a b', ''], timeoutMs: 10_000 };
     await on.ask(client, 'by name', DeleteTopics, 5, names, ANY_ORDER);
@@ -191,9 +191,9 @@ const DELETE = scenarios('delete topics', {
     const both = { topics: [{ name, topicId: id }], timeoutMs: 10_000 };
     await on.ask(client, 'both', DeleteTopics, 6, both);
     const other = { topics: [{ name, topicId: 'CCCCCCCCCCCCCCCCCCCCCA' as Uuid }], timeoutMs: 10_000 };
-    await on.ask(client, 'another id', DeleteTopics, 6, other);
+    await on.ask(client, 'different id', DeleteTopics, 6, other);
   },
-  'one twice': async (on) => {
+  'a duplicate topic': async (on) => {
     const client = await on.connect();
     const { name, id } = await makeTopic(on, client, 'delete-twice');
     const byName = { name, topicId: ZERO_UUID };
@@ -202,7 +202,7 @@ const DELETE = scenarios('delete topics', {
     const sameTopic = [byName, { name: null, topicId: id }];
     await on.ask(client, 'by name and by id', DeleteTopics, 6, { topics: sameTopic, timeoutMs: 10_000 });
   },
-  'made anew at once': async (on) => {
+  're-created immediately': async (on) => {
     const client = await on.connect();
     const { name, id } = await makeTopic(on, client, 'anew');
     await on.ask(client, 'deleted', DeleteTopics, 6, {
@@ -210,7 +210,7 @@ const DELETE = scenarios('delete topics', {
       timeoutMs: 10_000,
     });
     const again = await makeTopic(on, client, 'anew');
-    on.keep('another id', again.id !== id);
+    on.keep('different id', again.id !== id);
     await on.ask(client, 'the old id', Metadata, 12, {
       topics: [{ name: null, topicId: id }],
       allowAutoTopicCreation: false,
@@ -225,7 +225,7 @@ const grows = (name: string, count: number, assigned: Assignments | null = null)
 });
 
 const GROW = scenarios('create partitions', {
-  'fewer, as many, none': async (on) => {
+  'a smaller, equal, zero or negative count': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'grow', { partitions: 3 });
     for (const count of [2, 3, 0, -1]) {
@@ -233,22 +233,22 @@ const GROW = scenarios('create partitions', {
       await on.ask(client, `to ${count}`, CreatePartitions, 3, asked);
     }
   },
-  'of unknown topics': async (on) => {
+  'unknown topics': async (on) => {
     const topics = [grows(NO_TOPIC.name, 3), grows('a b', 3)];
     const asked = { topics, timeoutMs: 10_000, validateOnly: false };
     await on.ask(await on.connect(), 'unknown', CreatePartitions, 3, asked, ANY_ORDER);
   },
-  'only to validate': async (on) => {
+  'validate only': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'grow-validate');
     const asked = { topics: [grows(name, 3)], timeoutMs: 10_000, validateOnly: true };
     await on.ask(client, 'validate', CreatePartitions, 3, asked);
-    await on.ask(client, 'not grown', Metadata, 9, {
+    await on.ask(client, 'partition count unchanged', Metadata, 9, {
       topics: [{ name, topicId: ZERO_UUID }],
       allowAutoTopicCreation: false,
     });
   },
-  'assignments by hand': async (on) => {
+  'manual assignments': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'grow-assigned');
     for (const assigned of [[[1]], [[9]], [[1, 1]], [[]], [[1], [1]], [[1], [9]], []] satisfies Assignments[]) {
@@ -256,7 +256,7 @@ const GROW = scenarios('create partitions', {
       await on.ask(client, JSON.stringify(assigned), CreatePartitions, 3, asked);
     }
   },
-  'one topic twice': async (on) => {
+  'a duplicate topic': async (on) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, 'grow-twice');
     const topics = [grows(name, 2), grows(name, 3)];
@@ -266,19 +266,19 @@ const GROW = scenarios('create partitions', {
 });
 
 export const TOPICS: readonly Scenario[] = [
-  ...everyVersion('create topics', CreateTopics, [2, 7], 'makes and refuses', async (on, version) => {
+  ...everyVersion('creates topics and rejects existing ones', CreateTopics, [2, 7], 'makes and refuses', async (on, version) => {
     const client = await on.connect();
     const name = on.name(`create-v${version}`);
     await creates(on, client, 'made', [topic(name, { partitions: 2 })], false, version);
     await usable(client, name);
-    await creates(on, client, 'is there', [topic(name)], false, version);
+    await creates(on, client, 'already exists', [topic(name)], false, version);
     const only = topic(on.name(`only-v${version}`), { configs: { 'retention.ms': '1000' } });
-    await creates(on, client, 'only to validate', [only], true, version);
+    await creates(on, client, 'validate only', [only], true, version);
     await gone(client, only.name);
   }),
   ...CREATE,
   ...COLLIDE.map((scenario) =>
-    decided(scenario, 'names that collide are refused; Apache Kafka overlooks them within one request'),
+    decided(scenario, 'our broker rejects colliding names; Apache Kafka misses a collision within one request'),
   ),
   ...everyVersion('delete topics', DeleteTopics, [1, 6], 'deletes', async (on, version) => {
     const client = await on.connect();
@@ -286,10 +286,10 @@ export const TOPICS: readonly Scenario[] = [
     const asked = version < 6 ? { topicNames: [name] } : { topics: [{ name, topicId: ZERO_UUID }] };
     await on.ask(client, 'deletes', DeleteTopics, version, { ...asked, timeoutMs: 10_000 });
     await gone(client, name);
-    await on.ask(client, 'is gone', DeleteTopics, version, { ...asked, timeoutMs: 10_000 });
+    await on.ask(client, 'already deleted', DeleteTopics, version, { ...asked, timeoutMs: 10_000 });
   }),
   ...DELETE,
-  ...everyVersion('create partitions', CreatePartitions, [0, 3], 'grows', async (on, version) => {
+  ...everyVersion('create partitions', CreatePartitions, [0, 3], 'adds partitions', async (on, version) => {
     const client = await on.connect();
     const { name } = await makeTopic(on, client, `grow-v${version}`);
     const asked = { topics: [grows(name, 3)], timeoutMs: 10_000, validateOnly: false };
