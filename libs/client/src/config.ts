@@ -75,7 +75,7 @@ export interface ClientSettings extends Required<Omit<ClientOptions, 'bootstrap'
 
 type RenamedOption = (typeof CLIENT_ALIASES)[keyof typeof CLIENT_ALIASES];
 
-/** What `KafkaCluster` accepts: the result of {@link clientConfig}, or a config that has only the former option names. */
+/** The config of a `KafkaCluster`: the result of {@link clientConfig}, or one with only the former option names. */
 export interface ClientConfig
   extends Omit<ClientSettings, RenamedOption>, Partial<Pick<ClientSettings, RenamedOption>> {}
 

@@ -90,7 +90,8 @@ type Aliases = Readonly<Record<string, string>>;
 /**
  * Returns the options with former names replaced by current ones, or the same object if it uses no former name.
  *
- * If both names are set, the former wins: defaults and wrappers supply current names, so a former name is the caller's own.
+ * If both names are set, the former wins: defaults and wrappers supply current names, so a former name is
+ * the caller's own.
  */
 export function withCurrentNames<Options extends object>(options: Options, aliases: Aliases): Options {
   const used = Object.entries(aliases).filter(([former]) => Object.keys(options).includes(former));
@@ -107,7 +108,8 @@ export function withCurrentNames<Options extends object>(options: Options, alias
 /**
  * Returns a frozen copy of the settings that can also be read by the former names.
  *
- * The former names are not enumerable. Otherwise `{ ...settings, maxRequestBytes }` would carry a former name that wins.
+ * The former names are not enumerable. Otherwise `{ ...settings, maxRequestBytes }` would carry a former name,
+ * which would win.
  */
 export function withFormerNames<Settings extends object, const Names extends Aliases>(
   settings: Settings,

@@ -30,7 +30,7 @@ export type KafkaErrorName = Exclude<ErrorName, 'NONE'> | ClientErrorName;
 export interface KafkaErrorOptions {
   /** The subject of the error: `topic orders/3`, `group mail`, `broker 127.0.0.1:9092`. */
   readonly about?: string;
-  /** What the caller can do about it, as a sentence without a full stop. */
+  /** Advice for the caller, as a sentence without a full stop. */
   readonly advice?: string;
   readonly cause?: unknown;
 }

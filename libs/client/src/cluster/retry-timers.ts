@@ -1,14 +1,14 @@
 import type { Clock } from '@trunkline/kernel';
 import { KafkaError } from '../error.js';
 
-/** Waits of a client that end with it. */
+/** The client's retry delays, which all reject when the client closes. */
 export class RetryTimers {
   readonly #open = new Set<(reason: KafkaError) => void>();
   #closed: KafkaError | undefined;
 
   constructor(private readonly clock: Clock) {}
 
-  /** Resolves after so long. Rejects with CLOSED when the client is closed, with ABORTED when the caller gives it up. */
+  /** Resolves after the delay. Rejects with CLOSED if the client closes, or ABORTED if the signal is aborted. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed);
@@ -33,7 +33,7 @@ export class RetryTimers {
   }
 }
 
-/** The error for a caller that gave up. */
+/** The error for a caller whose signal was aborted. */
 export function abortedBy(signal: AbortSignal | undefined): KafkaError {
-  return new KafkaError('ABORTED', 'the caller gave it up', { cause: signal?.reason });
+  return new KafkaError('ABORTED', "the caller's signal was aborted", { cause: signal?.reason });
 }

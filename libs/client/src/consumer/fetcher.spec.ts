@@ -16,10 +16,10 @@ type PartitionResult = Partial<ResponseOf<typeof Fetch>['responses'][number]['pa
 const at = (offset: number, count: number): Uint8Array => batchAt(offset, count, { crc32c });
 
 function response(
-  respond: readonly PartitionResult[],
+  results: readonly PartitionResult[],
   over: Partial<ResponseOf<typeof Fetch>> = {},
 ): ResponseOf<typeof Fetch> {
-  const partitions = respond.map((one, partitionIndex) => ({
+  const partitions = results.map((one, partitionIndex) => ({
     partitionIndex,
     errorCode: 0,
     highWatermark: 100n,

@@ -30,7 +30,7 @@ export class MembershipDriver<Request, Response> {
     private readonly cluster: Cluster,
     private readonly groupId: string,
     private readonly machine: Membership<Request, Response>,
-    private readonly requester: { send(send: Request): Promise<Response> },
+    private readonly requester: { send(request: Request): Promise<Response> },
     private readonly owner: MembershipOwner,
     private readonly connectionName: ConnectionName,
   ) {}
@@ -90,10 +90,10 @@ export class MembershipDriver<Request, Response> {
     }
   }
 
-  async #send(id: number, send: Request): Promise<void> {
+  async #send(id: number, request: Request): Promise<void> {
     let response: Response;
     try {
-      response = await this.requester.send(send);
+      response = await this.requester.send(request);
     } catch (reason) {
       // Any other exception comes from a custom assignor or an undecodable assignment.
       const detail = asError(reason).message;

@@ -42,7 +42,7 @@ function batchAt(baseOffset: number, values: readonly string[] = ['a'], gzip = f
 }
 
 function fetchResponse(
-  respond: PartitionResult,
+  result: PartitionResult,
   over: Partial<ResponseOf<typeof Fetch>> = {},
 ): ResponseOf<typeof Fetch> {
   const partition = {
@@ -53,7 +53,7 @@ function fetchResponse(
     logStartOffset: 0n,
     abortedTransactions: null,
     records: new Uint8Array(0),
-    ...respond,
+    ...result,
   };
   const responses = [{ topicId: TOPIC_ID, topic: 't', partitions: [partition] }];
   return { throttleTimeMs: 0, errorCode: 0, sessionId: 0, responses, ...over };
@@ -219,8 +219,8 @@ describe('a hostile broker: fetch responses', () => {
     const marks = [-1n, -(2n ** 63n), OFFSET_MAX];
     const reader = await read((_request, time) => {
       const mark = marks[time % 3]!;
-      const respond = { highWatermark: mark, lastStableOffset: mark, logStartOffset: mark };
-      return fetchResponse({ ...respond, records: time < 3 ? batchAt(5 + time, [`${time}`]) : new Uint8Array(0) });
+      const result = { highWatermark: mark, lastStableOffset: mark, logStartOffset: mark };
+      return fetchResponse({ ...result, records: time < 3 ? batchAt(5 + time, [`${time}`]) : new Uint8Array(0) });
     });
     expect(await tenSeconds(reader)).toEqual(['0', '1', '2']);
   });
@@ -266,11 +266,11 @@ describe('a hostile broker: positions', () => {
     ['UNKNOWN_SERVER_ERROR', offsets(0n, 'UNKNOWN_SERVER_ERROR')],
     ['NOT_LEADER_OR_FOLLOWER', offsets(0n, 'NOT_LEADER_OR_FOLLOWER')],
     ['a response without the partition', { throttleTimeMs: 0, topics: [] }],
-  ])('that are out of range, with %s from ListOffsets, cause no busy loop or hang', async (_what, respond) => {
+  ])('that are out of range, with %s from ListOffsets, cause no busy loop or hang', async (_what, result) => {
     const reader = await read(() => fetchResponse({ errorCode: errorCode('OFFSET_OUT_OF_RANGE') }), {
       reset: 'earliest',
     });
-    harness.broker().on(ListOffsets, () => respond);
+    harness.broker().on(ListOffsets, () => result);
     await tenSeconds(reader);
     expect(harness.heard.length).toBeLessThan(3 * FETCHES_MAX);
   });

@@ -76,7 +76,7 @@ async function live(prepare: (harness: HostileHarness) => void, options: Partial
   await harness.run(20_000);
 }
 
-describe('a hostile broker: classic groups', () => {
+describe('a hostile classic group coordinator', () => {
   it.each([
     'UNKNOWN_MEMBER_ID',
     'MEMBER_ID_REQUIRED',
@@ -162,7 +162,7 @@ describe('a hostile broker: classic groups', () => {
   });
 });
 
-describe('a hostile broker: groups of KIP-848', () => {
+describe('a hostile KIP-848 group coordinator', () => {
   const heartbeatResponse = (
     over: Partial<ResponseOf<typeof ConsumerGroupHeartbeat>>,
   ): ResponseOf<typeof ConsumerGroupHeartbeat> => ({
@@ -197,11 +197,10 @@ describe('a hostile broker: groups of KIP-848', () => {
     ['UNRELEASED_INSTANCE_ID', heartbeatResponse(code('UNRELEASED_INSTANCE_ID'))],
     ['UNKNOWN_SERVER_ERROR', heartbeatResponse(code('UNKNOWN_SERVER_ERROR'))],
     ['an unknown error code', heartbeatResponse({ errorCode: 31_999 })],
-  ])('that responds to every heartbeat with %s causes no busy loop', async (_what, respond) => {
+  ])('that responds to every heartbeat with %s causes no busy loop', async (_what, result) => {
     let requests = 0;
     await live(
-      () =>
-        void harness.broker().on(ConsumerGroupHeartbeat, () => (requests++ > BUSY_LOOP_LIMIT ? 'silence' : respond)),
+      () => void harness.broker().on(ConsumerGroupHeartbeat, () => (requests++ > BUSY_LOOP_LIMIT ? 'silence' : result)),
       {
         protocol: 'consumer',
       },

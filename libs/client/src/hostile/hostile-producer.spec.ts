@@ -20,10 +20,10 @@ afterEach(async () => {
 });
 
 function written(
-  respond: PartitionResult = {},
+  result: PartitionResult = {},
   over: Partial<ResponseOf<typeof Produce>> = {},
 ): ResponseOf<typeof Produce> {
-  const partition = { index: 0, errorCode: 0, baseOffset: 7n, logAppendTimeMs: -1n, logStartOffset: 0n, ...respond };
+  const partition = { index: 0, errorCode: 0, baseOffset: 7n, logAppendTimeMs: -1n, logStartOffset: 0n, ...result };
   return { responses: [{ topicId: TOPIC_ID, name: 't', partitionResponses: [partition] }], throttleTimeMs: 0, ...over };
 }
 
@@ -46,7 +46,7 @@ async function send(
   return await harness.outcome(producer.send(RECORD), 30_000);
 }
 
-describe('a hostile broker: producing', () => {
+describe('a hostile broker of a producer', () => {
   it.each([
     'NOT_LEADER_OR_FOLLOWER',
     'NOT_ENOUGH_REPLICAS',
@@ -96,8 +96,8 @@ describe('a hostile broker: producing', () => {
     ['with trailing bytes', () => new Uint8Array([0, 0, 0, 6, 0, 0, 0, 1, 9, 9])],
     ['by disconnecting', () => 'hang up' as const],
     ['never', () => 'silence' as const],
-  ])('that responds %s settles the record in time', async (_what, respond) => {
-    const outcome = await send(respond);
+  ])('that responds %s settles the record in time', async (_what, result) => {
+    const outcome = await send(result);
     expect(['TIMED_OUT', 'PROTOCOL_VIOLATION', 'DISCONNECTED', 'UNKNOWN_SERVER_ERROR']).toContain(outcome);
     expect(harness.heard.length).toBeLessThan(REQUESTS_MAX);
   });

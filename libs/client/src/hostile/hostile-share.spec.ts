@@ -38,7 +38,7 @@ function heartbeatResponse(
   return { ...code('NONE'), memberId: null, memberEpoch: 1, heartbeatIntervalMs: 5_000, assignment, ...over };
 }
 
-function fetched(respond: PartitionResult = {}, over: Partial<Fetched> = {}): Fetched {
+function fetched(result: PartitionResult = {}, over: Partial<Fetched> = {}): Fetched {
   const partition = {
     partitionIndex: 0,
     errorCode: 0,
@@ -46,7 +46,7 @@ function fetched(respond: PartitionResult = {}, over: Partial<Fetched> = {}): Fe
     currentLeader: { leaderId: -1, leaderEpoch: -1 },
     records: new Uint8Array(0),
     acquiredRecords: [],
-    ...respond,
+    ...result,
   };
   const responses = [{ topicId: TOPIC_ID, partitions: [partition] }];
   return { ...code('NONE'), acquisitionLockTimeoutMs: 30_000, responses, nodeEndpoints: [], ...over };
@@ -94,7 +94,7 @@ async function tenSeconds(): Promise<(number | string)[]> {
   return log;
 }
 
-describe('a hostile broker: share groups', () => {
+describe('a hostile share group broker', () => {
   it.each([
     ['a zero interval', heartbeatResponse({ heartbeatIntervalMs: 0 })],
     ['a negative interval', heartbeatResponse({ heartbeatIntervalMs: -1 })],
@@ -114,10 +114,10 @@ describe('a hostile broker: share groups', () => {
     ['UNKNOWN_MEMBER_ID', heartbeatResponse(code('UNKNOWN_MEMBER_ID'))],
     ['NOT_COORDINATOR', heartbeatResponse(code('NOT_COORDINATOR'))],
     ['COORDINATOR_LOAD_IN_PROGRESS', heartbeatResponse(code('COORDINATOR_LOAD_IN_PROGRESS'))],
-  ])('that responds to every heartbeat with %s causes no busy loop', async (_what, respond) => {
+  ])('that responds to every heartbeat with %s causes no busy loop', async (_what, result) => {
     await start();
     let time = 0;
-    harness.broker().on(ShareGroupHeartbeat, () => (time++ > BUSY_LOOP_LIMIT ? 'silence' : respond));
+    harness.broker().on(ShareGroupHeartbeat, () => (time++ > BUSY_LOOP_LIMIT ? 'silence' : result));
     await tenSeconds();
     expect(harness.heard.length).toBeLessThan(2 * REQUESTS_MAX);
   });

@@ -12,7 +12,7 @@ import { ERROR_CODES, isRetriable } from '@trunkline/protocol';
  */
 export type ErrorAction = 'written' | 'split' | 'retry' | 'bumpEpoch' | 'restart' | 'fail';
 
-/** What is known about a batch when its response arrives. */
+/** The state of a batch when its response arrives. */
 export interface BatchContext {
   readonly recordCount: number;
   readonly isIdempotent: boolean;

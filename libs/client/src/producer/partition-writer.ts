@@ -22,10 +22,10 @@ export const EPOCH_MAX = 32_766;
  *
  * - A new batch is sent only while no earlier batch awaits a retry, and only the first such batch is retried.
  * - The first batch under an identity is sent alone. A broker without state for a producer accepts any first sequence,
- *    so a second batch could be written although the first was lost.
+ *   so a second batch could be written although the first was lost.
  * - At most 5 batches are sent from the oldest incomplete one on, counting those acknowledged meanwhile. Brokers
- *    remember only the last 5 and would not recognize the retry of an older one. Its response can be missing while
- *    later ones arrive, if an unresponsive leader had replicated it to the current leader.
+ *   remember only the last 5 and would not recognize the retry of an older one. Its response can be missing while
+ *   later ones arrive, if an unresponsive leader had replicated it to the current leader.
  */
 export class PartitionWriter {
   readonly sent: ProducerBatch[] = [];

@@ -56,7 +56,7 @@ export class ProduceSender {
     this.#nowMs = nowMs;
     this.#skipsLinger = skipsLinger;
     const requests: ProduceRequest[] = [];
-    let onSent = 0;
+    let emitted = 0;
     for (let isMoving = true; isMoving;) {
       isMoving = false;
       for (const writer of ready.all) {
@@ -65,8 +65,8 @@ export class ProduceSender {
         else if (loaded === 'moved') isMoving = true;
       }
       ready.sweep();
-      for (; onSent < requests.length; onSent++) {
-        const request = requests[onSent]!;
+      for (; emitted < requests.length; emitted++) {
+        const request = requests[emitted]!;
         this.#destinations.get(request.nodeId)!.request = undefined;
         this.effects.push({ kind: 'send', request });
       }

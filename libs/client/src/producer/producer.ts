@@ -313,7 +313,7 @@ export class Producer {
       noAnswer: settings.acks === 0,
     };
     const body = produceBody(request, settings, ids);
-    const sentMs = (observer.batchCompleted ?? observer.batchAnswered) === undefined ? 0 : this.#nowMs();
+    const sentMs = observer.batchCompleted === undefined && observer.batchAnswered === undefined ? 0 : this.#nowMs();
     notifySent(observer, request);
     cluster.send(request.nodeId, Produce, body, options, (error, response) => {
       this.#window.open();

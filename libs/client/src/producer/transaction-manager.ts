@@ -22,7 +22,7 @@ const ADD_PARTITIONS_VERSION_MAX = 3;
 /** From these versions on, partitions and groups join a transaction implicitly when written to (KIP-890). */
 const V2 = { endTxn: 5, txnOffsetCommit: 5, transactionVersion: 2 } as const;
 
-/** What the transaction manager needs from its producer. */
+/** The producer operations that the transaction manager uses. */
 export interface TransactionHost {
   readonly cluster: Cluster;
   readonly settings: ProducerSettings;

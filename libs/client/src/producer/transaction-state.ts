@@ -82,8 +82,8 @@ export class TransactionState {
   }
 
   check(call: TransactionCall): void {
-    const errorFor = this.errorFor(call);
-    if (errorFor !== undefined) throw errorFor;
+    const error = this.errorFor(call);
+    if (error !== undefined) throw error;
   }
 
   /** Records a failure in the transaction. Returns whether it is fatal for the producer. */

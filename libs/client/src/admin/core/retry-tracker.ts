@@ -20,7 +20,7 @@ export interface RoutingTracker<Key> {
   reject(key: Key, error: KafkaError): void;
 }
 
-/** What follows a round: completion, or another round after a delay. */
+/** The step after a round: completion, or another round after a delay. */
 export type Step = { readonly kind: 'done' } | { readonly kind: 'retry'; readonly delayMs: number };
 
 const UNKNOWN_TOPIC: ReadonlySet<KafkaErrorName> = new Set(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID']);

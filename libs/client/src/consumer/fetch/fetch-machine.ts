@@ -347,7 +347,7 @@ export class FetchMachine {
 
   #applyMetadata(state: PartitionState, image: ClusterImage): void {
     const topic = image.topics.get(state.topic);
-    const onBounds = topic?.partitions[state.partition];
+    const reported = topic?.partitions[state.partition];
     const topicId = topic?.topicId ?? ZERO_UUID;
     const isRecreated = topicId !== ZERO_UUID && state.topicId !== ZERO_UUID && topicId !== state.topicId;
     if (topicId !== ZERO_UUID) {
@@ -358,8 +358,8 @@ export class FetchMachine {
       state.leaderEpoch = -1;
       this.#validator.topicRecreated(state);
     }
-    const leader = onBounds?.leader ?? -1;
-    const leaderEpoch = onBounds?.leaderEpoch ?? state.leaderEpoch;
+    const leader = reported?.leader ?? -1;
+    const leaderEpoch = reported?.leaderEpoch ?? state.leaderEpoch;
     if (leaderEpoch < state.leaderEpoch && leaderEpoch >= 0) return; // Stale metadata from a lagging broker.
     const isNewEpoch = leaderEpoch !== state.leaderEpoch;
     const isPreferredRemoved = state.preferred >= 0 && !image.brokers.has(state.preferred);

@@ -115,7 +115,7 @@ class BatchParser {
     const { topic, partition, nextOffset: position } = this;
     const nextOffset = offsetAfter(bytes, at, size, position);
     const advice = nextOffset === undefined ? 'seek to a later offset' : `seek to ${nextOffset} to skip this batch`;
-    const location = { topic, partition, position, ...(nextOffset !== undefined && { nextOffset: nextOffset }) };
+    const location = { topic, partition, position, ...(nextOffset !== undefined && { nextOffset }) };
     return new FetchError(code, location, `cannot be read at offset ${position}: ${why}`, { advice });
   }
 }

@@ -24,34 +24,34 @@ export class ClassicRequester {
     private readonly connectionName: ConnectionName,
   ) {}
 
-  send(send: ClassicRequest): Promise<ClassicResponse> {
-    switch (send.api) {
+  send(request: ClassicRequest): Promise<ClassicResponse> {
+    switch (request.api) {
       case 'join':
-        return this.#join(send);
+        return this.#join(request);
       case 'assign':
-        return this.#assign(send);
+        return this.#assign(request);
       case 'sync':
-        return this.#sync(send);
+        return this.#sync(request);
       case 'heartbeat':
-        return this.#heartbeat(send);
+        return this.#heartbeat(request);
       case 'leave':
-        return this.#leave(send);
+        return this.#leave(request);
     }
   }
 
-  async #join(send: Extract<ClassicRequest, { api: 'join' }>): Promise<ClassicResponse> {
+  async #join(request: Extract<ClassicRequest, { api: 'join' }>): Promise<ClassicResponse> {
     const { groupId, sessionTimeoutMs, rebalanceTimeoutMs, assignors, rack } = this.settings;
     const body = {
       groupId,
       sessionTimeoutMs,
       rebalanceTimeoutMs,
-      memberId: send.memberId,
+      memberId: request.memberId,
       protocolType: PROTOCOL_TYPE,
-      protocols: protocolsOf(assignors, this.topics.subscribed, rack, send),
-      reason: send.reason.slice(0, 255),
+      protocols: protocolsOf(assignors, this.topics.subscribed, rack, request),
+      reason: request.reason.slice(0, 255),
       ...this.#instance,
     };
-    const { body: response } = await this.#call(JoinGroup, body, send.timeoutMs, STATIC_SINCE.join);
+    const { body: response } = await this.#call(JoinGroup, body, request.timeoutMs, STATIC_SINCE.join);
     const isIdOnly = response.errorCode === MEMBER_ID_REQUIRED;
     if (!isIdOnly) this.#check(response.errorCode, 'join');
     return {
@@ -66,34 +66,34 @@ export class ClassicRequester {
     };
   }
 
-  async #assign(send: Extract<ClassicRequest, { api: 'assign' }>): Promise<ClassicResponse> {
-    const peers = peersOf(send.peers);
+  async #assign(request: Extract<ClassicRequest, { api: 'assign' }>): Promise<ClassicResponse> {
+    const peers = peersOf(request.peers);
     const topicsToAssign = await this.topics.lead(peers.flatMap(({ topics }) => topics));
     return {
       api: 'assign',
-      assignments: runAssignor(this.settings.assignors, send.protocolName, peers, topicsToAssign),
+      assignments: runAssignor(this.settings.assignors, request.protocolName, peers, topicsToAssign),
     };
   }
 
-  async #sync(send: Extract<ClassicRequest, { api: 'sync' }>): Promise<ClassicResponse> {
+  async #sync(request: Extract<ClassicRequest, { api: 'sync' }>): Promise<ClassicResponse> {
     const body = {
       groupId: this.settings.groupId,
-      generationId: send.generation,
-      memberId: send.memberId,
+      generationId: request.generation,
+      memberId: request.memberId,
       protocolType: PROTOCOL_TYPE,
-      protocolName: send.protocolName,
-      assignments: send.assignments,
+      protocolName: request.protocolName,
+      assignments: request.assignments,
       ...this.#instance,
     };
-    const { body: response } = await this.#call(SyncGroup, body, send.timeoutMs, STATIC_SINCE.sync);
+    const { body: response } = await this.#call(SyncGroup, body, request.timeoutMs, STATIC_SINCE.sync);
     this.#check(response.errorCode, 'sync');
     return { api: 'sync', assigned: assignedIn(response.assignment) };
   }
 
-  async #heartbeat(send: Extract<ClassicRequest, { api: 'heartbeat' }>): Promise<ClassicResponse> {
+  async #heartbeat(request: Extract<ClassicRequest, { api: 'heartbeat' }>): Promise<ClassicResponse> {
     const { groupId } = this.settings;
-    const body = { groupId, generationId: send.generation, memberId: send.memberId, ...this.#instance };
-    const { body: response } = await this.#call(Heartbeat, body, send.timeoutMs, STATIC_SINCE.heartbeat);
+    const body = { groupId, generationId: request.generation, memberId: request.memberId, ...this.#instance };
+    const { body: response } = await this.#call(Heartbeat, body, request.timeoutMs, STATIC_SINCE.heartbeat);
     this.#check(response.errorCode, 'heartbeat');
     return { api: 'heartbeat' };
   }

@@ -30,15 +30,15 @@ export class ConsumerRequester {
     private readonly settings: GroupSettings,
   ) {}
 
-  async send(send: HeartbeatParams): Promise<HeartbeatResult> {
+  async send(params: HeartbeatParams): Promise<HeartbeatResult> {
     const { groupId, pattern } = this.settings;
-    const { timeoutMs } = send;
+    const { timeoutMs } = params;
     const lookupTimeoutMs = Math.min(timeoutMs, LOOKUP_TIMEOUT_MS);
     const nodeId = await this.cluster.coordinator('group', groupId, { timeoutMs: lookupTimeoutMs });
     const { body } = await this.cluster.ask(
       { kind: 'node', nodeId },
       ConsumerGroupHeartbeat,
-      (version) => this.#request(send, version),
+      (version) => this.#request(params, version),
       { timeoutMs, ...(pattern !== undefined && { versionMin: OWN_ID_SINCE }) },
     );
     KafkaError.check(body.errorCode, `group ${groupId}`, body.errorMessage, this.#advice(body.errorCode));
