@@ -7,7 +7,7 @@ import type { QueryConfig } from '../config.js';
 import { QueryJobs, QueryPages, QueryStates } from '../contracts.js';
 import { QueryDatabase } from '../data/database.js';
 import { QueryError } from '../data/query-error.js';
-import { CHUNK_LIMITS, limitRows, chunkRows } from '../data/row-chunks.js';
+import { CHUNK_LIMITS, type ChunkLimits, limitRows, chunkRows } from '../data/row-chunks.js';
 import {
   type QueryJob,
   QueryPageSchema,
@@ -18,7 +18,7 @@ import {
 import { QueryJobStore } from './query-job-store.js';
 
 /** Pages are larger than stream chunks, because each page is written to disk before the next is sent. */
-const PAGE_LIMITS = { ...CHUNK_LIMITS, chunkBytesMax: 256 * 1024, chunkRowsMax: 8_192 };
+const PAGE_LIMITS: ChunkLimits = { ...CHUNK_LIMITS, maxChunkBytes: 256 * 1024, maxChunkRows: 8_192 };
 /** The interval at which a running job publishes its progress. */
 const PROGRESS_INTERVAL_MS = 500;
 
