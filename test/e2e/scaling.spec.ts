@@ -55,19 +55,19 @@ it(
       caller: await Promise.all([start('caller'), start('caller')]),
     };
     const results: Promise<Stats>[] = [];
-    const changes = { came: 0, went: 0 };
+    const changes = { started: 0, stopped: 0 };
     const untilMs = performance.now() + SECONDS * 1_000;
     while (performance.now() < untilMs) {
       const role = randomInt(2) === 0 ? 'caller' : 'responder';
       const pool = pools[role];
       if (pool.length === 1 || (pool.length < MAX_INSTANCES && randomInt(2) === 0)) {
         pool.push(await start(role));
-        changes.came += 1;
+        changes.started += 1;
       } else {
         const result = stopAndReadStats(pool.splice(randomInt(pool.length), 1)[0]!);
         results.push(result);
         await result;
-        changes.went += 1;
+        changes.stopped += 1;
       }
     }
     results.push(...pools.caller.map(stopAndReadStats));
@@ -76,11 +76,11 @@ it(
     const stats = await Promise.all(results);
     const sum = (of: 'sent' | 'succeeded'): number => stats.reduce((total, each) => total + each[of], 0);
     const slowestMs = Math.max(...stats.map((each) => each.slowestMs));
-    const summary = `${changes.came} instances started and ${changes.went} stopped in ${SECONDS} s (seed ${SEED})`;
+    const summary = `${changes.started} instances started and ${changes.stopped} stopped in ${SECONDS} s (seed ${SEED})`;
     console.log(`${summary}: ${sum('succeeded')} of ${sum('sent')} requests succeeded, the slowest in ${slowestMs} ms`);
     expect(stats.flatMap(({ failures }) => failures).slice(0, 10)).toEqual([]);
     expect(sum('succeeded')).toBe(sum('sent'));
-    expect([changes.came > 0, changes.went > 0, sum('sent') > SECONDS * 20]).toEqual([true, true, true]);
+    expect([changes.started > 0, changes.stopped > 0, sum('sent') > SECONDS * 20]).toEqual([true, true, true]);
   },
   SECONDS * 1_000 + 120_000,
 );

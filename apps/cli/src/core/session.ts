@@ -92,16 +92,16 @@ export class Session {
   }
 
   /** Asks for confirmation on a terminal, and requires `--yes` elsewhere. Throws CliError without confirmation. */
-  async confirm(what: string): Promise<void> {
-    if (this.options.yes !== true) await confirm(what, this.host, this.signal);
+  async confirm(action: string): Promise<void> {
+    if (this.options.yes !== true) await confirm(action, this.host, this.signal);
   }
 
   async #connect(): Promise<KafkaClient> {
     const target = await this.target();
     const { brokers, chosenBy } = target;
     if (isRedis(target)) {
-      const what = `this command needs a Kafka-protocol cluster, but ${chosenBy} names Redis`;
-      throw new CliError(`${what}; Redis supports queues, schedules, dead, request, produce, consume and tail`);
+      const problem = `this command needs a Kafka-protocol cluster, but ${chosenBy} names Redis`;
+      throw new CliError(`${problem}; Redis supports queues, schedules, dead, request, produce, consume and tail`);
     }
     const { tls, sasl } = await credentialsOf(target);
     const abortConnect = new AbortController();

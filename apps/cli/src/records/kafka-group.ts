@@ -128,8 +128,8 @@ class Member {
     try {
       await this.consumer.commit(offsets);
     } catch (cause) {
-      const what = `committing the offsets of group ${this.read.group} failed, so printed messages may be delivered again`;
-      throw new CliError(`${what}: ${asError(cause).message}`, { cause });
+      const problem = `committing the offsets of group ${this.read.group} failed, so printed messages may be delivered again`;
+      throw new CliError(`${problem}: ${asError(cause).message}`, { cause });
     }
     for (const [index, progress] of changed.entries()) progress.committed = offsets[index]!.offset;
   }

@@ -37,7 +37,10 @@ export class Attachments {
     }
   }
 
-  /** Removes the files of a finished e-mail. Shared files, and files whose removal fails, remain until they expire. */
+  /**
+   * Removes the files of a finished e-mail. A file whose removal fails remains until it expires. So does a shared file,
+   * because the dead letters of a newsletter still need it.
+   */
   async remove(tickets: readonly Attachment[]): Promise<void> {
     const unshared = tickets.filter(({ isShared }) => !isShared);
     await Promise.allSettled(unshared.map((ticket) => this.claims.remove(ticket)));

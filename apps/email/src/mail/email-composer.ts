@@ -27,7 +27,10 @@ interface NewsletterData {
   readonly unsubscribeUrl: string;
 }
 
-/** Renders the shop's e-mails as jobs for the queue `email.send`. */
+/**
+ * Renders the shop's e-mails as jobs for the queue `email.send`. They are rendered before they are queued, so a retry or
+ * a much later redrive sends the original content.
+ */
 export class EmailComposer {
   constructor(
     private readonly templates: Templates,

@@ -39,6 +39,7 @@ export function scopeOf(replyCode: number, reply: string, command: string | unde
   if (replyCode === 552 || MESSAGE_STATUSES.includes(status)) return 'message';
   if (command === 'MAIL FROM') return 'account';
   if (command !== 'RCPT TO' || replyCode < 500) return 'message';
+  // A policy rejection (5.7.x) is about the sender. Treating it as a bounce would let a blocked network suppress everyone.
   const isAboutAddress =
     status === '' ? MAILBOX_CODES.includes(replyCode) && !POLICY_TEXT.test(text) : RECIPIENT_STATUSES.includes(status);
   return isAboutAddress ? 'recipient' : 'message';

@@ -39,6 +39,6 @@ function generateSql(rows: number, path: string): string {
            ['anvil', 'bell', 'clock', 'drum', 'easel'][1 + (hash(i + 2) % 5)::INT] AS product,
            (1 + hash(i + 3) % 9)::INTEGER AS quantity,
            round((hash(i + 4) % 50000) / 100.0 + 1, 2) AS amount
-    FROM range(${rows}) AS made(i)
+    FROM range(${rows}) AS numbers(i)
   ) TO '${path.replaceAll("'", "''")}' (FORMAT parquet)`;
 }

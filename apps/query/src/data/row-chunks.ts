@@ -29,6 +29,7 @@ const TIMED_OUT = Symbol('late');
 
 /**
  * Regroups the database's batches, which have anything from a few rows to thousands, into chunks of similar size.
+ * Otherwise a selective filter would produce many tiny messages, and wide rows would produce oversized ones.
  *
  * The first batch is yielded immediately, and a partial chunk is yielded if the query is slow to produce more. Nothing
  * is read beyond the requested chunk. Throws QUERY_TOO_LARGE for a row that does not fit in a message.
