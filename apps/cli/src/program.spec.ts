@@ -39,3 +39,13 @@ describe('topic and group names of the bus', () => {
     expect([...busTopics([...users, ...own], ['mail.daily.schedule.workers'])]).toEqual(own);
   });
 });
+
+it('the manual mentions every command and option', () => {
+  const manual = readFileSync(new URL('../../../docs/cli.md', import.meta.url), 'utf8');
+  const names = (command: Command, path: string): string[] => [
+    ...command.options.map(({ long }) => long!),
+    ...command.commands.flatMap((child) => [path + child.name(), ...names(child, `${path}${child.name()} `)]),
+  ];
+  const isMentioned = (name: string) => new RegExp(`(\`|trunkline |\\s(?=--))${name}(?![\\w-])`).test(manual);
+  expect(names(createProgram(), '').filter((name) => !isMentioned(name))).toEqual([]);
+});
