@@ -1,8 +1,8 @@
 import engines from './engines.config.mjs';
 import { base } from './jest.base.mjs';
 
-// `npm run test:clusters`: three nodes of Apache Kafka, and of ours, that are killed, restarted and moved. Some minutes,
-// most of them Java's starts; so it is, but for one file, no part of what runs on each change.
+// `npm run test:clusters`: three-node clusters of Apache Kafka and Trunkline, with kills, restarts and reassignments.
+// It takes several minutes, mostly for JVM starts, so CI runs only one of these files.
 export default {
   ...engines,
   reporters: base.reporters,

@@ -1,7 +1,7 @@
 import { base } from './jest.base.mjs';
 
-// `npm run test:engines`: real servers and real clients. Three files at a time: they mostly wait for servers of their own.
-// Three nodes that are killed have a command of their own: test/clusters.config.mjs.
+// `npm run test:engines`: real servers and real clients. Three files run at a time, because they mostly wait for their
+// servers. Tests that kill the nodes of a cluster are in test/clusters.config.mjs.
 export default {
   ...base,
   reporters: [...base.reporters, '<rootDir>/test/conformance/proof-reporter.mjs'],

@@ -1,11 +1,11 @@
-// What every jest run of the house shares: native ESM, TypeScript by swc, libs by their sources.
+// Shared by every Jest configuration: native ESM, TypeScript through swc, and libs resolved to their sources.
 import { fileURLToPath } from 'node:url';
 
 export const rootDir = fileURLToPath(new URL('..', import.meta.url));
 
 export const base = {
   rootDir,
-  reporters: ['default', '<rootDir>/test/figure-reporter.mjs'],
+  reporters: ['default', '<rootDir>/test/summary-reporter.mjs'],
   testEnvironment: '<rootDir>/test/jest/environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['trunkline-source', 'node', 'node-addons'] },
   // A stopped cluster's last timers take up to 2 s to expire. After Jest's default of 500 ms it would report a leak.

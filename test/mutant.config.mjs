@@ -1,6 +1,6 @@
 import { base } from './jest.base.mjs';
 
-// For `npm run test:mutants`: specs over sources in which one mutant is planted.
+// For `npm run test:mutants`: runs specs against sources with one injected bug.
 const [[files, [, options]]] = Object.entries(base.transform);
 export default {
   ...base,

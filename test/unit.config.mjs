@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { base } from './jest.base.mjs';
 
-// `npm test`: everything that needs nothing installed but Node.
+// `npm test`: all tests that need only Node.
 export default {
   ...base,
   reporters: [...base.reporters, '<rootDir>/test/conformance/proof-reporter.mjs'],
@@ -9,7 +9,7 @@ export default {
   // More workers than cores on a small machine: specs with real brokers mostly wait for timers and the disk.
   maxWorkers: Math.max(4, Math.floor(availableParallelism() / 2)),
   testSequencer: '<rootDir>/test/conformance/longest-first.mjs',
-  testTimeout: 30_000, // A busy machine is slow; what hangs is still found.
+  testTimeout: 30_000, // Long enough for a busy machine, while a hang is still detected.
   testMatch: [
     '<rootDir>/libs/*/src/**/*.spec.ts',
     '<rootDir>/apps/*/src/**/*.spec.ts',

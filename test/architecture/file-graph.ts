@@ -1,13 +1,13 @@
 import { posix } from 'node:path';
 import { importsOf } from './imports.js';
-import { placeOf, type SourceTree } from './source-tree.js';
-import { BUS_FOLDERS } from './table.js';
+import { packageOf, type SourceTree } from './source-tree.js';
+import { BUS_FOLDERS } from './layer-table.js';
 
 /** The files that each source file imports by a relative path, type-only imports included. */
 function fileGraph(tree: SourceTree): ReadonlyMap<string, readonly string[]> {
   const graph = new Map<string, string[]>();
   for (const [path, text] of tree) {
-    if (placeOf(path)?.isProduct !== true || !path.endsWith('.ts')) continue;
+    if (packageOf(path)?.isShipped !== true || !path.endsWith('.ts')) continue;
     const relative = importsOf(text).filter((specifier) => specifier.startsWith('.'));
     graph.set(
       path,

@@ -6,56 +6,56 @@ import { readSourceTree, type SourceTree } from './source-tree.js';
 
 const tree = readSourceTree();
 
-describe('the house', () => {
-  it('has been read', () => {
+describe('the repository', () => {
+  it('has source files to check', () => {
     expect(tree.size).toBeGreaterThan(300);
     expect(tree.has('libs/kernel/src/ids.ts')).toBe(true);
   });
 
-  it('has layers without circles, and wings that do not touch', () => {
+  it('has no cycle between libs, and the broker libs and bus libs are independent', () => {
     expect([...tableViolations()]).toEqual([]);
   });
 
-  it('keeps the layers', () => {
+  it('imports only what the layer table allows', () => {
     expect([...importViolations(tree)]).toEqual([]);
   });
 
-  it('keeps the world outside of pure libs', () => {
+  it('uses no impure globals in pure libs', () => {
     expect([...purityViolations(tree)]).toEqual([]);
   });
 
-  it('names in each package.json and tsconfig.json what the package imports', () => {
+  it('declares the imports of each package in its package.json and tsconfig.json', () => {
     expect([...packageViolations(tree)]).toEqual([]);
   });
 
-  it('has files that one can read, and nothing left open', () => {
+  it('has no unfinished-work markers or disabled checks in shipped source', () => {
     expect([...fileViolations(tree)]).toEqual([]);
   });
 });
 
-/** A house with one fault. */
-function planted(files: Readonly<Record<string, string>>): SourceTree {
+/** A source tree with only the given files. */
+function treeOf(files: Readonly<Record<string, string>>): SourceTree {
   return new Map(Object.entries(files));
 }
 
-describe('a planted fault is found', () => {
-  it.each<[fault: string, path: string, text: string, said: string]>([
+describe('the checks detect a violation', () => {
+  it.each<[violation: string, path: string, text: string, message: string]>([
     [
-      'a lower lib imports a higher',
+      'a lower lib imports a higher one',
       'libs/bus/src/a.ts',
       "import { Raft } from '@trunkline/raft';",
       'may not import raft',
     ],
     [
-      'a type is an import too',
+      'a type-only import',
       'libs/log/src/a.ts',
       "import type { Api } from '@trunkline/protocol';",
       'may not import protocol',
     ],
-    ['so is an export', 'libs/bus/src/a.ts', "export * from '@trunkline/protocol';", 'may not import protocol'],
-    ['so is a dynamic import', 'libs/bus/src/a.ts', "await import('@trunkline/log');", 'may not import log'],
+    ['a re-export', 'libs/bus/src/a.ts', "export * from '@trunkline/protocol';", 'may not import protocol'],
+    ['a dynamic import', 'libs/bus/src/a.ts', "await import('@trunkline/log');", 'may not import log'],
     [
-      'a path into another lib',
+      'a relative path into another lib',
       'libs/bus/src/a.ts',
       "import '../../kernel/src/ids.js';",
       'reaches into kernel by a path; import it by its package name',
@@ -64,32 +64,37 @@ describe('a planted fault is found', () => {
       'a path inside a package',
       'libs/bus/src/a.ts',
       "import '@trunkline/kernel/dist/ids.js';",
-      'enters kernel/dist/ids.js by a path inside the package; import @trunkline/kernel',
+      'imports the internal path kernel/dist/ids.js; import @trunkline/kernel',
     ],
     [
-      'the own index by path',
+      'a lib imports its own index by path',
       'libs/bus/src/deep/a.ts',
       "import { x } from '../index.js';",
       'imports its own index; import the file',
     ],
     [
-      'the own index by name',
+      'a lib imports its own index by name',
       'libs/bus/src/a.ts',
       "import { x } from '@trunkline/bus';",
       'imports its own index; import the file',
     ],
-    ['a pure lib imports node', 'libs/kernel/src/ids.ts', "import fs from 'node:fs';", 'is pure, but imports node:fs'],
     [
-      'a product imports testing',
+      'a pure lib imports a Node module',
+      'libs/kernel/src/ids.ts',
+      "import fs from 'node:fs';",
+      'is pure, but imports node:fs',
+    ],
+    [
+      'a lib imports testing',
       'libs/nest/src/a.ts',
       "import '@trunkline/testing';",
-      'may not import testing: only tests do',
+      'may not import testing: it is for tests only',
     ],
     [
       'an app imports testing',
       'apps/email/src/a.ts',
       "import '@trunkline/testing';",
-      'may not import testing: only tests do',
+      'may not import testing: it is for tests only',
     ],
     [
       'a lib imports an app',
@@ -103,24 +108,29 @@ describe('a planted fault is found', () => {
       "import '../../email/src/main.js';",
       'reaches into email by a path; import it by its package name',
     ],
-    ['a lib imports a stranger', 'libs/log/src/a.ts', "import _ from 'lodash';", 'may not import lodash'],
     [
-      'an app imports what it does not name',
+      'a lib imports an unlisted third-party package',
+      'libs/log/src/a.ts',
+      "import _ from 'lodash';",
+      'may not import lodash',
+    ],
+    [
+      'an app imports an undeclared package',
       'apps/email/src/a.ts',
       "import _ from 'lodash/fp';",
-      'imports lodash, which its package.json does not name',
+      'imports lodash, which its package.json does not declare',
     ],
     [
-      'so is a type',
+      'an app imports a type from an undeclared package',
       'apps/email/src/a.ts',
       "import type { Reply } from 'fastify';",
-      'imports fastify, which its package.json does not name',
+      'imports fastify, which its package.json does not declare',
     ],
     [
-      "and the tests' own lib",
+      'the testing lib imports an undeclared package',
       'libs/testing/src/a.ts',
       "import { it } from '@jest/globals';",
-      'imports @jest/globals, which its package.json does not name',
+      'imports @jest/globals, which its package.json does not declare',
     ],
     [
       'a spec reaches into another lib',
@@ -128,12 +138,12 @@ describe('a planted fault is found', () => {
       "import '../../kernel/src/ids.js';",
       'reaches into kernel by a path; import it by its package name',
     ],
-  ])('%s', (_fault, path, text, said) => {
-    expect([...importViolations(planted({ [path]: text }))]).toEqual([`${path}: ${said}`]);
+  ])('%s', (_title, path, text, message) => {
+    expect([...importViolations(treeOf({ [path]: text }))]).toEqual([`${path}: ${message}`]);
   });
 
-  it('and nothing that is allowed is', () => {
-    const allowed = planted({
+  it('but accept allowed imports', () => {
+    const allowed = treeOf({
       'libs/broker/src/a.ts': "import '@trunkline/raft'; import './b.js';",
       'libs/broker/src/a.spec.ts': "import '@trunkline/testing'; import 'fast-check'; import '../test/fixture.js';",
       'libs/platform/src/a.ts': "import 'node:fs';",
@@ -156,15 +166,15 @@ describe('a planted fault is found', () => {
     ['const bytes = Buffer.from(text);', 'Buffer'],
     ['console.log(1);', 'console'],
     ['await Promise.race([AbortSignal.timeout(1)]);', 'AbortSignal.timeout'],
-  ])('a pure lib says %j', (text, said) => {
-    expect([...purityViolations(planted({ 'libs/raft/src/a.ts': text }))]).toEqual([
-      `libs/raft/src/a.ts: is pure, but says ${said}`,
+  ])('a pure lib contains %j', (text, message) => {
+    expect([...purityViolations(treeOf({ 'libs/raft/src/a.ts': text }))]).toEqual([
+      `libs/raft/src/a.ts: is pure, but uses ${message}`,
     ]);
-    expect([...purityViolations(planted({ 'libs/platform/src/a.ts': text }))]).toEqual([]);
-    expect([...purityViolations(planted({ 'libs/raft/src/a.spec.ts': text }))]).toEqual([]);
+    expect([...purityViolations(treeOf({ 'libs/platform/src/a.ts': text }))]).toEqual([]);
+    expect([...purityViolations(treeOf({ 'libs/raft/src/a.spec.ts': text }))]).toEqual([]);
   });
 
-  it('but words in comments, texts, keys and members are no names of the world', () => {
+  it('but ignore global names in comments, strings, keys and members', () => {
     const text = `
       import { fetch } from './01-fetch.js';
       /** See {@link require}. */
@@ -175,20 +185,20 @@ describe('a planted fault is found', () => {
       interface Port { fetch(process: number): void; readonly console: string }
       export class Partition { fetch(): Date { return new Date(row.process); } }
       queueMicrotask(() => this.process.fetch());`;
-    expect([...purityViolations(planted({ 'libs/raft/src/a.ts': text }))]).toEqual([]);
+    expect([...purityViolations(treeOf({ 'libs/raft/src/a.ts': text }))]).toEqual([]);
   });
 
-  it.each<[said: string, files: Readonly<Record<string, string>>]>([
+  it.each<[message: string, files: Readonly<Record<string, string>>]>([
     [
-      'libs/bus/package.json: names raft, which it may not import',
+      'libs/bus/package.json: declares raft, which it may not import',
       { 'libs/bus/package.json': '{ "dependencies": { "@trunkline/raft": "0" } }' },
     ],
     [
-      'libs/bus/package.json: names kernel, which no file imports',
+      'libs/bus/package.json: declares kernel, which no file imports',
       { 'libs/bus/package.json': '{ "dependencies": { "@trunkline/kernel": "0" } }' },
     ],
     [
-      'libs/bus/package.json: does not name kernel, which it imports',
+      'libs/bus/package.json: does not declare kernel, which it imports',
       {
         'libs/bus/package.json': '{}',
         'libs/bus/tsconfig.json': '{ "references": [{ "path": "../kernel" }] }',
@@ -203,7 +213,7 @@ describe('a planted fault is found', () => {
       },
     ],
     [
-      'apps/shop/package.json: does not name kernel, which it imports',
+      'apps/shop/package.json: does not declare kernel, which it imports',
       {
         'apps/shop/package.json': '{}',
         'apps/shop/tsconfig.json': '{ "references": [{ "path": "../../libs/kernel" }] }',
@@ -218,23 +228,23 @@ describe('a planted fault is found', () => {
       },
     ],
     [
-      'apps/shop/package.json: names bus, which no file imports',
+      'apps/shop/package.json: declares bus, which no file imports',
       { 'apps/shop/package.json': '{ "dependencies": { "@trunkline/bus": "0" } }' },
     ],
     [
-      'libs/testing/package.json: names log, which no file imports',
+      'libs/testing/package.json: declares log, which no file imports',
       { 'libs/testing/package.json': '{ "dependencies": { "@trunkline/log": "0" } }' },
     ],
-    ['libs/news/package.json: the table of layers has no row for news', { 'libs/news/package.json': '{}' }],
-  ])('%s', (said, files) => {
-    expect([...packageViolations(planted(files))]).toEqual([said]);
+    ['libs/news/package.json: the layer table has no entry for news', { 'libs/news/package.json': '{}' }],
+  ])('%s', (message, files) => {
+    expect([...packageViolations(treeOf(files))]).toEqual([message]);
   });
 
   it.each([
-    ['libs/log/src/a.ts', '// @ts-ignore\n', 'holds @ts-ignore'],
-    ['apps/email/src/a.ts', '// TODO later\n', 'holds TODO'],
-    ['libs/log/src/a.ts', '/* eslint-disable no-console */\n', 'holds eslint-disable'],
-  ])('in %s: %j', (path, text, said) => {
-    expect([...fileViolations(planted({ [path]: text }))]).toEqual([`${path}: ${said}`]);
+    ['libs/log/src/a.ts', '// @ts-ignore\n', 'contains @ts-ignore'],
+    ['apps/email/src/a.ts', '// TODO later\n', 'contains TODO'],
+    ['libs/log/src/a.ts', '/* eslint-disable no-console */\n', 'contains eslint-disable'],
+  ])('in %s: %j', (path, text, message) => {
+    expect([...fileViolations(treeOf({ [path]: text }))]).toEqual([`${path}: ${message}`]);
   });
 });

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
-import { LAYERS } from './table.js';
+import { LAYERS } from './layer-table.js';
 
 const read = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
 const root = read('package.json');

@@ -1,43 +1,45 @@
 import { dependenciesOf, importsOf } from './imports.js';
-import { type Place, placeOf, type SourceTree } from './source-tree.js';
-import { BROKER_WING, BUS_WING, LAYERS, TESTING } from './table.js';
+import { type PackageLocation, packageOf, type SourceTree } from './source-tree.js';
+import { BROKER_LIBS, BUS_LIBS, LAYERS, TESTING } from './layer-table.js';
 
 const SCOPE = '@trunkline/';
-/** Apps and the tests' own lib may import every lib. */
+/** Apps and the testing lib may import every lib. */
 const ALL = { imports: Object.keys(LAYERS) };
 
-/** Where package.json and tsconfig.json of libs and apps disagree with the table, or with what is imported. */
+/** Yields a message wherever a package.json or tsconfig.json disagrees with the layer table or with the imports. */
 export function* packageViolations(tree: SourceTree): Generator<string> {
   for (const [path, text] of tree) {
-    const place = placeOf(path);
-    if (place === undefined || path !== `${place.kind}/${place.name}/package.json`) continue;
-    const row = place.kind === 'apps' || place.name === TESTING ? ALL : LAYERS[place.name];
-    if (row === undefined) {
-      yield `${path}: the table of layers has no row for ${place.name}`;
+    const location = packageOf(path);
+    if (location === undefined || path !== `${location.kind}/${location.name}/package.json`) continue;
+    const layer = location.kind === 'apps' || location.name === TESTING ? ALL : LAYERS[location.name];
+    if (layer === undefined) {
+      yield `${path}: the layer table has no entry for ${location.name}`;
       continue;
     }
     const declared = dependenciesOf(text).flatMap((name) => (name.startsWith(SCOPE) ? [name.slice(SCOPE.length)] : []));
-    const used = usedBy(tree, place);
-    const tsconfig = `${place.kind}/${place.name}/tsconfig.json`;
+    const used = usedBy(tree, location);
+    const tsconfig = `${location.kind}/${location.name}/tsconfig.json`;
     const references = referencesOf(tree.get(tsconfig) ?? '{}');
     for (const lib of declared) {
-      if (!row.imports.includes(lib)) yield `${path}: names ${lib}, which it may not import`;
-      else if (!used.has(lib)) yield `${path}: names ${lib}, which no file imports`;
+      if (!layer.imports.includes(lib)) yield `${path}: declares ${lib}, which it may not import`;
+      else if (!used.has(lib)) yield `${path}: declares ${lib}, which no file imports`;
     }
     for (const lib of used) {
-      if (!declared.includes(lib)) yield `${path}: does not name ${lib}, which it imports`;
+      if (!declared.includes(lib)) yield `${path}: does not declare ${lib}, which it imports`;
       if (!references.includes(lib)) yield `${tsconfig}: has no reference to ${lib}`;
     }
   }
 }
 
-/** Where the table contradicts itself: circles, and arrows between the wings. */
+/** Yields a message for each unknown lib, cycle, or dependency between broker libs and bus libs in the layer table. */
 export function* tableViolations(): Generator<string> {
   for (const [name, { imports }] of Object.entries(LAYERS)) {
-    for (const lib of imports) if (LAYERS[lib] === undefined) yield `${name}: imports ${lib}, which has no row`;
-    if (reachableFrom(name).has(name)) yield `${name}: stands in a circle`;
-    const wing = BROKER_WING.includes(name) ? BUS_WING : BUS_WING.includes(name) ? BROKER_WING : [];
-    for (const lib of reachableFrom(name)) if (wing.includes(lib)) yield `${name}: reaches the other wing's ${lib}`;
+    for (const lib of imports)
+      if (LAYERS[lib] === undefined) yield `${name}: imports ${lib}, which is not in the layer table`;
+    if (reachableFrom(name).has(name)) yield `${name}: is part of a dependency cycle`;
+    const forbidden = BROKER_LIBS.includes(name) ? BUS_LIBS : BUS_LIBS.includes(name) ? BROKER_LIBS : [];
+    for (const lib of reachableFrom(name))
+      if (forbidden.includes(lib)) yield `${name}: depends on ${lib}, but broker libs and bus libs must be independent`;
   }
 }
 
@@ -50,11 +52,11 @@ function reachableFrom(name: string, seen = new Set<string>()): ReadonlySet<stri
   return seen;
 }
 
-function usedBy(tree: SourceTree, by: Place): ReadonlySet<string> {
+function usedBy(tree: SourceTree, by: PackageLocation): ReadonlySet<string> {
   const used = new Set<string>();
   for (const [path, text] of tree) {
-    const place = placeOf(path);
-    if (place?.kind !== by.kind || place.name !== by.name || !place.isProduct) continue;
+    const location = packageOf(path);
+    if (location?.kind !== by.kind || location.name !== by.name || !location.isShipped) continue;
     for (const imported of importsOf(text)) if (imported.startsWith(SCOPE)) used.add(imported.split('/')[1] ?? '');
   }
   return used;

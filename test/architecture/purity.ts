@@ -1,9 +1,9 @@
 import ts from 'typescript';
-import { LAYERS } from './table.js';
-import { placeOf, type SourceTree } from './source-tree.js';
+import { LAYERS } from './layer-table.js';
+import { packageOf, type SourceTree } from './source-tree.js';
 
-/** Names of the world that a pure lib may not say; a member narrows it (`Date.now`). */
-const WORLD: ReadonlyMap<string, readonly string[] | 'all'> = new Map<string, readonly string[] | 'all'>([
+/** Globals that a pure lib may not use. A list restricts only those members, such as `Date.now`. */
+const IMPURE_GLOBALS: ReadonlyMap<string, readonly string[] | 'all'> = new Map<string, readonly string[] | 'all'>([
   ['process', 'all'],
   ['performance', 'all'],
   ['crypto', 'all'],
@@ -21,35 +21,35 @@ const WORLD: ReadonlyMap<string, readonly string[] | 'all'> = new Map<string, re
   ['AbortSignal', ['timeout']],
 ]);
 
-/** Words that no product file may hold: doors left open, and checks switched off. */
+/** Markers of unfinished work and disabled checks, which shipped source may not contain. */
 const UNFINISHED = /@ts-ignore|@ts-nocheck|(?:ox|es)lint-disable|\b(?:TODO|FIXME|XXX)\b/;
 
-/** Where pure libs reach out into the world. */
+/** Yields a message for each use of an impure global in a pure lib. */
 export function* purityViolations(tree: SourceTree): Generator<string> {
   for (const [path, text] of tree) {
-    const place = placeOf(path);
-    if (place?.kind !== 'libs' || !place.isProduct || !path.endsWith('.ts')) continue;
-    if (LAYERS[place.name]?.pure !== true) continue;
+    const location = packageOf(path);
+    if (location?.kind !== 'libs' || !location.isShipped || !path.endsWith('.ts')) continue;
+    if (LAYERS[location.name]?.pure !== true) continue;
     const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true);
     const imported = importedNames(source);
-    for (const said of worldlyNames(source)) {
-      if (!imported.has(said)) yield `${path}: is pure, but says ${said}`;
+    for (const name of impureGlobals(source)) {
+      if (!imported.has(name)) yield `${path}: is pure, but uses ${name}`;
     }
   }
 }
 
-/** Source files that are unfinished or switch a check off. */
+/** Yields a message for each shipped file that has unfinished work or disables a check. */
 export function* fileViolations(tree: SourceTree): Generator<string> {
   for (const [path, text] of tree) {
     if (!path.endsWith('.ts')) continue;
-    const left = placeOf(path)?.isProduct === true ? UNFINISHED.exec(text)?.[0] : undefined;
-    if (left !== undefined) yield `${path}: holds ${left}`;
+    const marker = packageOf(path)?.isShipped === true ? UNFINISHED.exec(text)?.[0] : undefined;
+    if (marker !== undefined) yield `${path}: contains ${marker}`;
   }
 }
 
-function* worldlyNames(node: ts.Node): Generator<string> {
+function* impureGlobals(node: ts.Node): Generator<string> {
   if (ts.isIdentifier(node) && isReference(node)) {
-    const members = WORLD.get(node.text);
+    const members = IMPURE_GLOBALS.get(node.text);
     if (members === 'all') yield node.text;
     else if (members !== undefined) {
       const member = memberOf(node);
@@ -58,10 +58,10 @@ function* worldlyNames(node: ts.Node): Generator<string> {
   }
   const children: ts.Node[] = [];
   ts.forEachChild(node, (child) => void children.push(child));
-  for (const child of children) yield* worldlyNames(child);
+  for (const child of children) yield* impureGlobals(child);
 }
 
-/** Names that come out of other files of the house: a handler called `fetch` is not the world's. */
+/** The names that a file imports. An imported handler called `fetch` is not the global. */
 function importedNames(source: ts.SourceFile): ReadonlySet<string> {
   const names = new Set<string>();
   for (const statement of source.statements) {
@@ -72,7 +72,7 @@ function importedNames(source: ts.SourceFile): ReadonlySet<string> {
   return names;
 }
 
-/** Whether a name stands for a thing of the world: neither a member, nor a property's key, nor something declared here. */
+/** Whether an identifier refers to a variable, as opposed to being a member, a property key or a declaration. */
 function isReference(node: ts.Identifier): boolean {
   const { parent } = node;
   if (ts.isPropertyAccessExpression(parent)) return parent.expression === node;

@@ -4,13 +4,13 @@ import { fileURLToPath } from 'node:url';
 
 const rootDir = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Files by their path from the root, with `/`. Planted trees of the tests have the same form. */
+/** File contents by `/`-separated path from the repository root. */
 export type SourceTree = ReadonlyMap<string, string>;
 
 const SKIPPED = new Set(['dist', 'node_modules', 'gen', '.git']);
 const FOLDERS = ['libs', 'apps', 'test'];
 
-/** Everything in the repository that somebody wrote: TypeScript, and the package.json and tsconfig.json of each package. */
+/** Reads all TypeScript files except generated ones, and the package.json and tsconfig.json of each package. */
 export function readSourceTree(): SourceTree {
   const tree = new Map<string, string>();
   const walk = (folder: string): void => {
@@ -28,18 +28,18 @@ function isKept(name: string): boolean {
   return (name.endsWith('.ts') && !name.endsWith('.d.ts')) || name === 'package.json' || name === 'tsconfig.json';
 }
 
-/** Where a file of a package lies. */
-export interface Place {
+/** The package that a file belongs to. */
+export interface PackageLocation {
   readonly kind: 'libs' | 'apps';
   /** The package's folder name. */
   readonly name: string;
-  /** Whether it is part of what is published: neither a spec nor a fixture. */
-  readonly isProduct: boolean;
+  /** Whether the file is shipped source, as opposed to a spec or a fixture. */
+  readonly isShipped: boolean;
 }
 
-/** The package a file belongs to; undefined for files of the repository. */
-export function placeOf(path: string): Place | undefined {
+/** Returns the package of a file, or undefined if the file is outside libs/ and apps/. */
+export function packageOf(path: string): PackageLocation | undefined {
   const [kind, name, folder] = path.split('/');
   if ((kind !== 'libs' && kind !== 'apps') || name === undefined) return undefined;
-  return { kind, name, isProduct: folder === 'src' && !path.endsWith('.spec.ts') };
+  return { kind, name, isShipped: folder === 'src' && !path.endsWith('.spec.ts') };
 }

@@ -6,8 +6,8 @@ import { fromUtf8 } from '@trunkline/kernel';
 import { CreateTopics, Fetch, OffsetFetch, errorName } from '@trunkline/protocol';
 import { batchesIn } from '@trunkline/records';
 import { RawClient, type TestProcess, freePort, startBrokerProcess, until } from '@trunkline/testing';
-import { dice } from './cluster/dice.js';
-import { faultsOf } from './crash/history.js';
+import { seededRandom } from './cluster/random.js';
+import { findAnomalies } from './crash/history.js';
 import { Recorder } from './crash/recorder.js';
 
 const KILLS = Number(process.env['KILLS'] ?? 50);
@@ -74,7 +74,7 @@ describe('a broker that is killed during writes', () => {
 
   it(`keeps every acknowledged record exactly once and in order, and all committed offsets, over ${KILLS} kills`, async () => {
     console.log(`crash test: SEED=${SEED} KILLS=${KILLS}`);
-    const randomInt = dice(SEED);
+    const randomInt = seededRandom(SEED);
     const port = await freePort();
     broker = await startBrokerProcess(port, dataDir, { 'log.segment.bytes': '1048576', 'http.listener': 'off' });
     const admin = await RawClient.connect(port);
@@ -100,7 +100,7 @@ describe('a broker that is killed during writes', () => {
     const offsets = await committedOffsets(port);
     for (const { partition, acknowledged, committed, committing } of recorders) {
       const log = await readAll(port, partition);
-      violations.push(...faultsOf(acknowledged, log).map((violation) => `partition ${partition}: ${violation}`));
+      violations.push(...findAnomalies(acknowledged, log).map((violation) => `partition ${partition}: ${violation}`));
       const found = offsets[partition]!;
       if (found < committed || found > committing) {
         violations.push(`partition ${partition}: offset ${found} is committed; ${committed} was acknowledged`);

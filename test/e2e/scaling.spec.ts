@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/testing';
-import { dice } from './cluster/dice.js';
+import { seededRandom } from './cluster/random.js';
 
 /** For a longer run: `SECONDS=60 npm run test:e2e -- scaling`. */
 const SECONDS = Number(process.env['SECONDS'] ?? 10);
@@ -45,7 +45,7 @@ async function stopAndReadStats(instance: TestProcess): Promise<Stats> {
 it(
   `loses no request while instances start and stop for ${SECONDS} s`,
   async () => {
-    const randomInt = dice(SEED);
+    const randomInt = seededRandom(SEED);
     const port = await freePort();
     await started(startBrokerProcess(port, dataDir, { 'http.listener': 'off' }));
     const start = (role: Role): Promise<TestProcess> =>

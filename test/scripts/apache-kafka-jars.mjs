@@ -1,6 +1,6 @@
-// Brings Apache Kafka's jars into a cache folder outside the tree, by Maven; does nothing when they are there.
-// `node test/scripts/apache-kafka-jars.mjs [version]` prints the folder (a version without one: TRUNKLINE_KAFKA_VERSION,
-// else 4.3.1). TRUNKLINE_KAFKA_JARS names one that already exists.
+// Downloads Apache Kafka's jars with Maven into a cache folder outside the checkout, unless they are already there.
+// `node test/scripts/apache-kafka-jars.mjs [version]` prints the folder. The version defaults to
+// TRUNKLINE_KAFKA_VERSION, or else 4.3.1. Set TRUNKLINE_KAFKA_JARS to use an existing folder.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,7 +8,7 @@ import { apacheKafkaFolder, apacheKafkaJars, apacheKafkaVersion } from '../../li
 
 const VERSION = process.argv[2] || apacheKafkaVersion();
 if (!/^\d+\.\d+\.\d+$/.test(VERSION)) {
-  console.error(`${VERSION} is no version of Apache Kafka: name one as 4.3.1 or 3.9.1`);
+  console.error(`${VERSION} is not an Apache Kafka version; expected a version such as 4.3.1 or 3.9.1`);
   process.exit(1);
 }
 const NEEDED = `kafka_2.13-${VERSION}.jar`;
@@ -33,7 +33,7 @@ const folder = apacheKafkaFolder(VERSION);
 if (apacheKafkaJars(VERSION) === undefined) {
   if (process.env.TRUNKLINE_KAFKA_JARS) {
     console.error(
-      `TRUNKLINE_KAFKA_JARS=${folder} holds no ${NEEDED}: name a folder with Apache Kafka's jars, or unset it`,
+      `TRUNKLINE_KAFKA_JARS=${folder} does not contain ${NEEDED}; set it to a folder with Apache Kafka's jars, or unset it`,
     );
     process.exit(1);
   }
@@ -48,7 +48,7 @@ if (apacheKafkaJars(VERSION) === undefined) {
   );
   if (error !== undefined || status !== 0) {
     rmSync(fetched, { recursive: true, force: true });
-    const reason = error?.code === 'ENOENT' ? 'Maven (mvn) is not installed' : `mvn ended with ${status ?? error}`;
+    const reason = error?.code === 'ENOENT' ? 'Maven (mvn) is not installed' : `mvn exited with ${status ?? error}`;
     console.error(
       `Apache Kafka ${VERSION} could not be fetched: ${reason}. Install Maven, or set TRUNKLINE_KAFKA_JARS to a folder with its jars.`,
     );

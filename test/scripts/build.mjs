@@ -9,8 +9,8 @@ const run = (file, args) => {
 };
 const buf = 'node_modules/@bufbuild/buf/bin/buf';
 
-/** The newest change below a folder, ms; 0 when it is missing. */
-const newest = (folder) =>
+/** The latest modification time under a folder in ms, or 0 if the folder does not exist. */
+const lastModifiedMs = (folder) =>
   existsSync(folder)
     ? Math.max(
         0,
@@ -21,19 +21,19 @@ const newest = (folder) =>
       )
     : 0;
 
-/** Written after each build that went through: what is older than it needs no other. */
+/** Written after each successful build. Sources older than this file need no rebuild. */
 const stamp = 'node_modules/.cache/trunkline-build';
 const sources = ['libs', 'apps'].flatMap((kind) => readdirSync(kind).map((name) => `${kind}/${name}`));
 const builtMs = existsSync(stamp) ? statSync(stamp).mtimeMs : 0;
-const isBuilt = sources.every((folder) => existsSync(`${folder}/dist`) && newest(`${folder}/src`) < builtMs);
-const isConfigured = ['proto', 'test/scripts'].every((folder) => newest(folder) < builtMs);
+const isBuilt = sources.every((folder) => existsSync(`${folder}/dist`) && lastModifiedMs(`${folder}/src`) < builtMs);
+const isConfigured = ['proto', 'test/scripts'].every((folder) => lastModifiedMs(folder) < builtMs);
 const hasSameManifests = ['package.json', 'tsconfig.json'].every((file) => statSync(file).mtimeMs <= builtMs);
 if (!existsSync('dist') || !isBuilt || !isConfigured || !hasSameManifests) build();
 
 function build() {
   for (const app of ['email', 'query']) {
     const out = `apps/${app}/src/gen`;
-    if (newest(out) > newest(`proto/trunkline/${app}`)) continue;
+    if (lastModifiedMs(out) > lastModifiedMs(`proto/trunkline/${app}`)) continue;
     const plugin = {
       local: ['node', 'node_modules/@bufbuild/protoc-gen-es/bin/protoc-gen-es'],
       out,
@@ -42,7 +42,7 @@ function build() {
     const template = JSON.stringify({ version: 'v2', clean: true, plugins: [plugin] });
     run(buf, ['generate', 'proto', '--path', `proto/trunkline/${app}`, '--template', template]);
   }
-  const compiledAt = new Date(); // What changes from here on is not surely in this build.
+  const compiledAt = new Date(); // A file modified after this time may be missing from this build.
   run('node_modules/typescript/bin/tsc', ['-b']);
   run('test/scripts/bundle/main.mjs', []);
   mkdirSync('node_modules/.cache', { recursive: true });

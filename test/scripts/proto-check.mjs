@@ -1,4 +1,4 @@
-// `npm run proto:check`: the contracts are well formed, and break nobody who uses the published ones.
+// `npm run proto:check`: lints the protobuf contracts and checks that they are compatible with the published ones.
 import { spawnSync } from 'node:child_process';
 
 const buf = (...args) => {

@@ -1,6 +1,6 @@
-// `npm run test:engines`: the bus, the broker and real clients against real servers. Says what is missing; in CI a
-// missing one is a failure. TRUNKLINE_KAFKA_VERSION names another version of Apache Kafka than 4.3.1: the client's
-// behaviours against 3.9 are `npm run test:engines:3.9`.
+// `npm run test:engines`: tests the bus, the broker and real clients against real servers. It lists missing programs,
+// and fails in CI if a required one is missing. TRUNKLINE_KAFKA_VERSION selects an Apache Kafka version other than
+// 4.3.1; `npm run test:engines:3.9` uses it to test the client against 3.9.
 import { spawn, spawnSync } from 'node:child_process';
 import {
   APACHE_KAFKA_DEFAULT_VERSION as DEFAULT_VERSION,
@@ -10,13 +10,13 @@ import {
 } from '../../libs/testing/src/apache-kafka-jars.ts';
 import { postgresFolder } from '../../libs/testing/src/postgres-folder.ts';
 
-/** Beside those of the specs: test/conformance/client/brokers.ts. */
+/** Just below the ports that the specs use; see test/conformance/client/brokers.ts. */
 const SHARED_PORT = Number(process.env.TRUNKLINE_TEST_PORT ?? 30_100) - 10;
-const wantedVersion = apacheKafkaVersion();
-const versions = new Set([DEFAULT_VERSION, wantedVersion]);
+const kafkaVersion = apacheKafkaVersion();
+const versions = new Set([DEFAULT_VERSION, kafkaVersion]);
 const runs = (command, args) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 
-const wanted = [
+const required = [
   ['java', 'Java 17 or newer (apt-get install default-jre-headless)', () => runs('java', ['-version'])],
   ...[...versions].map((version) => [
     `Apache Kafka ${version}`,
@@ -32,13 +32,13 @@ const wanted = [
     () => runs('/usr/bin/python3', ['-c', 'import confluent_kafka']),
   ],
 ];
-/** Not to be had on every system that CI may run on. */
-const welcome = [['valkey-server', 'apt-get install valkey-server', () => runs('valkey-server', ['--version'])]];
-const isAbsent = ([, , there]) => !there();
-const missing = [...wanted, ...welcome].filter(isAbsent);
-for (const [name, how] of missing) console.log('missing:', name, how);
-if (wanted.some((one) => missing.includes(one)) && process.env.CI) {
-  console.log('in CI every one of them must be there');
+/** Not available on every system that CI may run on. */
+const optional = [['valkey-server', 'apt-get install valkey-server', () => runs('valkey-server', ['--version'])]];
+const isAbsent = ([, , isInstalled]) => !isInstalled();
+const missing = [...required, ...optional].filter(isAbsent);
+for (const [name, installHint] of missing) console.log('missing:', name, installHint);
+if (required.some((program) => missing.includes(program)) && process.env.CI) {
+  console.log('CI requires these programs; install them as shown above');
   process.exit(1);
 }
 const names = missing.map(([name]) => name).join(',');
@@ -65,11 +65,11 @@ child.once('exit', async (status) => {
   process.exit(status ?? 1);
 });
 
-/** One Apache Kafka for the client's specs that need none of their own: its start takes longer than most of them. */
+/** Starts one Apache Kafka for all client specs that can share it, since it starts slower than most of them run. */
 async function startShared() {
-  const isWanted = paths.length === 0 || paths.some((path) => path.includes('client'));
-  const isMissing = names.includes(`Apache Kafka ${wantedVersion}`) || names.includes('java');
-  if (!isWanted || isMissing || process.env.TRUNKLINE_TEST_KAFKA !== undefined) return undefined;
+  const isNeeded = paths.length === 0 || paths.some((path) => path.includes('client'));
+  const isMissing = names.includes(`Apache Kafka ${kafkaVersion}`) || names.includes('java');
+  if (!isNeeded || isMissing || process.env.TRUNKLINE_TEST_KAFKA !== undefined) return undefined;
   const { status } = spawnSync(process.execPath, ['test/scripts/build.mjs'], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
   const { startApacheKafka } = await import('../../libs/testing/dist/apache-kafka.js');

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-// Past the index of that lib: it stands on jest, which is not here.
+// Imported by path, because the index of @trunkline/testing needs Jest.
 import { startApacheKafka } from '../../libs/testing/dist/apache-kafka.js';
 import { startBrokerProcess } from '../../libs/testing/dist/process-fixture.js';
 import { startRedis } from '../../libs/testing/dist/redis-server.js';
 
-/** Brokers that can be killed and started again on the same data and address, by name. */
+/** Brokers by name. Each can be killed and restarted with the same data and address. */
 export const brokers = {
   async trunkline(port) {
     const dir = mkdtempSync(join(tmpdir(), 'trunkline-soak-'));
@@ -16,7 +16,7 @@ export const brokers = {
     const start = async () => {
       process.off('exit', remove);
       const starting = startBrokerProcess(port, dir, settings);
-      // The soak may end by an error or a signal: first the process goes, which sees to that itself, then its files.
+      // The fixture's own 'exit' handler kills the process. Register this one after it, to remove the files last.
       process.once('exit', remove);
       running = await starting;
     };
@@ -32,9 +32,9 @@ export const brokers = {
       },
     };
   },
-  /** Its jars must be there: `npm run kafka:jars`. */
+  /** Needs the jars that `npm run kafka:jars` downloads. */
   kafka: (port) => startApacheKafka({ port }),
-  /** For the bus only. Each write is on disk before it is answered. On a port of its own choice. */
+  /** Only for the bus soak. Redis syncs each write before it responds, and uses a free port instead of `port`. */
   async redis() {
     const server = await startRedis();
     return {

@@ -1,135 +1,140 @@
-// `npm run soak -- --bus --minutes 10 --broker trunkline|kafka|redis [--seed N] [--port N]`: jobs, events, requests,
-// streams and uploads through the bus, while the processes that handle them are killed or told to end, and the broker is
-// killed. All that happens is written down and judged at the end: section by section below. Exits with 1 when something is
-// wrong.
+// `npm run soak -- --bus --minutes 10 --broker trunkline|kafka|redis [--seed N] [--port N]` sends jobs, events,
+// requests, streams and uploads through the bus while handler processes are killed or stopped and the broker is killed.
+// Every process writes to one event log, which is checked at the end. Exits with 1 if a check fails.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Bus } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { JobHistory, doneAgain, jobFaultsOf } from '../e2e/cluster/job-history.ts';
-import { broker, minutes, random, run, title, unhandled } from './begin.mjs';
-import { Book, eventsIn } from './bus/book.mjs';
-import { ATTEMPTS_MAX, DeadJob, Fact, Job } from './bus/contracts.mjs';
-import { Crew } from './bus/crew.mjs';
+import { JobHistory, repeatedJobs, findJobAnomalies } from '../e2e/cluster/job-history.ts';
+import { broker, minutes, random, run, title, unhandled } from './harness.mjs';
+import { EventLog, readEvents } from './bus/event-log.mjs';
+import { MAX_ATTEMPTS, DeadJob, KeyedEvent, Job } from './bus/contracts.mjs';
+import { MemberPool } from './bus/member-pool.mjs';
 import { engineAt } from './bus/engine.mjs';
-import { judgeFacts, tellJobs } from './bus/judge.ts';
+import { checkEvents, addJobEvents } from './bus/checker.ts';
 import { Load } from './bus/load.mjs';
-import { IN_ORDER, ending, pause, within } from './load.mjs';
-import { Memory } from './memory.ts';
+import { OK, outcomeOf, sleep, waitFor } from './load.mjs';
+import { MemorySampler } from './memory.ts';
 
-const BACK_MS_MAX = 60_000;
-const END_MS_MAX = 120_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
+const FINISH_TIMEOUT_MS = 120_000;
 const DRAIN_MS = 20_000;
 
 const dir = mkdtempSync(join(tmpdir(), 'trunkline-bus-soak-'));
 process.once('exit', (code) => {
   if (code === 0) rmSync(dir, { recursive: true, force: true });
-  else console.log(`the book of it: ${join(dir, 'book')}`);
+  else console.log(`event log: ${join(dir, 'events.jsonl')}`);
 });
 
 await run(soak);
 
 async function soak() {
-  const path = join(dir, 'book');
-  const book = new Book(path, 'front');
+  const path = join(dir, 'events.jsonl');
+  const eventLog = new EventLog(path, 'front');
   const engine = engineAt(broker.bootstrap);
   const bus = new Bus({ service: 'front', engine, clock: nodeClock, random: nodeRandom });
-  bus.subscribe(DeadJob, ({ value }) => book.write('buried', { value }));
+  bus.subscribe(DeadJob, ({ value }) => eventLog.write('dead-lettered', { value }));
   await bus.start();
-  const crew = new Crew(broker.bootstrap, path, random);
-  await crew.complete();
-  const [memory, stop] = [new Memory(), new AbortController()];
-  const load = new Load(bus, book, stop.signal);
+  const pool = new MemberPool(broker.bootstrap, path, random);
+  await pool.replenish();
+  const [memory, stop] = [new MemorySampler(), new AbortController()];
+  const load = new Load(bus, eventLog, stop.signal);
   const loaded = load.run();
   loaded.catch(() => stop.abort());
 
-  const { made, trouble } = await striking(crew, load, stop.signal);
+  const { counts, failure } = await injectFaults(pool, load, stop.signal);
   stop.abort();
-  const loadEnd = await ending(loaded, END_MS_MAX);
+  const loadOutcome = await outcomeOf(loaded, FINISH_TIMEOUT_MS);
   const groups = [
     [Job.name, `${Job.name}.workers`],
-    [Fact.name, `${Fact.name}.member`],
+    [KeyedEvent.name, `${KeyedEvent.name}.member`],
     [DeadJob.name, `${DeadJob.name}.front`],
   ];
   const lag = async () => {
     const lags = await Promise.all(groups.map(([channel, group]) => engine.lag(channel, group)));
     return lags.reduce((sum, each) => sum + each, 0);
   };
-  const isHandled = await within(END_MS_MAX, async () => (await lag()) === 0);
+  const isHandled = await waitFor(FINISH_TIMEOUT_MS, async () => (await lag()) === 0);
   const [isBounded, memoryText] = [memory.isBounded(), memory.text()];
-  const busEnd = await ending(bus.drain(DRAIN_MS), 2 * DRAIN_MS);
-  await crew.close();
-  book.close();
+  const drainOutcome = await outcomeOf(bus.drain(DRAIN_MS), 2 * DRAIN_MS);
+  await pool.close();
+  eventLog.close();
 
   console.log(`soak      ${title}`);
-  const strikes = Object.entries(made).map(([what, count]) => `${count} ${what}`);
-  console.log(`strikes   ${strikes.join(', ')}`);
+  const injected = Object.entries(counts).map(([fault, count]) => `${count} ${fault}`);
+  console.log(`faults    ${injected.join(', ')}`);
   console.log(`memory    ${memoryText}`);
   return [
-    [`the load ends: ${loadEnd}`, loadEnd === IN_ORDER],
-    [`it went on after each strike ${trouble ?? ''}`, trouble === undefined],
-    [`every job and event is accepted (${load.refused} refused)`, load.refused === 0 && load.accepted > 0],
-    ['all of them are handled and acknowledged', isHandled],
-    ...verdicts(eventsIn(path)),
-    [`requests: ${load.requests.text()}`, load.requests.hasOnly() && load.requests.right > 0],
-    brokenOff('streams', load.streams),
-    brokenOff('uploads', load.uploads),
+    [`the load stops: ${loadOutcome}`, loadOutcome === OK],
+    [`the bus recovers from each fault ${failure ?? ''}`, failure === undefined],
+    [`every job and event is accepted (${load.rejected} rejected)`, load.rejected === 0 && load.accepted > 0],
+    ['every job and event is handled and acknowledged', isHandled],
+    ...eventLogChecks(readEvents(path)),
+    [`requests: ${load.requests.text()}`, load.requests.hasOnly() && load.requests.correct > 0],
+    interruptibleCheck('streams', load.streams),
+    interruptibleCheck('uploads', load.uploads),
     ['memory is bounded', isBounded],
-    [`the bus drains: ${busEnd}`, busEnd === IN_ORDER],
-    [`no rejection is unhandled ${unhandled.join('; ')}`, unhandled.length === 0],
+    [`the bus drains: ${drainOutcome}`, drainOutcome === OK],
+    [`no unhandled rejections ${unhandled.join('; ')}`, unhandled.length === 0],
   ];
 }
 
-/** Who answers in the middle of it may die: then it ends with an error, in time, and never with half of it. */
-function brokenOff(name, answers) {
-  const isRight = answers.hasOnly('TIMED_OUT', 'STREAM_BROKEN', 'CLOSED') && answers.right > 0;
-  return [`${name}: ${answers.text()}`, isRight];
+/** A responder can die mid-stream. The call must then fail in time, and never succeed with a partial result. */
+function interruptibleCheck(name, outcomes) {
+  const passed = outcomes.hasOnly('TIMED_OUT', 'STREAM_BROKEN', 'CLOSED') && outcomes.correct > 0;
+  return [`${name}: ${outcomes.text()}`, passed];
 }
 
-/** What the book says. */
-function verdicts(events) {
-  const history = new JobHistory(ATTEMPTS_MAX);
-  tellJobs(events, history);
-  const faults = jobFaultsOf(history);
-  const facts = judgeFacts(events);
-  const troubles = events.filter(({ did }) => did === 'trouble').map(({ by, text }) => `${by}: ${text}`);
-  const { jobs, buried } = history;
-  const some = (all) => (all.length === 0 ? '' : `: ${all.slice(0, 5).join('; ')}`);
+/** The checks that are computed from the event log. */
+function eventLogChecks(events) {
+  const history = new JobHistory(MAX_ATTEMPTS);
+  addJobEvents(events, history);
+  const anomalies = findJobAnomalies(history);
+  const eventCounts = checkEvents(events);
+  const failures = events.filter(({ type }) => type === 'call-failed').map(({ source, text }) => `${source}: ${text}`);
+  const { jobs, deadLettered } = history;
+  const examples = (all) => (all.length === 0 ? '' : `: ${all.slice(0, 5).join('; ')}`);
   return [
     [
-      `jobs: ${jobs.length} given, ${new Set(buried).size} buried, ${doneAgain(history)} done again, ${faults.length} faults${some(faults.map(({ kind, text }) => `${kind}: ${text}`))}`,
-      faults.length === 0,
+      `jobs: ${jobs.length} enqueued, ${new Set(deadLettered).size} dead-lettered, ${repeatedJobs(history)} repeated, ${anomalies.length} anomalies${examples(anomalies.map(({ kind, text }) => `${kind}: ${text}`))}`,
+      anomalies.length === 0,
     ],
-    [`events: ${facts.heard} heard, ${facts.again} again, ${facts.lost} lost or out of order`, facts.lost === 0],
-    [`members that ask others: ${troubles.length} failures${some(troubles)}`, troubles.length === 0],
+    [
+      `events: ${eventCounts.received} received, ${eventCounts.redelivered} redelivered, ${eventCounts.lost} lost or out of order`,
+      eventCounts.lost === 0,
+    ],
+    [`requests between members: ${failures.length} failures${examples(failures)}`, failures.length === 0],
   ];
 }
 
-/** Every 3 to 12 s a member is killed or told to end, or the broker is killed; what is gone is replaced. */
-async function striking(crew, load, signal) {
+/** Every 3 to 12 s, kills or gracefully stops a member, or kills the broker, and then replaces the process. */
+async function injectFaults(pool, load, signal) {
   const endMs = performance.now() + minutes * 60_000;
-  const made = { 'members killed': 0, 'members released': 0, 'brokers killed': 0 };
+  const counts = { 'members killed': 0, 'members stopped': 0, 'brokers killed': 0 };
   while (!signal.aborted) {
     const waitMs = 3_000 + random() * 9_000;
     if (performance.now() + waitMs > endMs) break;
-    await pause(waitMs);
-    const roll = random();
-    const what = roll < 0.5 ? 'members killed' : roll < 0.7 ? 'members released' : 'brokers killed';
-    made[what] += 1;
-    if (what === 'members killed') await crew.kill();
-    else if (what === 'members released') await crew.release();
+    await sleep(waitMs);
+    const choice = random();
+    const fault = choice < 0.5 ? 'members killed' : choice < 0.7 ? 'members stopped' : 'brokers killed';
+    counts[fault] += 1;
+    if (fault === 'members killed') await pool.kill();
+    else if (fault === 'members stopped') await pool.stopOne();
     else {
       await broker.kill();
-      await pause(random() * 3_000);
-      const back = await ending(broker.start(), BACK_MS_MAX);
-      if (back !== IN_ORDER) return { made, trouble: `the broker does not come back: ${back}` };
+      await sleep(random() * 3_000);
+      const restart = await outcomeOf(broker.start(), RECOVERY_TIMEOUT_MS);
+      if (restart !== OK) return { counts, failure: `the broker did not restart: ${restart}` };
     }
-    await crew.complete();
-    const [accepted, right] = [load.accepted, load.requests.right];
-    const goesOn = await within(BACK_MS_MAX, () => load.accepted > accepted && load.requests.right > right);
-    if (!goesOn) return { made, trouble: `nothing goes on within ${BACK_MS_MAX} ms` };
+    await pool.replenish();
+    const [accepted, correct] = [load.accepted, load.requests.correct];
+    const hasResumed = await waitFor(
+      RECOVERY_TIMEOUT_MS,
+      () => load.accepted > accepted && load.requests.correct > correct,
+    );
+    if (!hasResumed) return { counts, failure: `no progress within ${RECOVERY_TIMEOUT_MS} ms` };
   }
-  if (!signal.aborted) await pause(Math.max(0, endMs - performance.now()));
-  return { made };
+  if (!signal.aborted) await sleep(Math.max(0, endMs - performance.now()));
+  return { counts };
 }

@@ -1,20 +1,20 @@
-// `npm run soak -- --minutes 10 --broker trunkline|kafka [--seed N] [--port N]`: producers, a reader and a group of the
-// client while the broker is killed at moments that the seed decides. Says at the end what was lost, came twice or out of
-// order, and how much memory the client took. Exits with 1 when something is wrong.
+// `npm run soak -- --minutes 10 --broker trunkline|kafka [--seed N] [--port N]` runs producers, a standalone consumer
+// and a consumer group while the broker is killed at times chosen by the seed. It reports lost, duplicated and
+// reordered records and the client's memory use. Exits with 1 if a check fails.
 import { KafkaClient } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
-import { broker, minutes, random, run, title, unhandled } from './begin.mjs';
+import { broker, minutes, random, run, title, unhandled } from './harness.mjs';
 import { Ledger, Reader } from './ledger.mjs';
-import { IN_ORDER, ending, pause, read, within, write } from './load.mjs';
-import { Memory } from './memory.ts';
+import { OK, outcomeOf, sleep, read, waitFor, write } from './load.mjs';
+import { MemorySampler } from './memory.ts';
 
 const TOPIC = 'soak';
 const GROUP = 'soak-group';
 const PARTITIONS = 6;
 const PRODUCERS = 2;
-const BACK_MS_MAX = 60_000;
-const END_MS_MAX = 60_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
+const FINISH_TIMEOUT_MS = 60_000;
 
 await run(soak);
 
@@ -26,118 +26,117 @@ function newClient() {
 
 async function soak() {
   const clients = [newClient(), newClient(), newClient()];
-  const [writing, reading, sharing] = clients;
-  const admin = writing.admin();
+  const [producerClient, standaloneClient, groupClient] = clients;
+  const admin = producerClient.admin();
   (await admin.topics.create([{ name: TOPIC, partitions: PARTITIONS, replicationFactor: 1 }])).check();
-  const memory = new Memory();
+  const memory = new MemorySampler();
   const [ledger, log, group] = [new Ledger(), new Reader(), new Reader()];
   const [writes, reads] = [new AbortController(), new AbortController()];
 
-  const alone = reading.consumer({ reset: 'earliest' });
-  await alone.assign(Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: TOPIC, partition, offset: 0 })));
-  const member = async () => {
-    const consumer = sharing.consumer({ reset: 'earliest', autoCommitIntervalMs: 500 });
+  const standalone = standaloneClient.consumer({ reset: 'earliest' });
+  await standalone.assign(
+    Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: TOPIC, partition, offset: 0 })),
+  );
+  const joinGroup = async () => {
+    const consumer = groupClient.consumer({ reset: 'earliest', autoCommitIntervalMs: 500 });
     await consumer.subscribe({ groupId: GROUP, topics: [TOPIC] });
     return consumer;
   };
-  const stays = await member();
+  const permanentMember = await joinGroup();
   const readers = [
-    read({ consumer: alone, reader: log, stop: reads.signal }),
-    read({ consumer: stays, reader: group, stop: reads.signal }),
-    comesAndGoes(member, group, reads.signal),
+    read({ consumer: standalone, reader: log, stop: reads.signal }),
+    read({ consumer: permanentMember, reader: group, stop: reads.signal }),
+    rejoinRepeatedly(joinGroup, group, reads.signal),
   ];
   const producers = Array.from({ length: PRODUCERS }, (_, name) => {
-    const producer = writing.producer({ deliveryTimeoutMs: 300_000 });
+    const producer = producerClient.producer({ deliveryTimeoutMs: 300_000 });
     return write({ producer, name, topic: TOPIC, partitions: PARTITIONS, ledger, stop: writes.signal });
   });
-  // Whoever fails ends the soak at once: what follows would only be noise.
+  // Stop at the first failure, because later errors would only be its consequences.
   const [readersEnded, producersEnded] = [Promise.all(readers), Promise.all(producers)];
   for (const all of [readersEnded, producersEnded]) all.catch(() => writes.abort());
 
-  const { kills, slowestMs, trouble } = await killing(ledger, writes.signal);
+  const { kills, slowestMs, failure } = await killRepeatedly(ledger, writes.signal);
   writes.abort();
-  const producersEnd = await ending(producersEnded, 2 * END_MS_MAX);
+  const producersOutcome = await outcomeOf(producersEnded, 2 * FINISH_TIMEOUT_MS);
   const stored = await endOfLog(admin);
-  // To the very end: what is there twice may be the last of all.
-  const logIsWhole = await within(END_MS_MAX, () => ledger.missing(log) === 0 && log.read >= stored);
-  const groupIsWhole = await within(END_MS_MAX, () => ledger.missing(group) === 0);
-  const isCommitted = await within(END_MS_MAX, async () => (await committed(admin)) === stored);
+  // Read to the end of the log, because the last record could be a duplicate.
+  const logIsComplete = await waitFor(FINISH_TIMEOUT_MS, () => ledger.missing(log) === 0 && log.read >= stored);
+  const groupIsComplete = await waitFor(FINISH_TIMEOUT_MS, () => ledger.missing(group) === 0);
+  const isCommitted = await waitFor(FINISH_TIMEOUT_MS, async () => (await committed(admin)) === stored);
   reads.abort();
-  const readersEnd = await ending(readersEnded, END_MS_MAX);
+  const readersOutcome = await outcomeOf(readersEnded, FINISH_TIMEOUT_MS);
   const closingAtMs = performance.now();
-  const clientsEnd = await ending(Promise.all(clients.map((client) => client.close())), END_MS_MAX);
+  const closeOutcome = await outcomeOf(Promise.all(clients.map((client) => client.close())), FINISH_TIMEOUT_MS);
   const closeMs = performance.now() - closingAtMs;
 
   console.log(`soak      ${title}`);
   console.log(`records   ${ledger.total} sent, ${ledger.acknowledged} acknowledged, ${stored} in the log`);
-  console.log(`read      ${log.read} of the log, ${group.read} by the group`);
-  console.log(`kills     ${kills}, writes went on within ${slowestMs.toFixed(0)} ms of the broker's return at most`);
-  console.log(`again     ${log.again} in the log, ${group.again} by the group (after rebalances)`);
+  console.log(`read      ${log.read} by the standalone consumer, ${group.read} by the group`);
+  console.log(`kills     ${kills}, writes resumed at most ${slowestMs.toFixed(0)} ms after a restart`);
+  console.log(`repeated  ${log.redelivered} in the log, ${group.redelivered} by the group (after rebalances)`);
   console.log(`memory    ${memory.text()}`);
-  const { refusedCount, refused } = ledger;
+  const { rejectedCount, rejected } = ledger;
   return [
-    [`producers end: ${producersEnd}`, producersEnd === IN_ORDER],
+    [`the producers stop: ${producersOutcome}`, producersOutcome === OK],
     [
-      `every record is acknowledged (${refusedCount} refused) ${refused.join('; ')}`,
+      `every record is acknowledged (${rejectedCount} rejected) ${rejected.join('; ')}`,
       ledger.acknowledged === ledger.total,
     ],
-    [`nothing is lost (${log.lost + ledger.missing(log)})`, logIsWhole && log.lost === 0],
-    [`nothing is there twice or out of order (${log.again})`, log.again === 0 && log.read === stored],
-    [`the log holds as many as were sent (${stored - ledger.total})`, stored === ledger.total],
-    [`acknowledgements come in the order of the log (${ledger.disordered})`, ledger.disordered === 0],
-    [`the group misses nothing (${group.lost + ledger.missing(group)})`, groupIsWhole && group.lost === 0],
-    ['the group commits to the end', isCommitted],
-    [`readers end: ${readersEnd}`, readersEnd === IN_ORDER],
-    [`the broker was killed, and writes went on each time ${trouble ?? ''}`, kills > 0 && trouble === undefined],
+    [`nothing is lost (${log.lost + ledger.missing(log)})`, logIsComplete && log.lost === 0],
+    [`nothing is duplicated or out of order (${log.redelivered})`, log.redelivered === 0 && log.read === stored],
+    [`the log has as many records as were sent (${stored - ledger.total})`, stored === ledger.total],
+    [`acknowledgements arrive in offset order (${ledger.outOfOrder})`, ledger.outOfOrder === 0],
+    [`the group misses nothing (${group.lost + ledger.missing(group)})`, groupIsComplete && group.lost === 0],
+    ['the group commits the end offsets', isCommitted],
+    [`the consumers stop: ${readersOutcome}`, readersOutcome === OK],
+    [`the broker was killed, and writes resumed each time ${failure ?? ''}`, kills > 0 && failure === undefined],
     [`memory is bounded`, memory.isBounded()],
-    [
-      `clients close within a moment: ${clientsEnd} (${closeMs.toFixed(0)} ms)`,
-      clientsEnd === IN_ORDER && closeMs < 10_000,
-    ],
-    [`no rejection is unhandled ${unhandled.join('; ')}`, unhandled.length === 0],
+    [`the clients close promptly: ${closeOutcome} (${closeMs.toFixed(0)} ms)`, closeOutcome === OK && closeMs < 10_000],
+    [`no unhandled rejections ${unhandled.join('; ')}`, unhandled.length === 0],
   ];
 }
 
-/** Kills the broker every 5 to 20 s, and starts it again 0 to 3 s later. */
-async function killing(ledger, signal) {
+/** Kills the broker every 5 to 20 s, and restarts it 0 to 3 s later. */
+async function killRepeatedly(ledger, signal) {
   const endMs = performance.now() + minutes * 60_000;
   let kills = 0;
   let slowestMs = 0;
   while (!signal.aborted) {
     const waitMs = 5_000 + random() * 15_000;
     if (performance.now() + waitMs > endMs) break;
-    await pause(waitMs);
+    await sleep(waitMs);
     await broker.kill();
     kills += 1;
-    await pause(random() * 3_000);
-    const back = await ending(broker.start(), BACK_MS_MAX);
-    if (back !== IN_ORDER) return { kills, slowestMs, trouble: `the broker does not come back: ${back}` };
+    await sleep(random() * 3_000);
+    const restart = await outcomeOf(broker.start(), RECOVERY_TIMEOUT_MS);
+    if (restart !== OK) return { kills, slowestMs, failure: `the broker did not restart: ${restart}` };
     const backAtMs = performance.now();
     const before = ledger.acknowledged;
-    const goesOn = await within(BACK_MS_MAX, () => ledger.acknowledged > before);
+    const hasResumed = await waitFor(RECOVERY_TIMEOUT_MS, () => ledger.acknowledged > before);
     slowestMs = Math.max(slowestMs, performance.now() - backAtMs);
-    if (!goesOn) return { kills, slowestMs, trouble: `no write within ${BACK_MS_MAX} ms` };
+    if (!hasResumed) return { kills, slowestMs, failure: `no write within ${RECOVERY_TIMEOUT_MS} ms` };
     if (kills % 5 === 0) console.log(`          ${kills} kills, ${ledger.acknowledged} acknowledged`);
   }
-  if (!signal.aborted) await pause(Math.max(0, endMs - performance.now()));
+  if (!signal.aborted) await sleep(Math.max(0, endMs - performance.now()));
   return { kills, slowestMs };
 }
 
-/** A member that leaves the group every 10 to 30 s and joins it again. */
-async function comesAndGoes(member, reader, stop) {
+/** A member that leaves and rejoins the group every 10 to 30 s. */
+async function rejoinRepeatedly(joinGroup, reader, stop) {
   while (!stop.aborted) {
-    const stay = AbortSignal.any([stop, AbortSignal.timeout(Math.round(10_000 + random() * 20_000))]);
-    await read({ consumer: await member(), reader, stop: stay });
+    const leave = AbortSignal.any([stop, AbortSignal.timeout(Math.round(10_000 + random() * 20_000))]);
+    await read({ consumer: await joinGroup(), reader, stop: leave });
   }
 }
 
-/** How many records the log holds, by the ends of its partitions: nothing is deleted, and nothing is transactional. */
+/** The number of records in the topic. End offsets give it, since there are no deletions or transactions. */
 async function endOfLog(admin) {
   const queries = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: TOPIC, partition, at: 'latest' }));
   return sum(await admin.offsets.list(queries));
 }
 
-/** How many records the group says it has handled. */
+/** The sum of the group's committed offsets. */
 async function committed(admin) {
   return sum((await admin.groups.listOffsets([{ groupId: GROUP }])).value(GROUP));
 }

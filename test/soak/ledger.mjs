@@ -1,30 +1,30 @@
-// What was written, what the log holds of it and what a group got, in numbers: one counter for each producer and
-// partition, so that the books of a long soak are as small as those of a short one.
+// Tracks what was sent and what was read. There is one counter per producer and partition, so memory use does not grow
+// with the length of the soak.
 
 const VALUE_BYTES = 200;
 
-/** The text of a record: who wrote it, and its number among that producer's of the partition. */
-export const textOf = (producer, number) => `${producer}:${number}:`.padEnd(VALUE_BYTES, '.');
+/** A record's value: the producer, and the record's sequence number for that producer and partition. */
+export const encodeValue = (producer, number) => `${producer}:${number}:`.padEnd(VALUE_BYTES, '.');
 
-export function numberOf(text) {
+export function decodeValue(text) {
   const [producer, number] = text.split(':');
   return { producer: Number(producer), number: Number(number) };
 }
 
-/** One reader's view: the next number that each producer's records of a partition must have. */
+/** Tracks the next sequence number that a consumer expects for each producer and partition. */
 export class Reader {
   read = 0;
   lost = 0;
-  again = 0;
+  redelivered = 0;
   #next = new Map();
 
   take(partition, text) {
-    const { producer, number } = numberOf(text);
+    const { producer, number } = decodeValue(text);
     const key = `${producer}/${partition}`;
     const expected = this.#next.get(key) ?? 0;
     this.read += 1;
     if (number < expected) {
-      this.again += 1;
+      this.redelivered += 1;
       return;
     }
     this.lost += number - expected;
@@ -37,13 +37,13 @@ export class Reader {
 }
 
 export class Ledger {
-  /** Of each producer and partition: how many were given to it. */
+  /** The number of records sent, by producer and partition. */
   sent = new Map();
   acknowledged = 0;
-  refused = [];
-  refusedCount = 0;
-  /** Acknowledgements whose offset is not behind the one before: the order in the log was not that of the calls. */
-  disordered = 0;
+  rejected = [];
+  rejectedCount = 0;
+  /** Acknowledgements whose offset is not above the previous one, which means that the log is not in send order. */
+  outOfOrder = 0;
   #offsets = new Map();
 
   next(producer, partition) {
@@ -55,14 +55,14 @@ export class Ledger {
 
   settled(producer, partition, error, offset) {
     if (error !== undefined) {
-      this.refusedCount += 1;
-      if (this.refused.length < 5) this.refused.push(error.message);
+      this.rejectedCount += 1;
+      if (this.rejected.length < 5) this.rejected.push(error.message);
       return;
     }
     this.acknowledged += 1;
     if (offset < 0) return;
     const key = `${producer}/${partition}`;
-    if (offset <= (this.#offsets.get(key) ?? -1)) this.disordered += 1;
+    if (offset <= (this.#offsets.get(key) ?? -1)) this.outOfOrder += 1;
     this.#offsets.set(key, offset);
   }
 
@@ -72,7 +72,7 @@ export class Ledger {
     return total;
   }
 
-  /** How many records of all a reader has not seen yet. */
+  /** The number of sent records that a reader has not seen yet. */
   missing(reader) {
     let missing = 0;
     for (const [key, count] of this.sent) missing += Math.max(0, count - reader.has(key));

@@ -1,38 +1,38 @@
-import { textOf } from './ledger.mjs';
+import { encodeValue } from './ledger.mjs';
 
 const TICK_MS = 5;
-const UNSETTLED_MAX = 1_000;
-const SETTLED_MS_MAX = 60_000;
+const MAX_PENDING_SENDS = 1_000;
+const SETTLE_TIMEOUT_MS = 60_000;
 
-export const IN_ORDER = 'in order';
+export const OK = 'ok';
 
-export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Looks until something is so; false when it is not within the time. */
-export async function within(limitMs, isSo) {
+/** Polls a condition. Returns false if it does not become true within the limit. */
+export async function waitFor(limitMs, condition) {
   const endMs = performance.now() + limitMs;
   while (performance.now() < endMs) {
-    if (await isSo()) return true;
-    await pause(50);
+    if (await condition()) return true;
+    await sleep(50);
   }
   return false;
 }
 
-/** How something ended: in order, with an error, or not within the time. */
-export async function ending(promise, limitMs) {
-  const late = pause(limitMs).then(() => `not within ${limitMs} ms`);
-  return await Promise.race([promise.then(() => IN_ORDER, String), late]);
+/** Returns `OK` if the promise resolves within the limit; otherwise a description of the error or the timeout. */
+export async function outcomeOf(promise, limitMs) {
+  const timeout = sleep(limitMs).then(() => `timed out after ${limitMs} ms`);
+  return await Promise.race([promise.then(() => OK, String), timeout]);
 }
 
 /**
- * A producer that writes a record to each partition every few milliseconds, as long as not too much is unsettled. Ends
- * when it is told to and all is settled.
+ * Sends a record to each partition every few milliseconds, unless too many sends are pending. Resolves after the stop
+ * signal, once all sends have settled.
  */
 export function write({ producer, name, topic, partitions, ledger, stop }) {
   let unsettled = 0;
   const send = (partition) => {
     unsettled += 1;
-    const value = textOf(name, ledger.next(name, partition));
+    const value = encodeValue(name, ledger.next(name, partition));
     producer.enqueue({ topic, partition, value }, (error, _partition, offset) => {
       unsettled -= 1;
       ledger.settled(name, partition, error, offset);
@@ -40,17 +40,17 @@ export function write({ producer, name, topic, partitions, ledger, stop }) {
   };
   return (async () => {
     while (!stop.aborted) {
-      if (unsettled < UNSETTLED_MAX) for (let partition = 0; partition < partitions; partition++) send(partition);
-      await pause(TICK_MS);
+      if (unsettled < MAX_PENDING_SENDS) for (let partition = 0; partition < partitions; partition++) send(partition);
+      await sleep(TICK_MS);
     }
-    await within(SETTLED_MS_MAX, () => unsettled === 0);
-    if (unsettled > 0) throw new Error(`${unsettled} records of producer ${name} are not settled`);
+    await waitFor(SETTLE_TIMEOUT_MS, () => unsettled === 0);
+    if (unsettled > 0) throw new Error(`${unsettled} sends of producer ${name} never settled`);
   })();
 }
 
 const decoder = new TextDecoder();
 
-/** Takes what a consumer gets until it is told to stop, and closes it. */
+/** Polls a consumer until the stop signal, then closes it. */
 export async function read({ consumer, reader, stop }) {
   while (!stop.aborted) {
     for (const { partition, value } of await consumer.poll(200)) reader.take(partition, decoder.decode(value));

@@ -1,2 +1,2 @@
-// `npm run soak`: the client while its broker is killed; with `--bus` the bus, while its processes are killed too.
+// `npm run soak` tests the client while its broker is killed. With `--bus` it tests the bus, and kills handlers too.
 await import(process.argv.includes('--bus') ? './bus-soak.mjs' : './client-soak.mjs');

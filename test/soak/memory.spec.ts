@@ -1,34 +1,34 @@
 import { describe, expect, it } from '@jest/globals';
-import { isBounded, keptMiB } from './memory.js';
+import { isBounded, retainedMiB } from './memory.js';
 
 const MIB = 1024 * 1024;
 
-/** Some 32 MiB of objects. */
+/** Allocates about 32 MiB of objects. */
 const fill = (): object[] => Array.from({ length: MIB }, (_, at) => ({ at }));
 
-/** What other tests of this process have left goes in a few turns of the event loop. */
+/** Waits until the garbage of earlier tests in this process is freed, which takes a few event-loop ticks. */
 async function settled(): Promise<number> {
-  let [before, now] = [Infinity, keptMiB()];
+  let [before, now] = [Infinity, retainedMiB()];
   while (before - now > 0.5) {
     await new Promise((resolve) => setImmediate(resolve));
-    [before, now] = [now, keptMiB()];
+    [before, now] = [now, retainedMiB()];
   }
   return now;
 }
 
-describe('the memory of a soak', () => {
-  it('is what is kept, and no garbage', async () => {
+describe('the memory check of a soak', () => {
+  it('counts retained memory, not garbage', async () => {
     const before = await settled();
-    let made = fill();
-    const [full, count] = [keptMiB(), made.length];
-    made = [];
-    const empty = keptMiB();
-    expect(count + made.length).toBe(MIB);
+    let objects = fill();
+    const [full, count] = [retainedMiB(), objects.length];
+    objects = [];
+    const empty = retainedMiB();
+    expect(count + objects.length).toBe(MIB);
     expect(full - before).toBeGreaterThan(16);
     expect(empty - before).toBeLessThan(8);
   });
 
-  it('may rise and fall, and not grow all the time', () => {
+  it('accepts fluctuation and rejects steady growth', () => {
     const minutes = Array.from({ length: 40 }, (_, minute) => minute);
     expect(isBounded(minutes.map((minute) => 25 + (minute % 7)))).toBe(true);
     expect(isBounded(minutes.map((minute) => (minute < 10 ? 15 : 25)))).toBe(true);

@@ -3,22 +3,24 @@ import { runInNewContext } from 'node:vm';
 
 const SAMPLE_EVERY_MS = 2_000;
 const MIB = 1024 * 1024;
-const RSS_MIB_MAX = 512;
-const GROWTH_MIB_MAX = 8;
+const MAX_RSS_MIB = 512;
+const MAX_GROWTH_MIB = 8;
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-/** What this process holds on to, heap and buffers, MiB. Takes some 20 ms: all garbage is collected before. */
-export function keptMiB(): number {
+/**
+ * The heap and buffer memory that this process retains, in MiB. Runs a full collection first, which takes about 20 ms.
+ */
+export function retainedMiB(): number {
   collectGarbage();
   const { heapUsed, external } = process.memoryUsage();
   return (heapUsed + external) / MIB;
 }
 
-/** By samples of what was kept: in the last quarter of the time no more than in the second, but for a quarter and a little. */
-export function isBounded(kept: readonly number[]): boolean {
-  return medianOf(kept, 3) <= medianOf(kept, 1) * 1.25 + GROWTH_MIB_MAX;
+/** Whether the median of the last quarter of the samples exceeds that of the second by at most 25% plus a margin. */
+export function isBounded(retained: readonly number[]): boolean {
+  return medianOf(retained, 3) <= medianOf(retained, 1) * 1.25 + MAX_GROWTH_MIB;
 }
 
 function medianOf(samples: readonly number[], quarter: number): number {
@@ -28,28 +30,28 @@ function medianOf(samples: readonly number[], quarter: number): number {
 }
 
 /**
- * The memory of this process, sampled. Resident memory has a limit and proves no leak: V8 makes room for garbage while the
- * machine is busy, 100 MiB and more around a heap that stays the same.
+ * Samples this process's memory. Resident memory has a fixed limit but does not indicate a leak: on a busy machine, V8
+ * lets 100 MiB or more of garbage accumulate around a constant heap.
  */
-export class Memory {
-  readonly #kept: number[] = [];
-  #rssMiBMax = 0;
+export class MemorySampler {
+  readonly #retained: number[] = [];
+  #peakRssMiB = 0;
 
   constructor() {
     setInterval(() => this.#sample(), SAMPLE_EVERY_MS).unref();
   }
 
   isBounded(): boolean {
-    return isBounded(this.#kept) && this.#rssMiBMax < RSS_MIB_MAX;
+    return isBounded(this.#retained) && this.#peakRssMiB < MAX_RSS_MIB;
   }
 
   text(): string {
-    const medians = [0, 1, 2, 3].map((quarter) => medianOf(this.#kept, quarter).toFixed(0));
-    return `${medians.join(', ')} MiB kept (medians of the quarters), RSS at most ${this.#rssMiBMax.toFixed(0)} MiB`;
+    const medians = [0, 1, 2, 3].map((quarter) => medianOf(this.#retained, quarter).toFixed(0));
+    return `${medians.join(', ')} MiB retained (median per quarter), RSS at most ${this.#peakRssMiB.toFixed(0)} MiB`;
   }
 
   #sample(): void {
-    this.#rssMiBMax = Math.max(this.#rssMiBMax, process.memoryUsage.rss() / MIB);
-    this.#kept.push(keptMiB());
+    this.#peakRssMiB = Math.max(this.#peakRssMiB, process.memoryUsage.rss() / MIB);
+    this.#retained.push(retainedMiB());
   }
 }

@@ -1,4 +1,4 @@
-// kafkajs as it comes, without its warnings.
+// Adapter for kafkajs with its default settings and logging turned off.
 import kafkajs from 'kafkajs';
 
 const { Kafka, Partitioners, logLevel } = kafkajs;

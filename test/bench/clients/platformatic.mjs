@@ -1,4 +1,5 @@
-// @platformatic/kafka as it comes, with more requests in flight than its default so that 64 senders do not queue in it.
+// Adapter for @platformatic/kafka. It allows more in-flight requests than the default, so that 64 concurrent senders do
+// not queue inside the client.
 import { Consumer, MessagesStreamFallbackModes, MessagesStreamModes, Producer } from '@platformatic/kafka';
 
 export async function open({ port, group }) {
@@ -9,7 +10,7 @@ export async function open({ port, group }) {
     send: (topic, value) => producer.send({ messages: [{ topic, value, partition: 0 }], acks: -1 }),
     sendAll: (topic, values) =>
       producer.send({ messages: values.map((value) => ({ topic, value, partition: 0 })), acks: -1 }),
-    /** Resolves once it reads; `onRecord(value)` for each record. */
+    /** Resolves once the consumer is fetching, then calls `onRecord(value)` for each record. */
     async consume(topic, { from }, onRecord) {
       const consumer = new Consumer({
         clientId: 'bench',

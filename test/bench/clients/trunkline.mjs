@@ -1,4 +1,4 @@
-// Our client as it comes.
+// Adapter for Trunkline's client with its default settings.
 import { KafkaClient } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';

@@ -1,5 +1,5 @@
-// A bare client of a cluster: a connection to each node, and nothing in it that rests before it tries again. So what is
-// measured is the time of the cluster, not of a client's back-off.
+// A minimal cluster client with one connection per node. It retries every few milliseconds without backoff, so a
+// measurement shows the cluster's recovery time and not a client's.
 import {
   CreateTopics,
   DescribeQuorum,
@@ -9,60 +9,60 @@ import {
   Produce,
   decodeResponse,
 } from '@trunkline/protocol';
-import { Wire, batchOf, frameOf, produceFrame } from './kafka-wire.mjs';
+import { RawConnection, batchOf, frameOf, produceFrame } from './kafka-wire.mjs';
 import { nowMs } from './measure.mjs';
 
-export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Between two looks at what changes by itself, ms. */
-const LOOK_EVERY_MS = 5;
-/** How long a cluster may take to become what is waited for. */
-const WAIT_MS_MAX = 90_000;
-const ASK_MS_MAX = 5_000;
+/** The default polling interval. */
+const POLL_INTERVAL_MS = 5;
+/** How long to wait for the cluster to reach an expected state. */
+const WAIT_TIMEOUT_MS = 90_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
 const PRODUCE_VERSION = 9;
 const NONE = 0;
 const TOPIC_ALREADY_EXISTS = 36;
 const METADATA_TOPIC = '__cluster_metadata';
 
-/** One connection to a node. Answers come in the order of what was asked. */
-export class Lane {
+/** One connection to a node. Responses arrive in request order. */
+export class NodeConnection {
   #waiting = [];
 
   static async open(port) {
-    const lane = new Lane();
-    lane.wire = await Wire.connect(port, (frame) => lane.#waiting.shift()?.resolve(frame));
-    lane.wire.socket.once('close', () => lane.#fail(new Error('the connection was closed')));
-    return lane;
+    const connection = new NodeConnection();
+    connection.raw = await RawConnection.connect(port, (frame) => connection.#waiting.shift()?.resolve(frame));
+    connection.raw.socket.once('close', () => connection.#fail(new Error('the connection was closed')));
+    return connection;
   }
 
   get isOpen() {
-    return !this.wire.socket.destroyed;
+    return !this.raw.socket.destroyed;
   }
 
-  /** Sends a frame that is ready; resolves with the answer's bytes. A connection that is silent for `ms` is closed. */
-  send(frame, ms = ASK_MS_MAX) {
+  /** Sends an encoded frame and resolves with the response bytes. Closes the connection after `ms` without one. */
+  send(frame, ms = REQUEST_TIMEOUT_MS) {
     if (!this.isOpen) return Promise.reject(new Error('the connection is closed'));
     return new Promise((resolve, reject) => {
-      const late = setTimeout(() => {
-        this.#fail(new Error(`no answer within ${ms} ms`));
+      const timer = setTimeout(() => {
+        this.#fail(new Error(`no response within ${ms} ms`));
         this.close();
       }, ms);
       const settled = (settle) => (value) => {
-        clearTimeout(late);
+        clearTimeout(timer);
         settle(value);
       };
       this.#waiting.push({ resolve: settled(resolve), reject: settled(reject) });
-      this.wire.send(frame);
+      this.raw.send(frame);
     });
   }
 
-  async ask(api, version, body, ms) {
+  async request(api, version, body, ms) {
     return decodeResponse(api, version, await this.send(frameOf(api, version, body), ms)).body;
   }
 
   close() {
-    this.wire.close();
+    this.raw.close();
   }
 
   #fail(reason) {
@@ -70,48 +70,54 @@ export class Lane {
   }
 }
 
-/** What is asked of whichever node answers. */
+/** Sends cluster-wide requests to whichever node responds. */
 export class ClusterClient {
-  #lanes = new Map();
-  #turn = 0;
+  #connections = new Map();
+  #nextNode = 0;
 
   constructor(nodes) {
     this.nodes = nodes;
   }
 
-  /** The connection to a node, opened when there is none. */
-  async lane(id) {
-    let lane = this.#lanes.get(id);
-    if (lane?.isOpen) return lane;
-    lane = await Lane.open(this.nodes.port(id));
-    this.#lanes.get(id)?.close();
-    this.#lanes.set(id, lane);
-    return lane;
+  /** Returns the connection to a node, opening it if necessary. */
+  async connection(id) {
+    let connection = this.#connections.get(id);
+    if (connection?.isOpen) return connection;
+    connection = await NodeConnection.open(this.nodes.port(id));
+    this.#connections.get(id)?.close();
+    this.#connections.set(id, connection);
+    return connection;
   }
 
-  /** Asks the nodes that run, in turn, until one answers as `accept` wants. Returns what `accept` makes of it. */
-  async ask(api, version, body, accept, { ms = ASK_MS_MAX, waitMs = WAIT_MS_MAX, everyMs = LOOK_EVERY_MS } = {}) {
+  /** Tries the running nodes round-robin until `accept(response)` is not undefined, and returns that value. */
+  async request(
+    api,
+    version,
+    body,
+    accept,
+    { ms = REQUEST_TIMEOUT_MS, waitMs = WAIT_TIMEOUT_MS, everyMs = POLL_INTERVAL_MS } = {},
+  ) {
     const untilMs = nowMs() + waitMs;
-    let why = 'no node runs';
+    let lastFailure = 'no node is running';
     while (nowMs() < untilMs) {
       const ids = [...this.nodes.running];
-      const id = ids[this.#turn++ % ids.length];
+      const id = ids[this.#nextNode++ % ids.length];
       try {
         if (id !== undefined) {
-          const answer = await (await this.lane(id)).ask(api, version, body, ms);
-          const accepted = accept(answer);
+          const response = await (await this.connection(id)).request(api, version, body, ms);
+          const accepted = accept(response);
           if (accepted !== undefined) return accepted;
-          why = `the last answer was ${shown(answer)}`;
+          lastFailure = `the last response was ${summarize(response)}`;
         }
       } catch (reason) {
-        why = reason.message;
+        lastFailure = reason.message;
       }
-      await pause(everyMs);
+      await sleep(everyMs);
     }
-    throw new Error(`${api.name} did not come to what was waited for within ${waitMs} ms: ${why}`);
+    throw new Error(`${api.name} did not return the expected result within ${waitMs} ms: ${lastFailure}`);
   }
 
-  /** Leader, its epoch and the ISR of each partition, as soon as somebody tells of them. */
+  /** Returns each partition's leader, leader epoch and ISR, as soon as a node reports metadata that `accept` allows. */
   topic(name, accept = () => true, options = {}) {
     const body = { topics: [{ name }], allowAutoTopicCreation: false };
     const read = ({ brokers, topics }) => {
@@ -120,69 +126,69 @@ export class ClusterClient {
       const partitions = topic.partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex);
       return accept(partitions, brokers) ? partitions : undefined;
     };
-    return this.ask(Metadata, 9, body, read, options);
+    return this.request(Metadata, 9, body, read, options);
   }
 
-  /** Waits until every broker is there and every replica of the topic in its ISR. */
-  whole(name, options = {}) {
-    const isWhole = (partitions, brokers) =>
+  /** Waits until every broker is registered and every replica of the topic is in sync. */
+  waitUntilInSync(name, options = {}) {
+    const isInSync = (partitions, brokers) =>
       brokers.length === this.nodes.ids.length &&
       partitions.every(({ isrNodes, replicaNodes }) => isrNodes.length === replicaNodes.length);
-    return this.topic(name, isWhole, { everyMs: 50, ...options });
+    return this.topic(name, isInSync, { everyMs: 50, ...options });
   }
 
-  /** The active controller and the quorum's epoch. */
+  /** Returns the active controller and the quorum epoch. */
   quorum() {
     const body = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] };
-    return this.ask(DescribeQuorum, 2, body, ({ errorCode, topics }) => {
+    return this.request(DescribeQuorum, 2, body, ({ errorCode, topics }) => {
       const found = errorCode === NONE ? topics[0]?.partitions[0] : undefined;
       if (found?.errorCode !== NONE || found.leaderId < 0) return undefined;
       return { leaderId: found.leaderId, epoch: found.leaderEpoch };
     });
   }
 
-  /** Makes a topic whose partition i is led by the first of `assignments[i]`; again until the cluster can. */
-  async makeTopic(name, assignments, options = {}) {
-    const placed = assignments.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }));
+  /** Creates a topic whose partition i is led by the first broker in `assignments[i]`. Retries until it succeeds. */
+  async createTopic(name, assignments, options = {}) {
+    const replicas = assignments.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }));
     const counts = { numPartitions: -1, replicationFactor: -1 };
     const configs = [{ name: 'min.insync.replicas', value: '2' }];
-    const body = { topics: [{ name, ...counts, assignments: placed, configs }], timeoutMs: 10_000 };
-    const isMade = ({ topics }) => [NONE, TOPIC_ALREADY_EXISTS].includes(topics[0].errorCode) || undefined;
-    await this.ask(CreateTopics, 5, body, isMade, { ms: 12_000, ...options });
+    const body = { topics: [{ name, ...counts, assignments: replicas, configs }], timeoutMs: 10_000 };
+    const isCreated = ({ topics }) => [NONE, TOPIC_ALREADY_EXISTS].includes(topics[0].errorCode) || undefined;
+    await this.request(CreateTopics, 5, body, isCreated, { ms: 12_000, ...options });
   }
 
-  /** Asks that the first replica of each partition leads it. Whether it does, `topic` tells. */
+  /** Requests a preferred leader election. Use `topic()` to see the result. */
   electPreferred(topic, partitions) {
     const topicPartitions = [{ topic, partitions }];
-    return this.ask(ElectLeaders, 2, { electionType: 0, topicPartitions, timeoutMs: 10_000 }, () => true, {
+    return this.request(ElectLeaders, 2, { electionType: 0, topicPartitions, timeoutMs: 10_000 }, () => true, {
       ms: 12_000,
     });
   }
 
-  /** Changes a topic's retention: a metadata change that does not depend on who is alive. */
+  /** Changes a topic's retention. This metadata change does not depend on which brokers are alive. */
   changeRetention(topic, retentionMs, options) {
     const configs = [{ name: 'retention.ms', configOperation: 0, value: `${retentionMs}` }];
     const body = { resources: [{ resourceType: 2, resourceName: topic, configs }], validateOnly: false };
     const isDone = ({ responses }) => responses[0]?.errorCode === NONE || undefined;
-    return this.ask(IncrementalAlterConfigs, 1, body, isDone, options);
+    return this.request(IncrementalAlterConfigs, 1, body, isDone, options);
   }
 
   close() {
-    for (const lane of this.#lanes.values()) lane.close();
+    for (const connection of this.#connections.values()) connection.close();
   }
 }
 
-const shown = (answer) =>
-  JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `${value}` : value)).slice(0, 500);
+const summarize = (response) =>
+  JSON.stringify(response, (_, value) => (typeof value === 'bigint' ? `${value}` : value)).slice(0, 500);
 
 /**
- * Sends one record after the other to a partition with acks=all, each when the one before was acknowledged, and finds
- * the leader again at once when it is refused or cut off.
+ * Sends records to one partition with acks=all, one at a time. After an error or a disconnect it looks up the leader
+ * again without backoff.
  */
-export class SingleSends {
-  /** Each acknowledgement: when, and from whom. */
+export class SequentialProducer {
+  /** The time and the node of each acknowledgement. */
   acks = [];
-  /** What came between: closed connections, refusals, leaders found. */
+  /** Disconnects, error responses and leader lookups. */
   events = [];
   #frame;
   #client;
@@ -190,7 +196,7 @@ export class SingleSends {
   #running;
 
   constructor(nodes, topic, partition) {
-    // Connections of its own: an answer of others' does not hold up its own.
+    // Use separate connections, so that other requests cannot delay these responses.
     this.#client = new ClusterClient(nodes);
     this.topic = topic;
     this.partition = partition;
@@ -207,56 +213,56 @@ export class SingleSends {
     await this.#running;
   }
 
-  /** Resolves with the first acknowledgement that `wanted` takes, from now on or since `sinceMs`. */
-  async acknowledged(wanted, sinceMs = nowMs(), waitMs = WAIT_MS_MAX) {
+  /** Resolves with the first acknowledgement since `sinceMs` that matches `predicate`. */
+  async acknowledged(predicate, sinceMs = nowMs(), waitMs = WAIT_TIMEOUT_MS) {
     const untilMs = nowMs() + waitMs;
     for (let seen = 0; nowMs() < untilMs;) {
       for (; seen < this.acks.length; seen++) {
         const ack = this.acks[seen];
-        if (ack.atMs >= sinceMs && wanted(ack)) return ack;
+        if (ack.atMs >= sinceMs && predicate(ack)) return ack;
       }
-      await pause(2);
+      await sleep(2);
     }
     throw new Error(
       `nothing was acknowledged within ${waitMs} ms; ${this.events
         .slice(-5)
-        .map(({ what }) => what)
+        .map(({ description }) => description)
         .join('; ')}`,
     );
   }
 
-  #note(what, leader) {
-    this.events.push({ atMs: nowMs(), what, leader });
+  #recordEvent(description, leader) {
+    this.events.push({ atMs: nowMs(), description, leader });
   }
 
   async #run() {
     let leader = -1;
     while (!this.#stopped) {
       try {
-        if (leader < 0) leader = await this.#leader();
-        const lane = await this.#client.lane(leader);
-        const { responses } = decodeResponse(Produce, PRODUCE_VERSION, await lane.send(this.#frame, 35_000)).body;
+        if (leader < 0) leader = await this.#findLeader();
+        const connection = await this.#client.connection(leader);
+        const { responses } = decodeResponse(Produce, PRODUCE_VERSION, await connection.send(this.#frame, 35_000)).body;
         const { errorCode } = responses[0].partitionResponses[0];
         if (errorCode === NONE) {
           this.acks.push({ atMs: nowMs(), node: leader });
           continue;
         }
-        this.#note(`node ${leader} refused with ${errorCode}`);
+        this.#recordEvent(`node ${leader} returned error ${errorCode}`);
       } catch (reason) {
         if (this.#stopped) return;
-        this.#note(`node ${leader}: ${reason.code ?? reason.message}`);
+        this.#recordEvent(`node ${leader}: ${reason.code ?? reason.message}`);
       }
       leader = -1;
-      await pause(LOOK_EVERY_MS);
+      await sleep(POLL_INTERVAL_MS);
     }
   }
 
-  /** Whom a node that runs tells. */
-  async #leader() {
+  /** Looks up the partition's leader on a running node. */
+  async #findLeader() {
     const leaderOf = (partitions) => partitions[this.partition].leaderId >= 0;
     const partitions = await this.#client.topic(this.topic, leaderOf, { ms: 1_000 });
     const { leaderId, leaderEpoch } = partitions[this.partition];
-    this.#note(`leader ${leaderId} in epoch ${leaderEpoch}`, leaderId);
+    this.#recordEvent(`leader ${leaderId} in epoch ${leaderEpoch}`, leaderId);
     return leaderId;
   }
 }

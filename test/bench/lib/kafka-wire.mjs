@@ -1,14 +1,14 @@
-// A bare Kafka connection for measurements: frames made once and sent again with another correlation id, answers cut
-// but not decoded unless somebody asks. So the figures are the broker's, not a client's.
+// A raw Kafka connection for benchmarks. Frames are encoded once and resent with a new correlation id, and responses
+// are decoded only on demand, so the results measure the broker and not a client.
 import net from 'node:net';
 import { concatBytes } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import { CreateTopics, Fetch, Produce, decodeResponse, encodeRequest } from '@trunkline/protocol';
 import { buildBatch } from '@trunkline/records';
 
-const CORRELATION_AT = 8;
+const CORRELATION_ID_OFFSET = 8;
 
-/** A request as one frame that may be sent many times. */
+/** Encodes a request as a frame that can be sent repeatedly. */
 export function frameOf(api, version, body) {
   const chunks = encodeRequest(api, version, { correlationId: 0, clientId: 'bench' }, body);
   return Buffer.from(concatBytes(chunks));
@@ -38,29 +38,31 @@ export function fetchFrame(topic, partition, offset, maxWaitMs, partitionMaxByte
   return frameOf(Fetch, 12, { maxWaitMs, minBytes: 1, maxBytes: 50 << 20, topics: [{ topic, partitions }] });
 }
 
-/** One connection; `onAnswer(frame)` gets each answer without its size. Writes of one turn leave together. */
-export class Wire {
-  /** What came of a frame that is not whole, and how many bytes of it are there. Joined once, when it is. */
-  #parts = [];
+/** One connection. `onResponse(frame)` gets each response without its size prefix. Writes of one tick are batched. */
+export class RawConnection {
+  /** The chunks of an incomplete frame and their total size. They are concatenated once, when the frame is complete. */
+  #chunks = [];
   #bytes = 0;
   #corked = false;
 
-  static connect(port, onAnswer) {
+  static connect(port, onResponse) {
     return new Promise((resolve, reject) => {
-      const socket = net.connect({ port, host: '127.0.0.1', noDelay: true }, () => resolve(new Wire(socket, onAnswer)));
+      const socket = net.connect({ port, host: '127.0.0.1', noDelay: true }, () =>
+        resolve(new RawConnection(socket, onResponse)),
+      );
       socket.once('error', reject);
     });
   }
 
-  constructor(socket, onAnswer) {
+  constructor(socket, onResponse) {
     this.socket = socket;
-    this.onAnswer = onAnswer;
+    this.onResponse = onResponse;
     this.correlation = 0;
-    socket.on('data', (bytes) => this.#cut(bytes));
+    socket.on('data', (bytes) => this.#splitFrames(bytes));
     socket.on('error', () => {});
   }
 
-  /** Sends a frame that nobody changes any more. */
+  /** Sends a frame. The caller must not modify it until it has been written. */
   send(frame) {
     if (!this.#corked) {
       this.#corked = true;
@@ -70,22 +72,23 @@ export class Wire {
         this.socket.uncork();
       });
     }
-    frame.writeInt32BE(this.correlation++ & 0x7fffffff, CORRELATION_AT);
+    frame.writeInt32BE(this.correlation++ & 0x7fffffff, CORRELATION_ID_OFFSET);
     this.socket.write(frame);
   }
 
-  #cut(bytes) {
-    this.#parts.push(bytes);
+  #splitFrames(bytes) {
+    this.#chunks.push(bytes);
     this.#bytes += bytes.length;
-    if (this.#parts.length > 1 && this.#parts[0].length >= 4 && this.#bytes < 4 + this.#parts[0].readInt32BE(0)) return;
-    let all = this.#parts.length === 1 ? bytes : Buffer.concat(this.#parts, this.#bytes);
+    if (this.#chunks.length > 1 && this.#chunks[0].length >= 4 && this.#bytes < 4 + this.#chunks[0].readInt32BE(0))
+      return;
+    let all = this.#chunks.length === 1 ? bytes : Buffer.concat(this.#chunks, this.#bytes);
     while (all.length >= 4) {
       const end = 4 + all.readInt32BE(0);
       if (all.length < end) break;
-      this.onAnswer(all.subarray(4, end));
+      this.onResponse(all.subarray(4, end));
       all = all.subarray(end);
     }
-    this.#parts = all.length > 0 ? [all] : [];
+    this.#chunks = all.length > 0 ? [all] : [];
     this.#bytes = all.length;
   }
 
@@ -94,28 +97,28 @@ export class Wire {
   }
 }
 
-/** Sends one request and resolves with its decoded answer. */
-export async function ask(port, api, version, body) {
-  let answered;
-  const answer = new Promise((resolve) => (answered = resolve));
-  const wire = await Wire.connect(port, (frame) => answered(decodeResponse(api, version, frame).body));
-  wire.send(frameOf(api, version, body));
-  const decoded = await answer;
-  wire.close();
+/** Sends one request on a new connection and resolves with the decoded response. */
+export async function request(port, api, version, body) {
+  let resolveResponse;
+  const response = new Promise((resolve) => (resolveResponse = resolve));
+  const raw = await RawConnection.connect(port, (frame) => resolveResponse(decodeResponse(api, version, frame).body));
+  raw.send(frameOf(api, version, body));
+  const decoded = await response;
+  raw.close();
   return decoded;
 }
 
-/** Makes a topic; throws when the broker refuses. */
-export async function makeTopic(port, name, { partitions = 1, configs = {} } = {}) {
+/** Creates a topic, and throws if the broker rejects it. */
+export async function createTopic(port, name, { partitions = 1, configs = {} } = {}) {
   const entries = Object.entries(configs).map(([key, value]) => ({ name: key, value }));
   const topics = [{ name, numPartitions: partitions, replicationFactor: 1, assignments: [], configs: entries }];
-  const { topics: made } = await ask(port, CreateTopics, 5, { topics, timeoutMs: 30_000 });
-  if (made[0].errorCode !== 0)
-    throw new Error(`CreateTopics ${name}: error ${made[0].errorCode} ${made[0].errorMessage}`);
+  const { topics: created } = await request(port, CreateTopics, 5, { topics, timeoutMs: 30_000 });
+  if (created[0].errorCode !== 0)
+    throw new Error(`CreateTopics ${name}: error ${created[0].errorCode} ${created[0].errorMessage}`);
 }
 
-/** The records of a Fetch answer for one partition, and where to fetch next. */
-export function fetched(frame) {
+/** Returns the records of a Fetch response for one partition. */
+export function fetchedRecords(frame) {
   const { responses } = decodeResponse(Fetch, 12, frame).body;
   const { records, errorCode } = responses[0]?.partitions[0] ?? { records: null, errorCode: 0 };
   if (errorCode !== 0) throw new Error(`Fetch: error ${errorCode}`);

@@ -1,4 +1,4 @@
-// What every measurement shares: child processes with a role, figures, the machine's facts.
+// Shared by all benchmarks: child processes, timing and statistics, and a description of the machine.
 import { fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
@@ -6,32 +6,34 @@ import { fileURLToPath } from 'node:url';
 
 const ROLES = new URL('../roles/', import.meta.url);
 
-/** How long a role may take to say its next word, ms. */
-const WORD_MS_MAX = 120_000;
+/** How long to wait for a role's next message. */
+const MESSAGE_TIMEOUT_MS = 120_000;
 
-/** A child process that plays a role and says words back (JSON over IPC). */
+/** A child process that runs a script from `roles/` and reports back over IPC. */
 export class Role {
-  #words = [];
-  #listening = [];
-  #ended;
-  /** The run may end by an error or a signal. */
-  #orphaned = () => this.child.kill('SIGKILL');
+  #messages = [];
+  #waiters = [];
+  #exited;
+  #file;
+  /** Kills the child if the benchmark exits on an error or a signal. */
+  #cleanUpOnExit = () => this.child.kill('SIGKILL');
 
   constructor(file, args = {}, execArgv = []) {
+    this.#file = file;
     this.child = fork(fileURLToPath(new URL(file, ROLES)), [JSON.stringify(args)], {
       execArgv,
       serialization: 'advanced',
     });
-    this.child.on('message', (word) => {
-      const next = this.#listening.shift();
-      if (next) next.resolve(word);
-      else this.#words.push(word);
+    this.child.on('message', (message) => {
+      const next = this.#waiters.shift();
+      if (next) next.resolve(message);
+      else this.#messages.push(message);
     });
-    process.once('exit', this.#orphaned);
-    this.#ended = new Promise((resolve) => this.child.once('exit', resolve));
-    void this.#ended.then((code) => {
-      process.off('exit', this.#orphaned);
-      for (const { reject } of this.#listening.splice(0)) reject(new Error(`${file} ended with ${code}`));
+    process.once('exit', this.#cleanUpOnExit);
+    this.#exited = new Promise((resolve) => this.child.once('exit', resolve));
+    void this.#exited.then((code) => {
+      process.off('exit', this.#cleanUpOnExit);
+      for (const { reject } of this.#waiters.splice(0)) reject(new Error(`${file} exited with code ${code}`));
     });
   }
 
@@ -39,33 +41,36 @@ export class Role {
     return this.child.pid;
   }
 
-  /** The next word that the child says. */
+  /** Resolves with the child's next message. */
   next() {
-    if (this.#words.length > 0) return Promise.resolve(this.#words.shift());
+    if (this.#messages.length > 0) return Promise.resolve(this.#messages.shift());
     return new Promise((resolve, reject) => {
-      const late = setTimeout(() => reject(new Error('a role said nothing for two minutes')), WORD_MS_MAX);
+      const timer = setTimeout(
+        () => reject(new Error(`${this.#file} sent no message within ${MESSAGE_TIMEOUT_MS} ms`)),
+        MESSAGE_TIMEOUT_MS,
+      );
       const settled = (settle) => (value) => {
-        clearTimeout(late);
+        clearTimeout(timer);
         settle(value);
       };
-      this.#listening.push({ resolve: settled(resolve), reject: settled(reject) });
+      this.#waiters.push({ resolve: settled(resolve), reject: settled(reject) });
     });
   }
 
-  /** Tells the child something and waits for what it says to that. */
-  ask(word) {
-    this.child.send(word);
+  /** Sends the child a message and waits for its reply. */
+  request(message) {
+    this.child.send(message);
     return this.next();
   }
 
   async stop(signal = 'SIGKILL') {
     this.child.kill(signal);
-    await this.#ended;
+    await this.#exited;
   }
 }
 
-/** Plays a role to its first word, and answers that. */
-export async function play(file, args) {
+/** Runs a role until its first message, and returns that message. */
+export async function runRole(file, args) {
   const role = new Role(file, args);
   try {
     return await role.next();
@@ -74,9 +79,9 @@ export async function play(file, args) {
   }
 }
 
-/** In a role: its arguments, and the way to say a word. */
+/** For use inside a role: its arguments, and a way to send a message to the parent. */
 export const args = () => JSON.parse(process.argv[2] ?? '{}');
-export const say = (word) => process.send(word);
+export const sendToParent = (message) => process.send(message);
 
 export const nowMs = () => performance.now();
 
@@ -86,15 +91,15 @@ export function median(values) {
   return sorted.length % 2 ? sorted[middle] : (sorted[middle - 1] + sorted[middle]) / 2;
 }
 
-/** Percentiles of times in µs. */
+/** Percentiles of the given times, which are in µs. */
 export function latencies(times) {
   const sorted = Float64Array.from(times).sort();
-  const at = (share) => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))];
+  const at = (fraction) => sorted[Math.min(sorted.length - 1, Math.floor(fraction * sorted.length))];
   return { p50: at(0.5), p99: at(0.99), count: sorted.length };
 }
 
-/** Runs `one(index)` `count` times with `inFlight` at once; times in µs and the rate. */
-export async function rounds(count, inFlight, one) {
+/** Calls `operation(index)` `count` times, `inFlight` at a time. Returns the latencies in µs and the rate. */
+export async function timeOperations(count, inFlight, operation) {
   const times = new Float64Array(count);
   let next = 0;
   const startedMs = nowMs();
@@ -102,7 +107,7 @@ export async function rounds(count, inFlight, one) {
     while (next < count) {
       const index = next++;
       const sentMs = nowMs();
-      await one(index);
+      await operation(index);
       times[index] = (nowMs() - sentMs) * 1e3;
     }
   };
@@ -110,13 +115,13 @@ export async function rounds(count, inFlight, one) {
   return { ...latencies(times), perSecond: (count / (nowMs() - startedMs)) * 1e3 };
 }
 
-/** Resident memory of a process, MB. */
+/** The resident memory of a process, in MB. */
 export function residentMb(pid) {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Number(/VmRSS:\s+(\d+)/.exec(status)[1]) / 1024;
 }
 
-/** CPU time of a process so far, µs. */
+/** The CPU time that a process has used, in µs. */
 export function cpuUs(pid) {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ');
   return (Number(fields[11]) + Number(fields[12])) * 1e4;
@@ -133,19 +138,22 @@ export function machine() {
   };
 }
 
-/** More than are ever on their way at once. */
-const ARRIVALS_MAX = 4_096;
+/** More than the number of messages that are ever in flight. */
+const RING_SIZE = 4_096;
 
-/** Who waits for which of the messages that are numbered. A Map would cost more than what is measured: see in-flight.ts. */
+/**
+ * Promises for the delivery of numbered messages. A ring is used because a Map would cost more than the code being
+ * measured; see libs/kernel/src/in-flight.ts.
+ */
 export class Arrivals {
-  #waiting = Array.from({ length: ARRIVALS_MAX });
+  #waiting = Array.from({ length: RING_SIZE });
 
-  of(id) {
-    return new Promise((resolve) => (this.#waiting[id % ARRIVALS_MAX] = resolve));
+  waitFor(id) {
+    return new Promise((resolve) => (this.#waiting[id % RING_SIZE] = resolve));
   }
 
-  came(id) {
-    this.#waiting[id % ARRIVALS_MAX]?.();
-    this.#waiting[id % ARRIVALS_MAX] = undefined;
+  markArrived(id) {
+    this.#waiting[id % RING_SIZE]?.();
+    this.#waiting[id % RING_SIZE] = undefined;
   }
 }

@@ -1,12 +1,12 @@
-// Rows: a figure of ours, a yardstick of the same run, their ratio, and the goal.
+// Each row holds Trunkline's result, a baseline ("yardstick") from the same run, their ratio and a goal.
 
-/** Gathers figures over repetitions and makes rows of their medians. */
+/** Collects result rows and prints each one as it is added. */
 export class Report {
   rows = [];
 
   /**
-   * `goal`: { atLeast } or { atMost } on ours / yardstick; missing: the figure is shown, nothing is asked of it.
-   * `yardstick` undefined: the peer is not installed; the row says so. `ours` undefined: only the peer was measured.
+   * `goal` is `{ atLeast }` or `{ atMost }` and applies to `ours / yardstick`; a row without it is informational.
+   * `yardstick` is undefined if the peer is not installed, and `ours` if only the peer was measured.
    */
   add({ name, unit, mode, ours = null, yardstickName, yardstick, goal }) {
     const ratio = yardstick === undefined || yardstick === 0 || ours === null ? null : ours / yardstick;
@@ -24,7 +24,7 @@ export class Report {
       reached,
     };
     this.rows.push(row);
-    console.log(line(row));
+    console.log(formatRow(row));
     return row;
   }
 
@@ -33,16 +33,18 @@ export class Report {
   }
 }
 
-const number = (value) =>
+const formatNumber = (value) =>
   value === null ? '-' : Math.abs(value) >= 1000 ? Math.round(value).toLocaleString('en') : value.toPrecision(3);
 
-function line({ name, unit, mode, ours, yardstick, yardstickValue, ratio, goal, reached }) {
-  const what = `${name}${mode ? ` [${mode}]` : ''}`;
-  const against =
-    yardstick === null ? '' : `   ${yardstick}: ${yardstickValue === null ? 'not installed' : number(yardstickValue)}`;
+function formatRow({ name, unit, mode, ours, yardstick, yardstickValue, ratio, goal, reached }) {
+  const label = `${name}${mode ? ` [${mode}]` : ''}`;
+  const baseline =
+    yardstick === null
+      ? ''
+      : `   ${yardstick}: ${yardstickValue === null ? 'not installed' : formatNumber(yardstickValue)}`;
   const verdict =
     ratio === null
       ? ''
-      : `   ratio ${number(ratio)}${goal ? ` (goal ${goal}: ${reached ? 'reached' : 'MISSED'})` : ''}`;
-  return `${what.padEnd(64)} ${number(ours).padStart(10)} ${unit}${against}${verdict}`;
+      : `   ratio ${formatNumber(ratio)}${goal ? ` (goal ${goal}: ${reached ? 'reached' : 'MISSED'})` : ''}`;
+  return `${label.padEnd(64)} ${formatNumber(ours).padStart(10)} ${unit}${baseline}${verdict}`;
 }

@@ -1,20 +1,21 @@
-// Servers that are measured: our broker, Apache Kafka, Redis. Each in a folder of its own that ends with it.
+// Starts the servers under test: Trunkline's broker, Apache Kafka and Redis. Each has a temporary directory that is
+// removed when it stops.
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-// Past the index of that lib: it stands on jest, which is not here.
+// Imported by path, because the index of @trunkline/testing needs Jest.
 import { apacheKafkaJars } from '../../../libs/testing/dist/apache-kafka-jars.js';
 import { startApacheKafka as startKafka } from '../../../libs/testing/dist/apache-kafka.js';
 import { nowMs } from './measure.mjs';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const READY_MS_MAX = 60_000;
+const READY_TIMEOUT_MS = 60_000;
 
-/** A folder on disk for what is measured; not on tmpfs where the system's own is one. */
-export const folder = (name) => mkdtempSync(join(tmpdir(), `trunkline-bench-${name}-`));
+/** Creates a data directory under the system's temporary directory. Set TMPDIR if that one is a tmpfs. */
+export const tempDirectory = (name) => mkdtempSync(join(tmpdir(), `trunkline-bench-${name}-`));
 
 export function freePort() {
   return new Promise((resolve, reject) => {
@@ -26,11 +27,11 @@ export function freePort() {
   });
 }
 
-/** Waits until a port accepts connections; ms since `sinceMs`. */
-export async function accepts(port, sinceMs, ended) {
-  const untilMs = nowMs() + READY_MS_MAX;
+/** Waits until a port accepts connections, and returns the milliseconds since `sinceMs`. */
+export async function waitForPort(port, sinceMs, hasExited) {
+  const untilMs = nowMs() + READY_TIMEOUT_MS;
   while (nowMs() < untilMs) {
-    if (ended()) throw new Error(`the server ended before port ${port} was open`);
+    if (hasExited()) throw new Error(`the server exited before it opened port ${port}`);
     const open = await new Promise((resolve) => {
       const socket = net.connect({ port, host: '127.0.0.1' });
       socket.once('connect', () => resolve(true)).once('error', () => resolve(false));
@@ -39,7 +40,7 @@ export async function accepts(port, sinceMs, ended) {
     if (open) return nowMs() - sinceMs;
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
-  throw new Error(`port ${port} was not open within ${READY_MS_MAX} ms`);
+  throw new Error(`port ${port} was not open within ${READY_TIMEOUT_MS} ms`);
 }
 
 async function serve(command, argv, port, dir, options = {}) {
@@ -49,23 +50,23 @@ async function serve(command, argv, port, dir, options = {}) {
   const exited = new Promise((resolve) => child.once('exit', (status) => resolve((code = status ?? 1))));
   child.once('error', () => (code = 1));
   const remove = () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
-  // The run may end by an error or a signal.
-  const orphaned = () => {
+  // Clean up even if the benchmark exits on an error or a signal.
+  const cleanUpOnExit = () => {
     child.kill('SIGKILL');
     remove();
   };
-  process.once('exit', orphaned);
-  const readyMs = await accepts(port, sinceMs, () => code !== undefined);
+  process.once('exit', cleanUpOnExit);
+  const readyMs = await waitForPort(port, sinceMs, () => code !== undefined);
   return {
     port,
     pid: child.pid,
     readyMs,
     async stop() {
       child.kill('SIGTERM');
-      const late = setTimeout(() => child.kill('SIGKILL'), 10_000);
+      const timer = setTimeout(() => child.kill('SIGKILL'), 10_000);
       await exited;
-      clearTimeout(late);
-      process.off('exit', orphaned);
+      clearTimeout(timer);
+      process.off('exit', cleanUpOnExit);
       remove();
     },
   };
@@ -73,7 +74,7 @@ async function serve(command, argv, port, dir, options = {}) {
 
 export async function startBroker(flush, settings = {}, program = 'apps/broker/bin/trunkline-broker.js') {
   const port = await freePort();
-  const dir = folder('broker');
+  const dir = tempDirectory('broker');
   const all = { flush, 'http.listener': 'off', 'num.partitions': 1, ...settings };
   const set = Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
   const listeners = `PLAINTEXT://127.0.0.1:${port}`;
@@ -83,27 +84,27 @@ export async function startBroker(flush, settings = {}, program = 'apps/broker/b
 
 export async function startBareServer() {
   const port = await freePort();
-  return serve(process.execPath, ['test/bench/roles/bare-server.mjs', String(port)], port, folder('bare'));
+  return serve(process.execPath, ['test/bench/roles/bare-server.mjs', String(port)], port, tempDirectory('bare'));
 }
 
 export const hasRedis = () => spawnSync('redis-server', ['--version'], { stdio: 'ignore' }).status === 0;
 
 export async function startRedis() {
   const port = await freePort();
-  const dir = folder('redis');
+  const dir = tempDirectory('redis');
   return serve('redis-server', ['--port', String(port), '--bind', '127.0.0.1', '--dir', dir, '--save', ''], port, dir);
 }
 
 export const hasApacheKafka = () =>
   apacheKafkaJars() !== undefined && spawnSync('java', ['-version'], { stdio: 'ignore' }).status === 0;
 
-/** Apache Kafka 4.3.1, one node, as it comes: it does not flush before it acknowledges. */
+/** Starts one Apache Kafka 4.3.1 node with default settings, so it does not flush before acknowledging. */
 export async function startApacheKafka() {
   const kafka = await startKafka({
     port: await freePort(),
     heapMb: 768,
     javaArguments: ['-Dorg.slf4j.simpleLogger.defaultLogLevel=error'],
-    // As it comes, where the fixture of the tests says otherwise.
+    // Restore the defaults that the test fixture overrides.
     properties: {
       'num.partitions': '1',
       'auto.create.topics.enable': 'true',

@@ -1,4 +1,4 @@
-// Three nodes that are killed and come back, of either kind: ours, and Apache Kafka's. Both at their defaults.
+// Three-node clusters of Trunkline and of Apache Kafka, with default settings, whose nodes can be killed and restarted.
 import { execFile, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -8,18 +8,18 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { newClusterId, startApacheKafka } from '../../../libs/testing/dist/apache-kafka.js';
-import { folder, hasApacheKafka } from './servers.mjs';
+import { tempDirectory, hasApacheKafka } from './servers.mjs';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const BROKER = 'apps/broker/bin/trunkline-broker.js';
 const IDS = [1, 2, 3];
-const READY_MS_MAX = 60_000;
-const STOP_MS_MAX = 20_000;
-const LOG_LINES_MAX = 2_000;
+const READY_TIMEOUT_MS = 60_000;
+const STOP_TIMEOUT_MS = 20_000;
+const MAX_LOG_LINES = 2_000;
 
-/** Below those that the system gives to outgoing connections: a node that comes back finds its port free. */
+/** Below the ephemeral port range, so that a restarted node finds its port free. */
 const FIRST_PORT = Number(process.env.TRUNKLINE_BENCH_PORT ?? 24_300);
-const PORTS_TRIED = 2_000;
+const PORT_RANGE = 2_000;
 
 function isFree(port) {
   return new Promise((resolve) => {
@@ -30,17 +30,19 @@ function isFree(port) {
 
 async function freePorts(count) {
   const ports = [];
-  for (let port = FIRST_PORT; port < FIRST_PORT + PORTS_TRIED && ports.length < count; port++)
+  for (let port = FIRST_PORT; port < FIRST_PORT + PORT_RANGE && ports.length < count; port++)
     if (await isFree(port)) ports.push(port);
   if (ports.length < count)
-    throw new Error(`no ${count} free ports from ${FIRST_PORT} on; name others with TRUNKLINE_BENCH_PORT`);
+    throw new Error(
+      `could not find ${count} free ports starting at ${FIRST_PORT}; set TRUNKLINE_BENCH_PORT to another range`,
+    );
   return ports;
 }
 
-/** What both kinds share. A kind adds `launch(id)`, `end(id, signal)`, `pid(id)`, `lines(id)`, `close()`. */
+/** A subclass implements `launch(id)`, `terminate(id, signal)`, `pid(id)`, `lines(id)` and `close()`. */
 class ThreeNodes {
   ids = IDS;
-  /** Those whose process runs and is not paused. */
+  /** The nodes that are running and not paused. */
   running = new Set();
 
   constructor(ports) {
@@ -51,7 +53,7 @@ class ThreeNodes {
     return this.ports.get(id);
   }
 
-  /** Starts the processes of all, or of those named; resolves when each accepts connections. */
+  /** Starts the given nodes, by default all, and resolves when each accepts connections. */
   async start(ids = IDS) {
     await Promise.all(
       ids.map(async (id) => {
@@ -61,16 +63,16 @@ class ThreeNodes {
     );
   }
 
-  /** SIGKILL; the signal is sent before this returns. */
+  /** Sends SIGKILL before it returns. */
   kill(id) {
     this.running.delete(id);
-    return this.end(id, 'SIGKILL');
+    return this.terminate(id, 'SIGKILL');
   }
 
-  /** SIGTERM; resolves when the process has ended. */
+  /** Sends SIGTERM and resolves when the process has exited. */
   stop(id) {
     this.running.delete(id);
-    return this.end(id, 'SIGTERM');
+    return this.terminate(id, 'SIGTERM');
   }
 
   pause(id) {
@@ -84,13 +86,13 @@ class ThreeNodes {
   }
 }
 
-/** Nodes of ours, each broker and controller. */
+/** Trunkline nodes, each a combined broker and controller. */
 class TrunklineNodes extends ThreeNodes {
   name = 'Trunkline';
-  #dir = folder('cluster');
+  #dir = tempDirectory('cluster');
   #nodes = new Map();
   #settings;
-  #orphaned = () => {
+  #cleanUpOnExit = () => {
     for (const { child } of this.#nodes.values()) child.kill('SIGKILL');
     this.#remove();
   };
@@ -98,7 +100,7 @@ class TrunklineNodes extends ThreeNodes {
   constructor(ports, settings) {
     super(ports);
     this.#settings = settings;
-    process.once('exit', this.#orphaned);
+    process.once('exit', this.#cleanUpOnExit);
   }
 
   async format() {
@@ -126,26 +128,26 @@ class TrunklineNodes extends ThreeNodes {
       ...this.#settings,
     };
     const set = Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
-    const place = ['--listeners', `PLAINTEXT://127.0.0.1:${this.port(id)}`, '--data-dir', this.#dirOf(id)];
-    const child = spawn(process.execPath, [BROKER, 'start', ...place, ...set], {
+    const nodeOptions = ['--listeners', `PLAINTEXT://127.0.0.1:${this.port(id)}`, '--data-dir', this.#dirOf(id)];
+    const child = spawn(process.execPath, [BROKER, 'start', ...nodeOptions, ...set], {
       cwd: ROOT,
-      // By the channel it hears that the benchmark was killed.
+      // The node exits when the IPC channel closes, even if the benchmark was killed.
       env: { ...process.env, TRUNKLINE_ENDS_WITH_PARENT: 'true' },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
     const lines = this.#nodes.get(id)?.lines ?? [];
-    const ended = new Promise((resolve) => child.once('close', resolve));
-    this.#nodes.set(id, { child, lines, ended });
+    const exited = new Promise((resolve) => child.once('close', resolve));
+    this.#nodes.set(id, { child, lines, exited });
     await new Promise((resolve, reject) => {
-      const fail = (why) => reject(new Error(`node ${id} ${why}:\n${lines.slice(-20).join('\n')}`));
-      const late = setTimeout(() => fail(`was not ready within ${READY_MS_MAX} ms`), READY_MS_MAX);
-      child.once('close', (code) => (clearTimeout(late), fail(`ended with ${code} before it was ready`)));
+      const fail = (problem) => reject(new Error(`node ${id} ${problem}:\n${lines.slice(-20).join('\n')}`));
+      const timer = setTimeout(() => fail(`was not ready within ${READY_TIMEOUT_MS} ms`), READY_TIMEOUT_MS);
+      child.once('close', (code) => (clearTimeout(timer), fail(`exited with code ${code} before it was ready`)));
       createInterface({ input: child.stderr }).on('line', (line) => {
         lines.push(line);
-        if (lines.length > LOG_LINES_MAX) lines.shift();
+        if (lines.length > MAX_LOG_LINES) lines.shift();
       });
       createInterface({ input: child.stdout }).on('line', (line) => {
-        if (line.startsWith('ready')) resolve(clearTimeout(late));
+        if (line.startsWith('ready')) resolve(clearTimeout(timer));
       });
     });
   }
@@ -154,22 +156,22 @@ class TrunklineNodes extends ThreeNodes {
     return this.#nodes.get(id).child.pid;
   }
 
-  async end(id, signal) {
-    const { child, ended } = this.#nodes.get(id);
+  async terminate(id, signal) {
+    const { child, exited } = this.#nodes.get(id);
     child.kill(signal);
-    const late = setTimeout(() => child.kill('SIGKILL'), STOP_MS_MAX);
-    await ended;
-    clearTimeout(late);
+    const timer = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
+    await exited;
+    clearTimeout(timer);
   }
 
-  /** What a node said, each line after its time. */
+  /** A node's most recent log lines, each starting with a timestamp. */
   lines(id) {
     return this.#nodes.get(id)?.lines ?? [];
   }
 
   async close() {
     await Promise.all([...this.#nodes.keys()].map((id) => this.kill(id)));
-    process.off('exit', this.#orphaned);
+    process.off('exit', this.#cleanUpOnExit);
     this.#remove();
   }
 
@@ -178,7 +180,7 @@ class TrunklineNodes extends ThreeNodes {
   }
 }
 
-/** Nodes of Apache Kafka, each broker and controller, formatted and not yet started. */
+/** Apache Kafka nodes, each a combined broker and controller. */
 class ApacheKafkaNodes extends ThreeNodes {
   name = 'Apache Kafka';
   #nodes = new Map();
@@ -187,14 +189,14 @@ class ApacheKafkaNodes extends ThreeNodes {
     const clusterId = newClusterId();
     const voters = IDS.map((id, index) => `${id}@127.0.0.1:${controllerPorts[index]}`).join(',');
     for (const [index, id] of IDS.entries()) {
-      const own = `PLAINTEXT://127.0.0.1:${this.port(id)}`;
+      const listener = `PLAINTEXT://127.0.0.1:${this.port(id)}`;
       const properties = {
         'node.id': `${id}`,
         'controller.quorum.voters': voters,
-        listeners: `${own},CONTROLLER://127.0.0.1:${controllerPorts[index]}`,
+        listeners: `${listener},CONTROLLER://127.0.0.1:${controllerPorts[index]}`,
         'default.replication.factor': '3',
         'min.insync.replicas': '2',
-        // As they come, where the fixture of the tests says otherwise.
+        // Restore the defaults that the test fixture overrides.
         'num.partitions': '1',
         'offsets.topic.num.partitions': '50',
         'offsets.topic.replication.factor': '3',
@@ -204,8 +206,8 @@ class ApacheKafkaNodes extends ThreeNodes {
         'share.coordinator.state.topic.min.isr': '2',
       };
       const javaArguments = ['-Dorg.slf4j.simpleLogger.defaultLogLevel=error'];
-      const place = { port: this.port(id), clusterId, heapMb: 768, javaArguments, properties };
-      this.#nodes.set(id, await startApacheKafka({ ...place, formatOnly: true }));
+      const nodeOptions = { port: this.port(id), clusterId, heapMb: 768, javaArguments, properties };
+      this.#nodes.set(id, await startApacheKafka({ ...nodeOptions, formatOnly: true }));
     }
   }
 
@@ -217,7 +219,7 @@ class ApacheKafkaNodes extends ThreeNodes {
     return this.#nodes.get(id).pid;
   }
 
-  end(id, signal) {
+  terminate(id, signal) {
     const node = this.#nodes.get(id);
     return signal === 'SIGKILL' ? node.kill() : node.stop();
   }
@@ -231,7 +233,7 @@ class ApacheKafkaNodes extends ThreeNodes {
   }
 }
 
-/** Nodes of a kind, with directories that are formatted and empty; none of them is started. */
+/** Formats the nodes' empty data directories without starting the nodes. */
 async function formatted(nodes, controllerPorts) {
   try {
     await nodes.format(controllerPorts);
@@ -249,20 +251,20 @@ async function apacheKafka() {
   return formatted(new ApacheKafkaNodes(ports.slice(0, 3)), ports.slice(3));
 }
 
-/** The kinds that are measured: ours unless `peerOnly`, and the peer where it is installed. */
-export function kindsOf({ peerOnly = false }) {
+/** Factories for the clusters to measure: Trunkline unless `peerOnly` is set, and Apache Kafka if it is installed. */
+export function clusterFactories({ peerOnly = false }) {
   const kinds = peerOnly ? {} : { ours: trunkline };
   return hasApacheKafka() ? { ...kinds, kafka: apacheKafka } : kinds;
 }
 
-/** Gives nodes of a kind to `measure`, and ends them whatever comes. Its errors tell what the nodes said last. */
-export async function withNodes(make, measure, settings) {
-  const nodes = await make(settings);
+/** Creates a cluster, passes it to `measure` and always closes it. An error includes the nodes' last log lines. */
+export async function withNodes(create, measure, settings) {
+  const nodes = await create(settings);
   try {
     return await measure(nodes);
   } catch (reason) {
-    const said = nodes.ids.map((id) => `--- node ${id}\n${nodes.lines(id).slice(-15).join('\n')}`);
-    throw new Error(`${nodes.name}: ${reason.message}\n${said.join('\n')}`, { cause: reason });
+    const logs = nodes.ids.map((id) => `--- node ${id}\n${nodes.lines(id).slice(-15).join('\n')}`);
+    throw new Error(`${nodes.name}: ${reason.message}\n${logs.join('\n')}`, { cause: reason });
   } finally {
     await nodes.close();
   }

@@ -1,17 +1,17 @@
-// The least that a call over two logs can cost in Node: each way a produce, a write to a file, the answer to a parked
-// fetch, an acknowledgement and a new fetch. No protocol, no checksum, no JSON, no Nest; one call at a time, so one read is
-// one frame. Roles: `broker`, `responder`, `caller`.
+// The lower bound for a call over two logs in Node. Each direction has a produce, a file write, the response to a
+// parked fetch, an acknowledgement and a new fetch. There is no protocol, checksum, JSON or Nest. Only one call is in
+// flight, so each read is one frame. Roles: `broker`, `responder` and `caller`.
 import { once } from 'node:events';
 import { openSync, writeSync } from 'node:fs';
 import net from 'node:net';
-import { args, rounds, say } from '../lib/measure.mjs';
+import { args, timeOperations, sendToParent } from '../lib/measure.mjs';
 
 const { role, port, file, count, warm } = args();
 const [REQUESTS, REPLIES] = [0, 1];
 const RECORD_BYTES = 100;
 const ACKNOWLEDGED = Buffer.of(0);
 
-/** The first byte of a frame names its log; a frame of that byte alone is a fetch. */
+/** The first byte of a frame selects the log. A frame with only that byte is a fetch. */
 function broker() {
   const fd = openSync(file, 'w');
   const logs = [REQUESTS, REPLIES].map(() => ({ parked: undefined, record: undefined }));
@@ -29,18 +29,18 @@ function broker() {
   const server = net.createServer({ noDelay: true }, (socket) => {
     socket.on('data', (frame) => serve(socket, frame)).on('error', () => {});
   });
-  server.listen(0, '127.0.0.1', () => say({ port: server.address().port }));
+  server.listen(0, '127.0.0.1', () => sendToParent({ port: server.address().port }));
 }
 
-/** Tells `heard` of each record of one log, and answers how to write one to another. */
-async function client(reads, writes, heard) {
+/** Calls `onRecord` for each record of the log `reads`, and returns a function that appends to the log `writes`. */
+async function client(reads, writes, onRecord) {
   const [consumer, producer] = [reads, writes].map(() => net.connect({ port, host: '127.0.0.1', noDelay: true }));
   await Promise.all([once(consumer, 'connect'), once(producer, 'connect')]);
   const [fetch, record] = [Buffer.of(reads), Buffer.alloc(RECORD_BYTES, writes)];
   producer.resume();
   consumer.write(fetch);
   consumer.on('data', () => {
-    heard();
+    onRecord();
     consumer.write(fetch);
   });
   return () => producer.write(record);
@@ -49,15 +49,15 @@ async function client(reads, writes, heard) {
 if (role === 'broker') broker();
 else if (role === 'responder') {
   const reply = await client(REQUESTS, REPLIES, () => reply());
-  say('up');
+  sendToParent('up');
 } else {
-  let answered;
-  const ask = await client(REPLIES, REQUESTS, () => answered());
-  const one = () =>
+  let onReply;
+  const sendRequest = await client(REPLIES, REQUESTS, () => onReply());
+  const operation = () =>
     new Promise((resolve) => {
-      answered = resolve;
-      ask();
+      onReply = resolve;
+      sendRequest();
     });
-  await rounds(warm, 1, one);
-  say(await rounds(count, 1, one));
+  await timeOperations(warm, 1, operation);
+  sendToParent(await timeOperations(count, 1, operation));
 }

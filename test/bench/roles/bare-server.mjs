@@ -1,4 +1,4 @@
-// A Node process that does nothing but listen: the floor of starting.
+// A Node process that only listens: the lower bound for start-up time.
 import net from 'node:net';
 
 const server = net.createServer(() => {});

@@ -1,6 +1,6 @@
-// BullMQ: a worker that counts, or a producer that adds jobs with `inFlight` at once.
+// A BullMQ worker that counts jobs, or a producer that adds `inFlight` jobs at a time.
 import { Queue, Worker } from 'bullmq';
-import { args, nowMs, rounds, say } from '../lib/measure.mjs';
+import { args, nowMs, timeOperations, sendToParent } from '../lib/measure.mjs';
 
 const { role, port, name, jobs, warm, concurrency, inFlight } = args();
 const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
@@ -11,14 +11,14 @@ if (role === 'worker') {
   const worker = new Worker(name, async () => {}, { connection, concurrency });
   worker.on('completed', () => {
     if (done === warm) startedMs = nowMs();
-    if (++done === jobs + warm) say({ perSecond: (jobs / (nowMs() - startedMs)) * 1e3 });
+    if (++done === jobs + warm) sendToParent({ perSecond: (jobs / (nowMs() - startedMs)) * 1e3 });
   });
   worker.on('error', () => {});
   await worker.waitUntilReady();
-  say('up');
+  sendToParent('up');
 } else {
   const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true, removeOnFail: true } });
   await queue.waitUntilReady();
   const payload = { id: 1, p: 'x'.repeat(80) };
-  say(await rounds(jobs + warm, inFlight, () => queue.add('job', payload)));
+  sendToParent(await timeOperations(jobs + warm, inFlight, () => queue.add('job', payload)));
 }

@@ -1,5 +1,6 @@
-// What library-client.mjs does with `deliver`, by our client alone: the same JSON to itself, each known again by its id.
-import { Arrivals, args, rounds, say } from '../lib/measure.mjs';
+// The `deliver` workload of library-client.mjs on the client alone: the process sends the same JSON to itself and
+// matches each delivery by its id.
+import { Arrivals, args, timeOperations, sendToParent } from '../lib/measure.mjs';
 import { open } from '../clients/trunkline.mjs';
 
 const { port, topic, count, warm, inFlight } = args();
@@ -8,16 +9,16 @@ const arrivals = new Arrivals();
 const client = await open({ port, group: 'bench-deliver' });
 await client.consume(topic, { from: 'earliest' }, (value) => {
   const { id } = JSON.parse(Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString());
-  arrivals.came(id);
+  arrivals.markArrived(id);
 });
 let ids = 0;
-const one = () => {
+const operation = () => {
   const id = ids++;
-  const heard = arrivals.of(id);
-  return Promise.all([client.send(topic, Buffer.from(JSON.stringify({ ...payload, id }))), heard]);
+  const delivered = arrivals.waitFor(id);
+  return Promise.all([client.send(topic, Buffer.from(JSON.stringify({ ...payload, id }))), delivered]);
 };
-await rounds(warm, inFlight, one);
+await timeOperations(warm, inFlight, operation);
 const cpu = process.cpuUsage();
-const result = await rounds(count, inFlight, one);
+const result = await timeOperations(count, inFlight, operation);
 const { user, system } = process.cpuUsage(cpu);
-say({ ...result, cpuUs: (user + system) / count });
+sendToParent({ ...result, cpuUs: (user + system) / count });

@@ -1,32 +1,33 @@
-// One client library at work: sends, reads, delivers to itself, calls another process. `client` names a file of clients/.
+// Runs one workload on one client library: produce, consume, deliver to itself, or call another process. `client` is
+// the name of a file in clients/.
 import { randomUUID } from 'node:crypto';
-import { args, nowMs, rounds, say } from '../lib/measure.mjs';
+import { args, nowMs, timeOperations, sendToParent } from '../lib/measure.mjs';
 
-const { client, port, what, topic, reply, count, warm = 0, inFlight = 1, size = 100 } = args();
+const { client, port, workload, topic, reply, count, warm = 0, inFlight = 1, size = 100 } = args();
 const startedMs = nowMs();
 const { open } = await import(`../clients/${client}.mjs`);
 const kafka = await open({ port, group: `bench-${client}-${randomUUID()}` });
 const value = Buffer.alloc(size, 65);
 
-async function measured(one, each = count) {
-  await rounds(warm, inFlight, one);
+async function measure(operation, each = count) {
+  await timeOperations(warm, inFlight, operation);
   const cpu = process.cpuUsage();
-  const result = await rounds(each, inFlight, one);
+  const result = await timeOperations(each, inFlight, operation);
   const { user, system } = process.cpuUsage(cpu);
   return { ...result, cpuUs: (user + system) / each };
 }
 
-/** Answers come in the order of the calls: one partition each way. */
-async function callsOver(request, answer) {
+/** Replies arrive in request order, because each direction has one partition. */
+async function createCaller(requestTopic, replyTopic) {
   const waiting = [];
   let isWarm = false;
-  await kafka.consume(answer, { from: 'latest' }, () => {
+  await kafka.consume(replyTopic, { from: 'latest' }, () => {
     isWarm = true;
     waiting.shift()?.();
   });
   while (!isWarm) {
-    // A group that begins at the end may miss what was written while it joined.
-    await kafka.send(request, value);
+    // A group that starts at the latest offset can miss records written while it joins.
+    await kafka.send(requestTopic, value);
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
   await new Promise((resolve) => setTimeout(resolve, 1_000));
@@ -34,20 +35,20 @@ async function callsOver(request, answer) {
   return () =>
     new Promise((resolve, reject) => {
       waiting.push(resolve);
-      kafka.send(request, value).catch(reject);
+      kafka.send(requestTopic, value).catch(reject);
     });
 }
 
-const work = {
-  /** Until the first record is acknowledged. */
+const workloads = {
+  /** The time until the first record is acknowledged. */
   async start() {
     await kafka.send(topic, value);
     return { ms: nowMs() - startedMs };
   },
-  send: () => measured(() => kafka.send(topic, value)),
+  send: () => measure(() => kafka.send(topic, value)),
   async batches() {
     const values = Array.from({ length: 100 }, () => value);
-    const { perSecond, cpuUs } = await measured(() => kafka.sendAll(topic, values));
+    const { perSecond, cpuUs } = await measure(() => kafka.sendAll(topic, values));
     return { mbPerSecond: (perSecond * 100 * size) / 1e6, cpuUs: cpuUs / 100 };
   },
   consume: () =>
@@ -65,14 +66,14 @@ const work = {
         resolve({ perSecond: (count / (nowMs() - firstMs)) * 1e3, cpuUs: (user + system) / count });
       });
     }),
-  deliver: async () => measured(await callsOver(topic, topic)),
-  call: async () => measured(await callsOver(topic, reply)),
-  /** Never ends: answers each record of `topic` with one of `reply`. */
+  deliver: async () => measure(await createCaller(topic, topic)),
+  call: async () => measure(await createCaller(topic, reply)),
+  /** Replies on `reply` to each record of `topic`, until the process is killed. */
   async respond() {
     await kafka.consume(topic, { from: 'latest' }, () => void kafka.send(reply, value).catch(() => {}));
     return 'up';
   },
-  /** A producer that has sent and a consumer that has nothing to read. */
+  /** The memory of an idle producer that has sent one record, plus an idle consumer. */
   async idle() {
     await kafka.send(topic, value);
     await kafka.consume(topic, { from: 'latest' }, () => {});
@@ -81,4 +82,4 @@ const work = {
     return { residentMb: process.memoryUsage().rss / 2 ** 20 };
   },
 };
-say(await work[what]());
+sendToParent(await workloads[workload]());

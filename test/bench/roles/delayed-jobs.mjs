@@ -1,9 +1,9 @@
-// Puts jobs off, all to within a window of time, and does them. Says how much memory they took while they waited, and how
-// late they came.
+// Enqueues delayed jobs that all become due within one time window, and processes them. Reports how much memory the
+// waiting jobs took and how late they ran.
 import { Bus, json, queue } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { args, latencies, residentMb, rounds, say } from '../lib/measure.mjs';
+import { args, latencies, residentMb, timeOperations, sendToParent } from '../lib/measure.mjs';
 
 const { port, brokerPid, count, delayMs, windowMs } = args();
 const Later = queue('later', json());
@@ -24,13 +24,13 @@ const all = new Promise((resolve) => (finished = resolve));
 await bus.start();
 const memory = () => residentMb(process.pid) + residentMb(brokerPid);
 const beforeMb = memory();
-const beganMs = Date.now();
-await rounds(count, 256, async (at) => {
-  const dueMs = beganMs + delayMs + Math.floor((at / count) * windowMs);
+const startedMs = Date.now();
+await timeOperations(count, 256, async (at) => {
+  const dueMs = startedMs + delayMs + Math.floor((at / count) * windowMs);
   await bus.enqueue(Later, { dueMs, p: 'x'.repeat(80) }, { at: new Date(dueMs) });
 });
 const early = done;
 const heldMb = memory() - beforeMb;
 await all;
 const { p50, p99 } = latencies(lateUs);
-say({ heldMb, early, lateMs: { p50: p50 / 1e3, p99: p99 / 1e3 } });
+sendToParent({ heldMb, early, lateMs: { p50: p50 / 1e3, p99: p99 / 1e3 } });

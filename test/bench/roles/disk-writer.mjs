@@ -1,23 +1,23 @@
-// Appends to a file and flushes it, again and again for `ms`: what the disk gives to whoever wants nothing but that.
+// Appends to a file and flushes it repeatedly for `ms`, to measure the raw throughput of the disk.
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { folder } from '../lib/servers.mjs';
-import { args, nowMs, say } from '../lib/measure.mjs';
+import { tempDirectory } from '../lib/servers.mjs';
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 
 const { ms, bytes } = args();
 const WARM_MS = 500;
-const dir = folder('disk');
+const dir = tempDirectory('disk');
 const block = Buffer.alloc(bytes, 'trunkline');
 const file = openSync(join(dir, 'written'), 'w');
-const beginMs = nowMs() + WARM_MS;
+const measureFromMs = nowMs() + WARM_MS;
 let written = 0;
-let lastMs = beginMs;
-while (lastMs < beginMs + ms) {
+let lastMs = measureFromMs;
+while (lastMs < measureFromMs + ms) {
   writeSync(file, block);
   fdatasyncSync(file);
   lastMs = nowMs();
-  if (lastMs >= beginMs) written += bytes;
+  if (lastMs >= measureFromMs) written += bytes;
 }
 closeSync(file);
 rmSync(dir, { recursive: true });
-say({ mbPerSecond: written / (lastMs - beginMs) / 1e3 });
+sendToParent({ mbPerSecond: written / (lastMs - measureFromMs) / 1e3 });

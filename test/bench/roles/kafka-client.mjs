@@ -1,6 +1,6 @@
-// The same client against any broker: @platformatic/kafka produces batches of 100 x 1 KB, then reads them back.
+// Uses the same client against any broker: @platformatic/kafka produces batches of 100 x 1 KB, then reads them back.
 import { Consumer, MessagesStreamModes, Producer } from '@platformatic/kafka';
-import { args, nowMs, say } from '../lib/measure.mjs';
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 
 const { port, topic, batches, inFlight } = args();
 const BATCH = 100;
@@ -38,7 +38,7 @@ for await (const _message of stream) {
   if (read === wanted) break;
 }
 const consumeMs = nowMs() - startedMs;
-say({
+sendToParent({
   produceMbPerSecond: (batches * BATCH * SIZE) / produceMs / 1e3,
   consumeMbPerSecond: (wanted * SIZE) / consumeMs / 1e3,
 });

@@ -1,45 +1,45 @@
-// The other side of library-server.mjs: calls, or jobs. `deliver` publishes and hears its own events.
+// Sends calls or jobs to library-server.mjs. The `deliver` workload publishes events and consumes them itself.
 import 'reflect-metadata';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { kafka } from '@trunkline/engine-kafka';
 import { Bus, Subscribe, TrunklineModule } from '@trunkline/nest';
-import { Arrivals, args, nowMs, rounds, say } from '../lib/measure.mjs';
+import { Arrivals, args, nowMs, timeOperations, sendToParent } from '../lib/measure.mjs';
 import { Echo, Event, Job, payload } from '../lib/contracts.mjs';
 
-const { port, what, count, warm, inFlight } = args();
+const { port, workload, count, warm, inFlight } = args();
 const arrivals = new Arrivals();
 
-class Ears {
-  hear({ id }) {
-    arrivals.came(id);
+class Subscriber {
+  onEvent({ id }) {
+    arrivals.markArrived(id);
   }
 }
-Injectable()(Ears);
-Subscribe(Event)(Ears.prototype, 'hear', Object.getOwnPropertyDescriptor(Ears.prototype, 'hear'));
+Injectable()(Subscriber);
+Subscribe(Event)(Subscriber.prototype, 'onEvent', Object.getOwnPropertyDescriptor(Subscriber.prototype, 'onEvent'));
 
 class App {}
 Module({
   imports: [TrunklineModule.forRoot({ service: 'client', engine: kafka({ brokers: [`127.0.0.1:${port}`] }) })],
-  providers: what === 'deliver' ? [Ears] : [],
+  providers: workload === 'deliver' ? [Subscriber] : [],
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });
 const bus = app.get(Bus);
 
 let ids = 0;
-const one = {
+const operation = {
   call: () => bus.request(Echo, payload),
   deliver: () => {
     const id = ids++;
-    const heard = arrivals.of(id);
-    return Promise.all([bus.publish(Event, { ...payload, id }), heard]);
+    const delivered = arrivals.waitFor(id);
+    return Promise.all([bus.publish(Event, { ...payload, id }), delivered]);
   },
   jobs: () => bus.enqueue(Job, payload),
-}[what];
+}[workload];
 
-await rounds(warm, inFlight, one);
+await timeOperations(warm, inFlight, operation);
 const startedMs = nowMs();
 const cpu = process.cpuUsage();
-const result = await rounds(count, inFlight, one);
+const result = await timeOperations(count, inFlight, operation);
 const { user, system } = process.cpuUsage(cpu);
-say({ ...result, cpuUs: (user + system) / count, ms: nowMs() - startedMs });
+sendToParent({ ...result, cpuUs: (user + system) / count, ms: nowMs() - startedMs });

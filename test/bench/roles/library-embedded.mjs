@@ -1,4 +1,4 @@
-// One Nest app on the embedded engine: it calls itself, through a broker in the same process.
+// A Nest app on the embedded engine that calls itself through a broker in the same process.
 import 'reflect-metadata';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +7,7 @@ import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { embedded } from '@trunkline/engine-embedded';
 import { Bus, Respond, TrunklineModule } from '@trunkline/nest';
-import { args, rounds, say } from '../lib/measure.mjs';
+import { args, timeOperations, sendToParent } from '../lib/measure.mjs';
 import { Echo, payload } from '../lib/contracts.mjs';
 
 const { flush, count, warm, inFlight } = args();
@@ -32,8 +32,8 @@ Module({
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });
 const bus = app.get(Bus);
-await rounds(warm, inFlight, () => bus.request(Echo, payload));
-const result = await rounds(count, inFlight, () => bus.request(Echo, payload));
+await timeOperations(warm, inFlight, () => bus.request(Echo, payload));
+const result = await timeOperations(count, inFlight, () => bus.request(Echo, payload));
 await app.close();
 rmSync(dataDir, { recursive: true, force: true });
-say(result);
+sendToParent(result);

@@ -1,10 +1,10 @@
-// A Nest app with the library: answers a call, hears a topic, works a queue. Says 'up', then counts the queue's jobs.
+// A Nest app with a responder, a subscriber and a worker. It reports 'up' when ready, and later the job rate.
 import 'reflect-metadata';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { kafka } from '@trunkline/engine-kafka';
 import { Bus, Respond, Subscribe, TrunklineModule, Work } from '@trunkline/nest';
-import { args, nowMs, say } from '../lib/measure.mjs';
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 import { Echo, Event, Job } from '../lib/contracts.mjs';
 
 const { port, jobs, warm, concurrency } = args();
@@ -18,7 +18,7 @@ class Handlers {
   onEvent() {}
   work() {
     if (done === warm) startedMs = nowMs();
-    if (++done === jobs + warm) say({ perSecond: (jobs / (nowMs() - startedMs)) * 1e3 });
+    if (++done === jobs + warm) sendToParent({ perSecond: (jobs / (nowMs() - startedMs)) * 1e3 });
   }
 }
 const method = (decorator, name) =>
@@ -35,4 +35,4 @@ Module({
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });
 app.get(Bus);
-say('up');
+sendToParent('up');

@@ -1,6 +1,6 @@
-// Nest's own Redis transport: an echo handler, or a client that calls it. What a Nest team has today.
+// Nest's built-in Redis transport as a baseline: an echo handler, or a client that calls it.
 import 'reflect-metadata';
-import { args, rounds, say } from '../lib/measure.mjs';
+import { args, timeOperations, sendToParent } from '../lib/measure.mjs';
 
 const { role, port, count, warm, inFlight } = args();
 const options = { transport: 1, options: { host: '127.0.0.1', port } };
@@ -22,14 +22,14 @@ if (role === 'server') {
   Module({ controllers: [Echo] })(App);
   const app = await NestFactory.createMicroservice(App, { ...options, logger: false });
   await app.listen();
-  say('up');
+  sendToParent('up');
 } else {
   const { ClientProxyFactory } = await import('@nestjs/microservices');
   const { firstValueFrom } = await import('rxjs');
   const client = ClientProxyFactory.create(options);
   await client.connect();
   const payload = { id: 1, p: 'x'.repeat(80) };
-  const one = () => firstValueFrom(client.send('echo', payload));
-  await rounds(warm, inFlight, one);
-  say(await rounds(count, inFlight, one));
+  const operation = () => firstValueFrom(client.send('echo', payload));
+  await timeOperations(warm, inFlight, operation);
+  sendToParent(await timeOperations(count, inFlight, operation));
 }

@@ -1,11 +1,11 @@
-// A Nest service with one handler, as it starts: Nest's own TCP microservice, or the library on a broker that is there
-// (`port`), or on one of its own. Says 'up' when it serves.
+// Starts a Nest service with one handler: Nest's TCP microservice, or Trunkline on a running broker (`port`) or on an
+// embedded one. Reports 'up' when it is ready.
 import 'reflect-metadata';
 import { Controller, Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { args, say } from '../lib/measure.mjs';
+import { args, sendToParent } from '../lib/measure.mjs';
 
-const { what, port } = args();
+const { workload, port } = args();
 class Echo {
   echo(value) {
     return value;
@@ -15,7 +15,7 @@ const handled = (decorator) =>
   decorator(Echo.prototype, 'echo', Object.getOwnPropertyDescriptor(Echo.prototype, 'echo'));
 class App {}
 
-if (what === 'tcp') {
+if (workload === 'tcp') {
   const { MessagePattern, Transport } = await import('@nestjs/microservices');
   Controller()(Echo);
   handled(MessagePattern('echo'));
@@ -26,7 +26,7 @@ if (what === 'tcp') {
 } else {
   const { Respond, TrunklineModule, call, json } = await import('trunkline');
   const engine =
-    what === 'embedded'
+    workload === 'embedded'
       ? (await import('trunkline/embedded')).embedded({ memory: true })
       : (await import('trunkline/kafka')).kafka({ brokers: [`127.0.0.1:${port}`] });
   Injectable()(Echo);
@@ -35,4 +35,4 @@ if (what === 'tcp') {
   const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });
   await app.init();
 }
-say('up');
+sendToParent('up');

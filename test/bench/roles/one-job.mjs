@@ -1,27 +1,27 @@
-// A process that adds jobs one after the other and does them itself: from the call to the handler, µs. BullMQ's, or ours: on
-// a broker at `port`, or on one in the process with its data in `dataDir`. The median of `count`: `early` after `warm` jobs,
-// `later` after `warmer` more.
-import { args, latencies, nowMs, say } from '../lib/measure.mjs';
+// Enqueues jobs one at a time and processes them itself, measuring the µs from enqueue to handler. It uses BullMQ, a
+// broker at `port`, or an embedded broker in `dataDir`. Reports the median of `count` jobs twice: `early` after `warm`
+// warm-up jobs, and `later` after `extraWarm` more.
+import { args, latencies, nowMs, sendToParent } from '../lib/measure.mjs';
 
-const { port, who, dataDir, count, warm, warmer } = args();
+const { port, system, dataDir, count, warm, extraWarm } = args();
 let arrived;
-const enqueue = who === 'bullmq' ? await ofBullMq() : await ofOurs();
-say({ early: await timed(warm), later: await timed(warmer) });
+const enqueue = system === 'bullmq' ? await startBullMq() : await startTrunkline();
+sendToParent({ early: await medianLatency(warm), later: await medianLatency(extraWarm) });
 
-async function timed(untimed) {
+async function medianLatency(warmUpJobs) {
   const times = new Float64Array(count);
-  for (let at = -untimed; at < count; at++) {
-    const beganMs = nowMs();
+  for (let at = -warmUpJobs; at < count; at++) {
+    const startedMs = nowMs();
     const handled = new Promise((resolve) => (arrived = resolve));
     const added = enqueue({ id: at, p: 'x'.repeat(80) });
     const handledMs = await handled;
     await added;
-    if (at >= 0) times[at] = (handledMs - beganMs) * 1e3;
+    if (at >= 0) times[at] = (handledMs - startedMs) * 1e3;
   }
   return latencies(times).p50;
 }
 
-async function ofBullMq() {
+async function startBullMq() {
   const { Queue, Worker } = await import('bullmq');
   const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
   const worker = new Worker('one', async () => arrived(nowMs()), { connection, concurrency: 1 });
@@ -32,10 +32,10 @@ async function ofBullMq() {
   return (job) => queue.add('job', job);
 }
 
-async function ofOurs() {
+async function startTrunkline() {
   const { Bus, json, queue } = await import('@trunkline/bus');
   const { nodeClock, nodeRandom } = await import('@trunkline/platform');
-  const engine = who === 'embedded' ? await embeddedEngine() : await kafkaEngine();
+  const engine = system === 'embedded' ? await embeddedEngine() : await kafkaEngine();
   const bus = new Bus({ service: 'one', engine, clock: nodeClock, random: nodeRandom });
   const jobs = queue('one', json());
   bus.work(jobs, () => arrived(nowMs()), { concurrency: 1 });

@@ -1,10 +1,10 @@
-// Publishes one record of 100 bytes, waits until a parked fetch delivers it, again. With `rpc` another process answers
-// over a second topic (raw-responder.mjs).
-import { args, latencies, nowMs, say } from '../lib/measure.mjs';
-import { Wire, batchOf, fetchFrame, fetched, produceFrame } from '../lib/kafka-wire.mjs';
+// Repeatedly publishes a 100-byte record and waits until a parked fetch delivers it. If `read` is another topic than
+// `publish`, the record that arrives is the reply of raw-responder.mjs.
+import { args, latencies, nowMs, sendToParent } from '../lib/measure.mjs';
+import { RawConnection, batchOf, fetchFrame, fetchedRecords, produceFrame } from '../lib/kafka-wire.mjs';
 import { batchesIn } from '@trunkline/records';
 
-// Of a cluster, the two topics may be led by different nodes.
+// In a cluster, the two topics can have different leaders.
 const { port, readPort = port, publish, read, count, inFlight, warm = 500 } = args();
 const sent = [];
 const times = new Float64Array(count);
@@ -17,24 +17,24 @@ const fire = () => {
   sent.push(nowMs());
   producer.send(frames[next++ % frames.length]);
 };
-const producer = await Wire.connect(port, () => {});
-const consumer = await Wire.connect(readPort, (frame) => {
-  const records = fetched(frame);
-  let came = 0;
+const producer = await RawConnection.connect(port, () => {});
+const consumer = await RawConnection.connect(readPort, (frame) => {
+  const records = fetchedRecords(frame);
+  let arrived = 0;
   if (records !== null) {
     for (const batch of batchesIn(records)) {
-      came += batch.lastOffset + 1 - offset;
+      arrived += batch.lastOffset + 1 - offset;
       offset = batch.lastOffset + 1;
     }
   }
   consumer.send(fetchFrame(read, 0, offset, 5_000));
-  for (; came > 0; came--) {
+  for (; arrived > 0; arrived--) {
     const tookUs = (nowMs() - sent.shift()) * 1e3;
     if (received === warm) startedMs = nowMs();
     if (received >= warm) times[received - warm] = tookUs;
     received += 1;
     if (received === count + warm) {
-      say({ ...latencies(times), perSecond: (count / (nowMs() - startedMs)) * 1e3 });
+      sendToParent({ ...latencies(times), perSecond: (count / (nowMs() - startedMs)) * 1e3 });
       return;
     }
     fire();

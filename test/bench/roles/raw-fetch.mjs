@@ -1,14 +1,14 @@
-// Reads a topic from its start in chunks of up to 1 MB, over and over, for `ms`.
+// Reads a topic from the beginning in chunks of up to 1 MB, repeatedly, for `ms`.
 import { batchesIn } from '@trunkline/records';
-import { args, nowMs, say } from '../lib/measure.mjs';
-import { Wire, fetchFrame, fetched } from '../lib/kafka-wire.mjs';
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
+import { RawConnection, fetchFrame, fetchedRecords } from '../lib/kafka-wire.mjs';
 
 const { port, topic, ms } = args();
 let offset = 0;
 let bytes = 0;
 const startedMs = nowMs();
-const consumer = await Wire.connect(port, (frame) => {
-  const records = fetched(frame);
+const consumer = await RawConnection.connect(port, (frame) => {
+  const records = fetchedRecords(frame);
   if (records === null || records.byteLength === 0) offset = 0;
   else {
     bytes += records.byteLength;
@@ -16,7 +16,7 @@ const consumer = await Wire.connect(port, (frame) => {
   }
   const elapsedMs = nowMs() - startedMs;
   if (elapsedMs >= ms) {
-    say({ mbPerSecond: bytes / elapsedMs / 1e3 });
+    sendToParent({ mbPerSecond: bytes / elapsedMs / 1e3 });
     process.exit(0);
   }
   consumer.send(fetchFrame(topic, 0, offset, 0));

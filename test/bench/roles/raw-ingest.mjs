@@ -1,25 +1,28 @@
-// Produces 16 KB batches over one connection, `window` unacknowledged, for `ms`.
-import { args, nowMs, say } from '../lib/measure.mjs';
-import { Wire, batchOf, produceFrame } from '../lib/kafka-wire.mjs';
+// Produces 16 KB batches over one connection for `ms`, with `window` requests in flight.
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
+import { RawConnection, batchOf, produceFrame } from '../lib/kafka-wire.mjs';
 
 const { port, topic, partitions, window, ms, size } = args();
 let acknowledged = 0;
 let startedMs = 0;
 let frameBytes = 0;
 let next = 0;
-// Frames take turns, so that none is changed while it waits to be sent.
+// Rotate through the frames, so that none is modified while it waits to be written.
 const frames = Array.from({ length: window + 1 }, (_, index) =>
   produceFrame(topic, index % partitions, batchOf(Math.max(1, Math.round(size / 1_030)), 1_000)),
 );
 frameBytes = frames[0].length;
-const wire = await Wire.connect(port, () => {
+const raw = await RawConnection.connect(port, () => {
   acknowledged += 1;
   const elapsedMs = nowMs() - startedMs;
   if (elapsedMs >= ms) {
-    say({ mbPerSecond: (acknowledged * frameBytes) / elapsedMs / 1e3, perSecond: (acknowledged / elapsedMs) * 1e3 });
+    sendToParent({
+      mbPerSecond: (acknowledged * frameBytes) / elapsedMs / 1e3,
+      perSecond: (acknowledged / elapsedMs) * 1e3,
+    });
     process.exit(0);
   }
-  wire.send(frames[next++ % frames.length]);
+  raw.send(frames[next++ % frames.length]);
 });
 startedMs = nowMs();
-for (let index = 0; index < window; index++) wire.send(frames[next++ % frames.length]);
+for (let index = 0; index < window; index++) raw.send(frames[next++ % frames.length]);

@@ -1,12 +1,12 @@
-// Messages through Redis Streams, from a writer to a reader of a group in the same process, `inFlight` at once: by the
-// engine, or by ioredis alone with XADD, XREADGROUP and XACK.
+// Sends messages through Redis Streams to a consumer group in the same process, `inFlight` at a time. It uses either
+// the Redis engine or plain ioredis with XADD, XREADGROUP and XACK.
 import { redis } from '@trunkline/engine-redis';
 import { Redis } from 'ioredis';
-import { args, rounds, say } from '../lib/measure.mjs';
+import { args, timeOperations, sendToParent } from '../lib/measure.mjs';
 
 const { port, engine, count, inFlight } = args();
 const WARM = 1_000;
-const filling = 'x'.repeat(96);
+const padding = 'x'.repeat(96);
 const waiting = new Map();
 const arrived = (value) => {
   const id = value.toString('latin1', 0, 8);
@@ -14,20 +14,20 @@ const arrived = (value) => {
   waiting.delete(id);
 };
 
-const send = engine ? await byEngine() : await byHand();
+const send = engine ? await startEngine() : await startIoredis();
 let sent = 0;
-const one = () => {
+const operation = () => {
   const id = String(++sent).padStart(8, '0');
   return new Promise((resolve, reject) => {
     waiting.set(id, resolve);
-    send(Buffer.from(id + filling)).catch(reject);
+    send(Buffer.from(id + padding)).catch(reject);
   });
 };
-await rounds(WARM, inFlight, one);
-say(await rounds(count, inFlight, one));
+await timeOperations(WARM, inFlight, operation);
+sendToParent(await timeOperations(count, inFlight, operation));
 process.exit(0);
 
-async function byEngine() {
+async function startEngine() {
   const bus = redis({ url: `redis://127.0.0.1:${port}` });
   const channel = 'flow';
   await bus.start();
@@ -38,7 +38,7 @@ async function byEngine() {
   return (value) => bus.publish([{ channel, value, headers: new Map() }]);
 }
 
-async function byHand() {
+async function startIoredis() {
   const writer = new Redis(port, '127.0.0.1');
   const reader = new Redis(port, '127.0.0.1');
   await writer.xgroup('CREATE', 'stream', 'group', '$', 'MKSTREAM');

@@ -1,6 +1,6 @@
-// Raw Redis Streams by ioredis: add one entry, wait until a blocked XREADGROUP of the same process has it, again.
+// Redis Streams with plain ioredis: repeatedly adds an entry and waits for a blocked XREADGROUP to return it.
 import { Redis } from 'ioredis';
-import { args, latencies, nowMs, say } from '../lib/measure.mjs';
+import { args, latencies, nowMs, sendToParent } from '../lib/measure.mjs';
 
 const { port, count } = args();
 const WARM = 500;
@@ -17,5 +17,5 @@ for (let index = 0; index < count + WARM; index++) {
   if (index >= WARM) times[index - WARM] = (nowMs() - sentMs) * 1e3;
   await added;
 }
-say(latencies(times));
+sendToParent(latencies(times));
 process.exit(0);

@@ -1,6 +1,6 @@
-// Sends 100 bytes, waits for them to come back, again. With `sink` it is one way: a second connection receives.
+// Repeatedly sends 100 bytes and waits for the echo, with `inFlight` messages outstanding.
 import net from 'node:net';
-import { args, latencies, nowMs, say } from '../lib/measure.mjs';
+import { args, latencies, nowMs, sendToParent } from '../lib/measure.mjs';
 
 const { port, count, inFlight } = args();
 const SIZE = 100;
@@ -34,7 +34,11 @@ socket.on('data', (chunk) => {
     received += 1;
     if (received === count + WARM) {
       const { user, system } = process.cpuUsage(cpu);
-      say({ ...latencies(times), perSecond: (count / (nowMs() - startedMs)) * 1e3, cpuUs: (user + system) / count });
+      sendToParent({
+        ...latencies(times),
+        perSecond: (count / (nowMs() - startedMs)) * 1e3,
+        cpuUs: (user + system) / count,
+      });
       return;
     }
     fire();

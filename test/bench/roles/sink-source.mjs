@@ -1,6 +1,6 @@
-// Drives the minimal sink: frames of `size` bytes, `window` unacknowledged, for `ms`.
+// Sends frames of `size` bytes to sink.mjs for `ms`, with `window` frames unacknowledged.
 import net from 'node:net';
-import { args, nowMs, say } from '../lib/measure.mjs';
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 
 const { port, size, window, ms } = args();
 const frame = Buffer.alloc(size + 4, 65);
@@ -26,7 +26,10 @@ socket.on('data', (chunk) => {
   acknowledged += acks;
   const elapsedMs = nowMs() - startedMs;
   if (elapsedMs >= ms) {
-    say({ mbPerSecond: (acknowledged * frame.length) / elapsedMs / 1e3, perSecond: (acknowledged / elapsedMs) * 1e3 });
+    sendToParent({
+      mbPerSecond: (acknowledged * frame.length) / elapsedMs / 1e3,
+      perSecond: (acknowledged / elapsedMs) * 1e3,
+    });
     process.exit(0);
   }
   credit += acks;

@@ -1,13 +1,13 @@
-// A minimal ingest: length-prefixed frames over loopback, received into own slabs, checksummed, appended with one write
-// a turn, acknowledged. What a broker must do at the least; the rest is what ours costs.
+// The minimum work of a broker's ingest path: it receives length-prefixed frames into its own slabs, checksums them,
+// appends them with one write per event-loop tick and acknowledges them.
 import { closeSync, fdatasync, openSync, rmSync, writeSync } from 'node:fs';
 import net from 'node:net';
 import { crc32c } from '@node-rs/crc32';
-import { args, say } from '../lib/measure.mjs';
+import { args, sendToParent } from '../lib/measure.mjs';
 
 const { file, sync } = args();
 const SLAB = 1 << 20;
-const FILE_BYTES_MAX = 1 << 30;
+const MAX_FILE_BYTES = 1 << 30;
 const descriptor = openSync(file, 'w');
 const ack = Buffer.alloc(16);
 ack.writeUInt32BE(12);
@@ -31,7 +31,7 @@ const server = net.createServer({ noDelay: true, pauseOnConnect: true }, (accept
   const flush = () => {
     armed = false;
     if (read === appended) return;
-    if (at > FILE_BYTES_MAX) at = 0;
+    if (at > MAX_FILE_BYTES) at = 0;
     writeSync(descriptor, slab, appended, read - appended, at);
     at += read - appended;
     appended = read;
@@ -40,7 +40,7 @@ const server = net.createServer({ noDelay: true, pauseOnConnect: true }, (accept
     if (sync) fdatasync(descriptor, () => socket.write(acks));
     else socket.write(acks);
   };
-  const room = () => slab.subarray(write, Math.min(SLAB, write + 262_144));
+  const freeSpace = () => slab.subarray(write, Math.min(SLAB, write + 262_144));
   const received = (count) => {
     write += count;
     while (read + 4 <= write) {
@@ -64,9 +64,9 @@ const server = net.createServer({ noDelay: true, pauseOnConnect: true }, (accept
     }
     return true;
   };
-  const socket = new net.Socket({ handle, onread: { buffer: room, callback: received } });
+  const socket = new net.Socket({ handle, onread: { buffer: freeSpace, callback: received } });
   socket.setNoDelay(true);
   socket.on('error', () => {});
   socket.read(0);
 });
-server.listen(0, '127.0.0.1', () => say({ port: server.address().port }));
+server.listen(0, '127.0.0.1', () => sendToParent({ port: server.address().port }));

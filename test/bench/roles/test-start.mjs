@@ -1,5 +1,6 @@
-// How long a test of a whole flow takes with @trunkline/nest/testing: an application is put together and started, an order
-// causes a job, all is quiet. `node test/bench/roles/test-start.mjs` in memory, with `embedded` on a broker in the process.
+// Times an end-to-end test with @trunkline/nest/testing: it builds and starts an application, publishes an order that
+// causes a job, and waits until the bus is idle. `node test/bench/roles/test-start.mjs` runs in memory; the argument
+// `embedded` selects a broker in the process.
 import 'reflect-metadata';
 import { Inject, Injectable, Module } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
@@ -38,8 +39,8 @@ const app = await bus.override(Test.createTestingModule({ imports: [App] })).com
 await app.init();
 const mails = bus.spy.on(SendEmail);
 await app.get(Bus).publish(OrderPlaced, { id: 1 });
-await bus.quiet({ deadlineMs: 30_000 });
-if (mails.calls.length !== 1) throw new Error(`${mails.calls.length} mails instead of 1`);
+await bus.idle({ timeoutMs: 30_000 });
+if (mails.calls.length !== 1) throw new Error(`expected 1 email job, got ${mails.calls.length}`);
 
 const [wallMs, usedMs] = [performance.now() - loaded.wallMs, cpuMs() - loaded.cpuMs].map(Math.round);
 console.log(JSON.stringify({ flow: { wallMs, cpuMs: usedMs }, modules: { cpuMs: Math.round(loaded.cpuMs) } }));

@@ -1,28 +1,28 @@
-// Our broker over the bare wire, beside the floors: a minimal sink and a bare relay.
+// The broker over raw connections, against two lower bounds: a minimal sink and a plain TCP relay.
 import { join } from 'node:path';
 import { rmSync } from 'node:fs';
-import { median, play, Role } from '../lib/measure.mjs';
-import { makeTopic } from '../lib/kafka-wire.mjs';
-import { folder, hasRedis, startBroker, startRedis } from '../lib/servers.mjs';
+import { median, runRole, Role } from '../lib/measure.mjs';
+import { createTopic } from '../lib/kafka-wire.mjs';
+import { tempDirectory, hasRedis, startBroker, startRedis } from '../lib/servers.mjs';
 
 const MS = 2_000;
 
 async function relay(inFlight, count) {
   const echo = new Role('relay.mjs');
-  const { port: up } = await echo.next();
-  const middle = new Role('relay.mjs', { up });
+  const { port: upstreamPort } = await echo.next();
+  const middle = new Role('relay.mjs', { upstreamPort });
   const { port } = await middle.next();
-  const result = await play('relay-client.mjs', { port, count, inFlight });
+  const result = await runRole('relay-client.mjs', { port, count, inFlight });
   await middle.stop();
   await echo.stop();
   return result;
 }
 
 async function sink(sync) {
-  const dir = folder('sink');
+  const dir = tempDirectory('sink');
   const role = new Role('sink.mjs', { file: join(dir, 'sink.bin'), sync });
   const { port } = await role.next();
-  const result = await play('sink-source.mjs', { port, size: 16_384, window: 64, ms: MS });
+  const result = await runRole('sink-source.mjs', { port, size: 16_384, window: 64, ms: MS });
   await role.stop('SIGTERM');
   rmSync(dir, { recursive: true, force: true });
   return result;
@@ -31,10 +31,10 @@ async function sink(sync) {
 async function ours(flush) {
   const broker = await startBroker(flush, { 'log.retention.bytes': 2_000_000_000 });
   const { port } = broker;
-  const figures = {};
+  const results = {};
   try {
-    for (const topic of ['ingest', 'deliver', 'request', 'reply']) await makeTopic(port, topic);
-    figures.ingest = await play('raw-ingest.mjs', {
+    for (const topic of ['ingest', 'deliver', 'request', 'reply']) await createTopic(port, topic);
+    results.ingest = await runRole('raw-ingest.mjs', {
       port,
       topic: 'ingest',
       partitions: 1,
@@ -42,18 +42,24 @@ async function ours(flush) {
       ms: MS,
       size: 16_384,
     });
-    figures.fetch = await play('raw-fetch.mjs', { port, topic: 'ingest', ms: MS });
+    results.fetch = await runRole('raw-fetch.mjs', { port, topic: 'ingest', ms: MS });
     const count = flush === 'os' ? 5_000 : 1_500;
-    figures.deliver = await play('raw-deliver.mjs', { port, publish: 'deliver', read: 'deliver', count, inFlight: 1 });
+    results.deliver = await runRole('raw-deliver.mjs', {
+      port,
+      publish: 'deliver',
+      read: 'deliver',
+      count,
+      inFlight: 1,
+    });
     for (const inFlight of [1, 64]) {
       const request = `request${inFlight}`;
       const reply = `reply${inFlight}`;
-      await makeTopic(port, request);
-      await makeTopic(port, reply);
+      await createTopic(port, request);
+      await createTopic(port, reply);
       const responder = new Role('raw-responder.mjs', { port, read: request, publish: reply, inFlight });
       await responder.next();
       const calls = inFlight === 1 ? count : count * 4;
-      figures[`rpc${inFlight}`] = await play('raw-deliver.mjs', {
+      results[`rpc${inFlight}`] = await runRole('raw-deliver.mjs', {
         port,
         publish: request,
         read: reply,
@@ -65,28 +71,28 @@ async function ours(flush) {
   } finally {
     await broker.stop();
   }
-  return figures;
+  return results;
 }
 
 export async function brokerSuite(report, runs) {
   const all = [];
   const redis = hasRedis();
   for (let run = 0; run < runs; run++) {
-    const figures = { os: await ours('os'), group: await ours('group-commit') };
-    figures.relay = await relay(1, 5_000);
-    figures.relay64 = await relay(64, 20_000);
-    figures.sink = await sink(false);
+    const results = { os: await ours('os'), group: await ours('group-commit') };
+    results.relay = await relay(1, 5_000);
+    results.relay64 = await relay(64, 20_000);
+    results.sink = await sink(false);
     if (redis) {
       const server = await startRedis();
-      figures.streams = await play('redis-streams.mjs', { port: server.port, count: 3_000 });
+      results.streams = await runRole('redis-streams.mjs', { port: server.port, count: 3_000 });
       await server.stop();
     }
-    all.push(figures);
+    all.push(results);
   }
-  const of = (pick) => median(all.map(pick));
-  const streams = redis ? of(({ streams: { p50 } }) => p50) : undefined;
-  const sinkMb = of(({ sink: { mbPerSecond } }) => mbPerSecond);
-  const osMb = of(({ os }) => os.ingest.mbPerSecond);
+  const medianOf = (pick) => median(all.map(pick));
+  const streams = redis ? medianOf(({ streams: { p50 } }) => p50) : undefined;
+  const sinkMb = medianOf(({ sink: { mbPerSecond } }) => mbPerSecond);
+  const osMb = medianOf(({ os }) => os.ingest.mbPerSecond);
   report.add({
     name: 'ingest 16 KB batches',
     mode: 'os',
@@ -100,8 +106,8 @@ export async function brokerSuite(report, runs) {
     name: 'ingest 16 KB batches',
     mode: 'group-commit',
     unit: 'MB/s',
-    ours: of(({ group }) => group.ingest.mbPerSecond),
-    yardstickName: 'ours in mode os',
+    ours: medianOf(({ group }) => group.ingest.mbPerSecond),
+    yardstickName: 'Trunkline with flush=os',
     yardstick: osMb,
     goal: { atLeast: 0.35 },
   });
@@ -109,12 +115,12 @@ export async function brokerSuite(report, runs) {
     name: 'fetch 1 MB chunks',
     mode: 'os',
     unit: 'MB/s',
-    ours: of(({ os }) => os.fetch.mbPerSecond),
+    ours: medianOf(({ os }) => os.fetch.mbPerSecond),
     yardstickName: 'minimal sink (ingest)',
     yardstick: sinkMb,
   });
-  const hop = of(({ relay: { p50 } }) => p50);
-  const hop64 = of(({ relay64: { perSecond } }) => perSecond);
+  const relayP50 = medianOf(({ relay: { p50 } }) => p50);
+  const relayPerSecond = medianOf(({ relay64: { perSecond } }) => perSecond);
   for (const mode of ['os', 'group']) {
     const name = mode === 'os' ? 'os' : 'group-commit';
     const goal = mode === 'os' ? { goal: { atMost: 3 } } : {};
@@ -122,33 +128,33 @@ export async function brokerSuite(report, runs) {
       name: 'publish -> deliver p50, 100 B',
       mode: name,
       unit: 'µs',
-      ours: of((f) => f[mode].deliver.p50),
+      ours: medianOf((f) => f[mode].deliver.p50),
       yardstickName: 'bare relay',
-      yardstick: hop,
+      yardstick: relayP50,
       ...goal,
     });
     report.add({
       name: 'call over two topics p50, 1 in flight',
       mode: name,
       unit: 'µs',
-      ours: of((f) => f[mode].rpc1.p50),
+      ours: medianOf((f) => f[mode].rpc1.p50),
       yardstickName: 'bare relay',
-      yardstick: hop,
+      yardstick: relayP50,
     });
     report.add({
       name: 'calls over two topics, 64 in flight',
       mode: name,
       unit: '1/s',
-      ours: of((f) => f[mode].rpc64.perSecond),
+      ours: medianOf((f) => f[mode].rpc64.perSecond),
       yardstickName: 'bare relay',
-      yardstick: hop64,
+      yardstick: relayPerSecond,
     });
   }
   report.add({
     name: 'publish -> deliver p50, 100 B',
     mode: 'os',
     unit: 'µs',
-    ours: of((f) => f.os.deliver.p50),
+    ours: medianOf((f) => f.os.deliver.p50),
     yardstickName: 'raw Redis Streams',
     yardstick: streams,
   });

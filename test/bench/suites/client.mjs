@@ -1,13 +1,14 @@
-// Our client beside @platformatic/kafka and kafkajs: the same work on the same broker, each in a process of its own.
+// Trunkline's client against @platformatic/kafka and kafkajs: the same workloads on the same broker, each in its own
+// process.
 import { randomUUID } from 'node:crypto';
 import { Role, median } from '../lib/measure.mjs';
-import { makeTopic } from '../lib/kafka-wire.mjs';
+import { createTopic } from '../lib/kafka-wire.mjs';
 import { hasApacheKafka, startApacheKafka, startBroker } from '../lib/servers.mjs';
 
 const CLIENTS = ['trunkline', 'platformatic', 'kafkajs'];
 const RECORDS = { small: { size: 100, count: 300_000 }, large: { size: 1_024, count: 100_000 } };
 
-async function play(args, execArgv) {
+async function runProbe(args, execArgv) {
   const role = new Role('client-probe.mjs', args, execArgv);
   try {
     return await role.next();
@@ -16,15 +17,15 @@ async function play(args, execArgv) {
   }
 }
 
-/** Topics with records to read, the same for every client. */
+/** Fills the topics that every client reads. */
 async function fill(port) {
   for (const [topic, { size, count }] of Object.entries(RECORDS)) {
-    await makeTopic(port, topic);
-    await play({ client: 'platformatic', port, what: 'batches', topic, count: count / 100, inFlight: 4, size });
+    await createTopic(port, topic);
+    await runProbe({ client: 'platformatic', port, workload: 'batches', topic, count: count / 100, inFlight: 4, size });
   }
 }
 
-/** What a round trip over a bare socket costs the process that asks: no client can be below it. */
+/** The cost of a round trip over a plain socket, which is the lower bound for any client. */
 async function bareRoundTrip() {
   const echo = new Role('relay.mjs');
   const { port } = await echo.next();
@@ -35,74 +36,86 @@ async function bareRoundTrip() {
   return result;
 }
 
-// Sends enough that it is not the compiler that is measured, which works on a process for its first seconds.
-const SEND = { what: 'send', count: 10_000, warm: 10_000 };
-const MANY_SENDS = { what: 'send', count: 40_000, warm: 10_000, inFlight: 64 };
-const BATCHES = { what: 'batches', count: 1_500, warm: 200, inFlight: 4, size: 1_024 };
-const DELIVER = { what: 'deliver', count: 2_000, warm: 500 };
+// The counts are high enough that JIT compilation in a process's first seconds does not dominate.
+const SEND = { workload: 'send', count: 10_000, warm: 10_000 };
+const MANY_SENDS = { workload: 'send', count: 40_000, warm: 10_000, inFlight: 64 };
+const BATCHES = { workload: 'batches', count: 1_500, warm: 200, inFlight: 4, size: 1_024 };
+const DELIVER = { workload: 'deliver', count: 2_000, warm: 500 };
 
-/** A client asks, and the same client in another process answers. */
-async function calls({ of, make }, inFlight) {
-  const [request, reply] = [await make(`request${inFlight}`), await make(`reply${inFlight}`)];
-  const responder = new Role('client-probe.mjs', { ...of, what: 'respond', topic: request, reply });
+/** Measures calls to a responder that uses the same client in another process. */
+async function calls({ probeArgs, newTopic }, inFlight) {
+  const [request, reply] = [await newTopic(`request${inFlight}`), await newTopic(`reply${inFlight}`)];
+  const responder = new Role('client-probe.mjs', { ...probeArgs, workload: 'respond', topic: request, reply });
   await responder.next();
   const count = inFlight === 1 ? 2_000 : 20_000;
-  const figure = await play({ ...of, what: 'call', topic: request, reply, count, warm: count / 4, inFlight });
+  const result = await runProbe({
+    ...probeArgs,
+    workload: 'call',
+    topic: request,
+    reply,
+    count,
+    warm: count / 4,
+    inFlight,
+  });
   await responder.stop();
-  return figure;
+  return result;
 }
 
-/** Each measured for one client after the other, so that all meet the server in about the same state. */
-const FIGURES = {
-  start: async ({ of, make }) => play({ ...of, what: 'start', topic: await make('start') }),
-  send1: async ({ of, make }) => play({ ...of, ...SEND, topic: await make('send') }),
-  send64: async ({ of, make }) => play({ ...of, ...MANY_SENDS, topic: await make('send64') }),
-  batches: async ({ of, make }) => play({ ...of, ...BATCHES, topic: await make('batches') }),
-  'consume-small': ({ of }) => play({ ...of, what: 'consume', topic: 'small', count: RECORDS.small.count }),
-  'consume-large': ({ of }) => play({ ...of, what: 'consume', topic: 'large', count: RECORDS.large.count }),
-  deliver: async ({ of, make }) => play({ ...of, ...DELIVER, topic: await make('deliver') }),
+/** Each workload runs for all clients in a row, so that they see the server in about the same state. */
+const WORKLOADS = {
+  start: async ({ probeArgs, newTopic }) =>
+    runProbe({ ...probeArgs, workload: 'start', topic: await newTopic('start') }),
+  send1: async ({ probeArgs, newTopic }) => runProbe({ ...probeArgs, ...SEND, topic: await newTopic('send') }),
+  send64: async ({ probeArgs, newTopic }) => runProbe({ ...probeArgs, ...MANY_SENDS, topic: await newTopic('send64') }),
+  batches: async ({ probeArgs, newTopic }) => runProbe({ ...probeArgs, ...BATCHES, topic: await newTopic('batches') }),
+  'consume-small': ({ probeArgs }) =>
+    runProbe({ ...probeArgs, workload: 'consume', topic: 'small', count: RECORDS.small.count }),
+  'consume-large': ({ probeArgs }) =>
+    runProbe({ ...probeArgs, workload: 'consume', topic: 'large', count: RECORDS.large.count }),
+  deliver: async ({ probeArgs, newTopic }) => runProbe({ ...probeArgs, ...DELIVER, topic: await newTopic('deliver') }),
   call1: (client) => calls(client, 1),
   call64: (client) => calls(client, 64),
-  idle: async ({ of, make }) => play({ ...of, what: 'idle', topic: await make('idle') }, ['--expose-gc']),
+  idle: async ({ probeArgs, newTopic }) =>
+    runProbe({ ...probeArgs, workload: 'idle', topic: await newTopic('idle') }, ['--expose-gc']),
 };
-/** A few µs decide these: measured twice, the second time in the other order. */
-const TWICE = new Set(['send1', 'deliver', 'call1']);
+/** These differ by only a few µs, so they run twice, the second time in reverse client order. */
+const MEASURED_TWICE = new Set(['send1', 'deliver', 'call1']);
 
-/** A client at a server. `make` makes a topic for it alone. */
-function at(port, client) {
-  const made = `${client}-${randomUUID()}`;
-  const make = async (name) => {
-    await makeTopic(port, `${name}-${made}`);
-    return `${name}-${made}`;
+/** The role arguments for a client, and a function that creates topics for that client alone. */
+function clientAt(port, client) {
+  const suffix = `${client}-${randomUUID()}`;
+  const newTopic = async (name) => {
+    await createTopic(port, `${name}-${suffix}`);
+    return `${name}-${suffix}`;
   };
-  return { of: { client, port }, make };
+  return { probeArgs: { client, port }, newTopic };
 }
 
-/** A server that compiles its code as it is used serves its first clients slowly: the first ones are not measured. */
+/** A JIT-compiled server is slow for its first clients, so these runs are not measured. */
 async function warmUp(port) {
   for (const client of CLIENTS) {
-    await FIGURES.send64(at(port, client));
-    await FIGURES.send1(at(port, client));
-    await FIGURES.deliver(at(port, client));
+    await WORKLOADS.send64(clientAt(port, client));
+    await WORKLOADS.send1(clientAt(port, client));
+    await WORKLOADS.deliver(clientAt(port, client));
   }
 }
 
-const medianOf = (figures) =>
-  Object.fromEntries(Object.keys(figures[0]).map((key) => [key, median(figures.map((figure) => figure[key]))]));
+const medianByField = (results) =>
+  Object.fromEntries(Object.keys(results[0]).map((key) => [key, median(results.map((result) => result[key]))]));
 
 async function measure(port, run) {
-  const order = CLIENTS.map((_, place) => CLIENTS[(place + run) % CLIENTS.length]);
-  const figures = Object.fromEntries(CLIENTS.map((client) => [client, {}]));
-  for (const [name, figureOf] of Object.entries(FIGURES)) {
-    const turns = TWICE.has(name) ? [...order, ...order.toReversed()] : order;
-    const found = Object.fromEntries(CLIENTS.map((client) => [client, []]));
-    for (const client of turns) found[client].push(await figureOf(at(port, client)));
-    for (const client of CLIENTS) figures[client][name] = medianOf(found[client]);
+  const order = CLIENTS.map((_, index) => CLIENTS[(index + run) % CLIENTS.length]);
+  const results = Object.fromEntries(CLIENTS.map((client) => [client, {}]));
+  for (const [name, runWorkload] of Object.entries(WORKLOADS)) {
+    const sequence = MEASURED_TWICE.has(name) ? [...order, ...order.toReversed()] : order;
+    const samples = Object.fromEntries(CLIENTS.map((client) => [client, []]));
+    for (const client of sequence) samples[client].push(await runWorkload(clientAt(port, client)));
+    for (const client of CLIENTS) results[client][name] = medianByField(samples[client]);
   }
-  return figures;
+  return results;
 }
 
-async function against(start, runs) {
+async function measureServer(start, runs) {
   const all = [];
   for (let run = 0; run < runs; run++) {
     const server = await start();
@@ -114,7 +127,7 @@ async function against(start, runs) {
       await server.stop();
     }
   }
-  return (client, pick) => median(all.map((figures) => pick(figures[client])));
+  return (client, pick) => median(all.map((results) => pick(results[client])));
 }
 
 const ROWS = [
@@ -128,7 +141,7 @@ const ROWS = [
   ['publish -> deliver p50', 'µs', (f) => f.deliver.p50, { atMost: 0.5 }],
   ['call p50, 1 in flight', 'µs', (f) => f.call1.p50, { atMost: 0.45 }],
   ['calls, 64 in flight', '1/s', (f) => f.call64.perSecond, { atLeast: 2 }],
-  ['idle producer and consumer, resident', 'MB', (f) => f.idle.residentMb, { atMost: 0.6 }],
+  ['idle producer and consumer, resident memory', 'MB', (f) => f.idle.residentMb, { atMost: 0.6 }],
 ];
 
 export async function clientSuite(report, runs) {
@@ -138,15 +151,30 @@ export async function clientSuite(report, runs) {
   const servers = [['our broker, os', () => startBroker('os')]];
   if (hasApacheKafka()) servers.push(['Apache Kafka', startApacheKafka]);
   for (const [mode, start] of servers) {
-    const of = await against(start, runs);
+    const medianOf = await measureServer(start, runs);
     for (const [name, unit, pick] of ROWS.slice(1, 3)) {
       const yardstick = floor(name.includes('CPU') ? ({ cpuUs }) => cpuUs : ({ p50 }) => p50);
-      report.add({ name, mode, unit, ours: of('trunkline', pick), yardstickName: 'bare socket round trip', yardstick });
+      report.add({
+        name,
+        mode,
+        unit,
+        ours: medianOf('trunkline', pick),
+        yardstickName: 'bare socket round trip',
+        yardstick,
+      });
     }
     for (const [name, unit, pick, goal] of ROWS) {
-      const ours = of('trunkline', pick);
-      report.add({ name, mode, unit, ours, yardstickName: 'platformatic', yardstick: of('platformatic', pick), goal });
-      report.add({ name, mode, unit, ours, yardstickName: 'kafkajs', yardstick: of('kafkajs', pick) });
+      const ours = medianOf('trunkline', pick);
+      report.add({
+        name,
+        mode,
+        unit,
+        ours,
+        yardstickName: 'platformatic',
+        yardstick: medianOf('platformatic', pick),
+        goal,
+      });
+      report.add({ name, mode, unit, ours, yardstickName: 'kafkajs', yardstick: medianOf('kafkajs', pick) });
     }
   }
 }

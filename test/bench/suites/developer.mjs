@@ -1,48 +1,53 @@
-// What a developer waits for many times a day: the help of the command line, and a test of a whole flow.
+// Waits that a developer has many times a day: the CLI's help, and an end-to-end test.
 import { spawnSync } from 'node:child_process';
 import { median, nowMs } from '../lib/measure.mjs';
 
-/** 0.15 s where a bare Node takes 0.05 s. */
-const HELP_RATIO_MAX = 3;
-/** From `createTestBus()` until an order has caused a job and all is quiet, ms. */
-const FLOW_MS_MAX = { memory: 300, embedded: 1_000 };
+/** Allows 0.15 s on a machine where Node alone starts in 0.05 s. */
+const MAX_HELP_RATIO = 3;
+/** The limit from `createTestBus()` until an order has caused a job and the bus is idle. */
+const MAX_FLOW_MS = { memory: 300, embedded: 1_000 };
 
 function run(...args) {
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
-  if (status !== 0) throw new Error(`node ${args.join(' ')} ended with ${status}: ${stderr}`);
+  if (status !== 0) throw new Error(`node ${args.join(' ')} exited with code ${status}: ${stderr}`);
   return stdout;
 }
 
 function msOf(...args) {
-  const beganMs = nowMs();
+  const startedMs = nowMs();
   run(...args);
-  return nowMs() - beganMs;
+  return nowMs() - startedMs;
 }
 
 const flow = (engine) => JSON.parse(run('test/bench/roles/test-start.mjs', engine)).flow;
 
 export async function developerSuite(report, runs) {
-  msOf('apps/cli/bin/trunkline.js', '--help'); // From the second time on its code is there compiled.
+  msOf('apps/cli/bin/trunkline.js', '--help'); // The first run fills the compile cache.
   const all = Array.from({ length: runs }, () => ({
     bareMs: msOf('--eval', '0'),
     helpMs: msOf('apps/cli/bin/trunkline.js', '--help'),
     memory: flow('memory'),
     embedded: flow('embedded'),
   }));
-  const of = (pick) => median(all.map(pick));
+  const medianOf = (pick) => median(all.map(pick));
   report.add({
     name: 'trunkline --help',
     unit: 'ms',
-    ours: of(({ helpMs }) => helpMs),
+    ours: medianOf(({ helpMs }) => helpMs),
     yardstickName: 'bare Node',
-    yardstick: of(({ bareMs }) => bareMs),
-    goal: { atMost: HELP_RATIO_MAX },
+    yardstick: medianOf(({ bareMs }) => bareMs),
+    goal: { atMost: MAX_HELP_RATIO },
   });
-  for (const [mode, limit] of Object.entries(FLOW_MS_MAX)) {
-    const name = 'a test of a whole flow with @trunkline/nest/testing';
-    const ours = of((figures) => figures[mode].wallMs);
+  for (const [mode, limit] of Object.entries(MAX_FLOW_MS)) {
+    const name = 'end-to-end test with @trunkline/nest/testing';
+    const ours = medianOf((results) => results[mode].wallMs);
     report.add({ name, mode, unit: 'ms', ours, yardstickName: 'limit', yardstick: limit, goal: { atMost: 1 } });
-    // On a machine that does other things too, this is what it takes.
-    report.add({ name: 'the same, processor time', mode, unit: 'ms', ours: of((figures) => figures[mode].cpuMs) });
+    // On a busy machine, CPU time is the more reliable number.
+    report.add({
+      name: 'end-to-end test, CPU time',
+      mode,
+      unit: 'ms',
+      ours: medianOf((results) => results[mode].cpuMs),
+    });
   }
 }

@@ -15,7 +15,7 @@ import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
 import { startSuite } from './start.mjs';
 
-/** What `--only` chooses from. */
+/** The suites by name. `--only` selects every suite whose name contains its value. */
 export const suites = {
   broker: brokerSuite,
   rolls: rollsSuite,

@@ -1,31 +1,31 @@
-// What the library costs above our client alone, and what it adds to the start of a Nest service.
-import { Role, median, nowMs, play } from '../lib/measure.mjs';
-import { makeTopic } from '../lib/kafka-wire.mjs';
+// The CPU cost of the library on top of the client, and the time it adds to the start of a Nest service.
+import { Role, median, nowMs, runRole } from '../lib/measure.mjs';
+import { createTopic } from '../lib/kafka-wire.mjs';
 import { startBroker } from '../lib/servers.mjs';
 
-/** One process that sends to itself; enough that it is not the compiler that is measured. */
-const FLOW = { what: 'deliver', count: 200_000, warm: 100_000, inFlight: 64 };
-const CPU_US_MAX = 10;
+/** One process sends to itself. The counts are high enough that JIT compilation does not dominate. */
+const FLOW = { workload: 'deliver', count: 200_000, warm: 100_000, inFlight: 64 };
+const MAX_CPU_US = 10;
 
 async function startMs(args) {
-  const beganMs = nowMs();
+  const startedMs = nowMs();
   const role = new Role('nest-start.mjs', args);
   await role.next();
-  const tookMs = nowMs() - beganMs;
+  const tookMs = nowMs() - startedMs;
   await role.stop();
   return tookMs;
 }
 
-async function once() {
+async function measureOnce() {
   const broker = await startBroker('os');
   const { port } = broker;
   try {
-    await makeTopic(port, 'raw');
-    const client = await play('client-deliver.mjs', { port, topic: 'raw', ...FLOW });
-    const library = await play('library-client.mjs', { port, ...FLOW });
-    const tcpMs = await startMs({ what: 'tcp' });
-    const onBrokerMs = await startMs({ what: 'kafka', port });
-    const embeddedMs = await startMs({ what: 'embedded' });
+    await createTopic(port, 'raw');
+    const client = await runRole('client-deliver.mjs', { port, topic: 'raw', ...FLOW });
+    const library = await runRole('library-client.mjs', { port, ...FLOW });
+    const tcpMs = await startMs({ workload: 'tcp' });
+    const onBrokerMs = await startMs({ workload: 'kafka', port });
+    const embeddedMs = await startMs({ workload: 'embedded' });
     return { clientUs: client.cpuUs, libraryUs: library.cpuUs, tcpMs, onBrokerMs, embeddedMs };
   } finally {
     await broker.stop();
@@ -34,23 +34,23 @@ async function once() {
 
 export async function overheadSuite(report, runs) {
   const all = [];
-  for (let run = 0; run < runs; run++) all.push(await once());
-  const of = (pick) => median(all.map(pick));
+  for (let run = 0; run < runs; run++) all.push(await measureOnce());
+  const medianOf = (pick) => median(all.map(pick));
   report.add({
-    name: 'a message of JSON by the client, CPU to send and to receive',
+    name: 'client: CPU to send and receive one JSON message',
     unit: 'µs',
-    ours: of(({ clientUs }) => clientUs),
+    ours: medianOf(({ clientUs }) => clientUs),
   });
   report.add({
-    name: 'the same by the library, CPU above that',
+    name: 'library: additional CPU per message',
     unit: 'µs',
-    ours: of(({ clientUs, libraryUs }) => libraryUs - clientUs),
+    ours: medianOf(({ clientUs, libraryUs }) => libraryUs - clientUs),
     yardstickName: 'limit',
-    yardstick: CPU_US_MAX,
+    yardstick: MAX_CPU_US,
     goal: { atMost: 1 },
   });
-  const start = { unit: 'ms', yardstickName: "Nest's TCP microservice", yardstick: of(({ tcpMs }) => tcpMs) };
+  const start = { unit: 'ms', yardstickName: "Nest's TCP microservice", yardstick: medianOf(({ tcpMs }) => tcpMs) };
   const name = 'start of a Nest service';
-  report.add({ ...start, name, mode: 'kafka', ours: of(({ onBrokerMs }) => onBrokerMs), goal: { atMost: 1.4 } });
-  report.add({ ...start, name, mode: 'embedded', ours: of(({ embeddedMs }) => embeddedMs) });
+  report.add({ ...start, name, mode: 'kafka', ours: medianOf(({ onBrokerMs }) => onBrokerMs), goal: { atMost: 1.4 } });
+  report.add({ ...start, name, mode: 'embedded', ours: medianOf(({ embeddedMs }) => embeddedMs) });
 }

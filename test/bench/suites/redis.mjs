@@ -1,5 +1,5 @@
-// The Redis engine beside what ioredis does with Redis Streams alone.
-import { median, play } from '../lib/measure.mjs';
+// The Redis engine against plain ioredis on Redis Streams.
+import { median, runRole } from '../lib/measure.mjs';
 import { hasRedis, startRedis } from '../lib/servers.mjs';
 
 const CASES = [
@@ -12,10 +12,15 @@ export async function redisSuite(report, runs) {
   for (const { inFlight, count } of CASES) {
     const rates = { engine: [], raw: [] };
     for (let run = 0; run < runs; run++) {
-      for (const who of ['raw', 'engine']) {
+      for (const system of ['raw', 'engine']) {
         const server = await startRedis();
-        const figures = await play('redis-flow.mjs', { port: server.port, engine: who === 'engine', count, inFlight });
-        rates[who].push(figures.perSecond);
+        const results = await runRole('redis-flow.mjs', {
+          port: server.port,
+          engine: system === 'engine',
+          count,
+          inFlight,
+        });
+        rates[system].push(results.perSecond);
         await server.stop();
       }
     }

@@ -2,7 +2,7 @@
 // same programs, bundled the same way, and take turns going first.
 import { fileURLToPath } from 'node:url';
 import { RELEASED_COMMIT, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
-import { median, play, Role } from '../lib/measure.mjs';
+import { median, runRole, Role } from '../lib/measure.mjs';
 import { startBroker } from '../lib/servers.mjs';
 
 const CALLS = { count: 5_000, warm: 20_000, inFlight: 1 };
@@ -23,9 +23,9 @@ async function measure(programs) {
   const server = new Role(programs.server, { port, ...QUEUE, concurrency: 50 });
   try {
     await server.next();
-    const { p50 } = await play(programs.client, { port, what: 'call', ...CALLS });
+    const { p50 } = await runRole(programs.client, { port, workload: 'call', ...CALLS });
     const worked = server.next();
-    await play(programs.client, { port, what: 'jobs', count: QUEUE.jobs, warm: QUEUE.warm, inFlight: 64 });
+    await runRole(programs.client, { port, workload: 'jobs', count: QUEUE.jobs, warm: QUEUE.warm, inFlight: 64 });
     return { p50, perSecond: (await worked).perSecond };
   } finally {
     await server.stop();

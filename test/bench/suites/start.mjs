@@ -1,35 +1,38 @@
-// Spawn to open port, and memory when nothing happens.
+// The time from spawn to an open port, and idle memory.
 import { median, residentMb } from '../lib/measure.mjs';
 import { hasApacheKafka, startApacheKafka, startBareServer, startBroker } from '../lib/servers.mjs';
 
 const SETTLE_MS = 1_000;
 
-async function once(start) {
+async function measureOnce(start) {
   const server = await start();
   await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
-  const figures = { readyMs: server.readyMs, residentMb: residentMb(server.pid) };
+  const results = { readyMs: server.readyMs, residentMb: residentMb(server.pid) };
   await server.stop();
-  return figures;
+  return results;
 }
 
 export async function startSuite(report, runs) {
   const all = [];
   const kafka = hasApacheKafka();
   for (let run = 0; run < runs; run++) {
-    const figures = { bare: await once(startBareServer), ours: await once(() => startBroker('group-commit')) };
-    if (kafka) figures.kafka = await once(startApacheKafka);
-    all.push(figures);
+    const results = {
+      bare: await measureOnce(startBareServer),
+      ours: await measureOnce(() => startBroker('group-commit')),
+    };
+    if (kafka) results.kafka = await measureOnce(startApacheKafka);
+    all.push(results);
   }
-  const of = (who, key) => median(all.map((figures) => figures[who][key]));
-  const ready = of('ours', 'readyMs');
-  const resident = of('ours', 'residentMb');
-  const peer = (key) => (kafka ? of('kafka', key) : undefined);
+  const medianOf = (system, key) => median(all.map((results) => results[system][key]));
+  const ready = medianOf('ours', 'readyMs');
+  const resident = medianOf('ours', 'residentMb');
+  const peer = (key) => (kafka ? medianOf('kafka', key) : undefined);
   report.add({
     name: 'start to open port',
     unit: 'ms',
     ours: ready,
     yardstickName: 'bare Node server',
-    yardstick: of('bare', 'readyMs'),
+    yardstick: medianOf('bare', 'readyMs'),
     goal: { atMost: 3 },
   });
   report.add({

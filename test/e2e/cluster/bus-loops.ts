@@ -4,78 +4,84 @@ import { asError } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import type { WorkingClient } from './client-processes.js';
 import { Journal } from './journal.js';
-import { pause } from './nemesis.js';
+import { sleep } from './nemesis.js';
 
 const EVERY_MS = 30;
-const REQUEST_MS_MAX = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 
 interface Step {
   readonly value: string;
 }
 
-const Answer = call('loops.answer', { request: json<Step>(), reply: json<Step>(), timeoutMs: REQUEST_MS_MAX, partitions: 3 }); // prettier-ignore
+const Echo = call('loops.answer', { request: json<Step>(), reply: json<Step>(), timeoutMs: REQUEST_TIMEOUT_MS, partitions: 3 }); // prettier-ignore
 const Work = queue('loops.work', json<Step>(), { partitions: 3 });
 
-/** What a service does all day: one after the other, through two processes of the bus. */
+/** Sends one message after another from one bus to a second one. */
 class BusLoop implements WorkingClient {
   readonly journal: Journal;
   readonly ended: string | undefined;
-  readonly #front: Bus;
-  readonly #back: Bus;
+  readonly #sender: Bus;
+  readonly #receiver: Bus;
   readonly #loop: Promise<void>;
-  #isOver = false;
+  #isStopped = false;
 
-  private constructor(name: string, front: Bus, back: Bus, journal: Journal, step: (step: Step) => Promise<unknown>) {
+  private constructor(
+    name: string,
+    sender: Bus,
+    receiver: Bus,
+    journal: Journal,
+    step: (step: Step) => Promise<unknown>,
+  ) {
     this.journal = journal;
-    this.#front = front;
-    this.#back = back;
+    this.#sender = sender;
+    this.#receiver = receiver;
     this.#loop = this.#run(name, step);
   }
 
-  /** Asks a question after the other. A question counts as acknowledged with its answer. */
+  /** Sends requests sequentially. A request counts as acknowledged when its reply arrives. */
   static async requests(bootstrap: string): Promise<BusLoop> {
     const journal = new Journal('bus.request', 1);
-    const [front, back] = twoBuses(bootstrap, 'asking', 'answering');
-    back.respond(Answer, (step) => {
-      journal.read({ value: step.value, lane: 0 });
+    const [sender, receiver] = twoBuses(bootstrap, 'caller', 'responder');
+    receiver.respond(Echo, (step) => {
+      journal.read({ value: step.value, partition: 0 });
       return step;
     });
-    await Promise.all([front.start(), back.start()]);
-    return new BusLoop('request', front, back, journal, async (step) => {
-      const reply = await front.request(Answer, step, { key: step.value });
-      if (reply.value !== step.value) throw new Error(`${step.value} was answered with ${reply.value}`);
+    await Promise.all([sender.start(), receiver.start()]);
+    return new BusLoop('request', sender, receiver, journal, async (step) => {
+      const reply = await sender.request(Echo, step, { key: step.value });
+      if (reply.value !== step.value) throw new Error(`request ${step.value} got the reply ${reply.value}`);
     });
   }
 
   static async jobs(bootstrap: string): Promise<BusLoop> {
     const journal = new Journal('a work queue', 1);
-    const [front, back] = twoBuses(bootstrap, 'giving', 'working');
-    back.work(Work, async ({ value }) => journal.read({ value, lane: 0 }));
-    await Promise.all([front.start(), back.start()]);
-    return new BusLoop('job', front, back, journal, (step) => front.enqueue(Work, step, { key: step.value }));
+    const [sender, receiver] = twoBuses(bootstrap, 'producer', 'worker');
+    receiver.work(Work, async ({ value }) => journal.read({ value, partition: 0 }));
+    await Promise.all([sender.start(), receiver.start()]);
+    return new BusLoop('job', sender, receiver, journal, (step) => sender.enqueue(Work, step, { key: step.value }));
   }
 
   async #run(name: string, step: (step: Step) => Promise<unknown>): Promise<void> {
-    for (let count = 0; !this.#isOver; count++) {
+    for (let count = 0; !this.#isStopped; count++) {
       const value = `${name}-${count}`;
       try {
         await step({ value });
-        this.journal.acknowledge({ value, lane: 0 });
+        this.journal.acknowledge({ value, partition: 0 });
       } catch (reason) {
         this.journal.fail(value, asError(reason).message);
       }
-      await pause(EVERY_MS);
+      await sleep(EVERY_MS);
     }
   }
 
   async stopWriting(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#loop;
   }
 
   async close(): Promise<void> {
-    this.#isOver = true;
-    await Promise.all([this.#front.drain(5_000), this.#back.drain(5_000)]);
+    this.#isStopped = true;
+    await Promise.all([this.#sender.drain(5_000), this.#receiver.drain(5_000)]);
   }
 }
 
@@ -87,7 +93,7 @@ function twoBuses(bootstrap: string, ...services: readonly [string, string]): [B
   return [bus(services[0]), bus(services[1])];
 }
 
-/** The loops of our own bus, through the engine with every node's address. */
+/** The bus workloads. Each uses the Kafka engine with the addresses of all nodes. */
 export const BUS_LOOPS: readonly ((bootstrap: string) => Promise<WorkingClient>)[] = [
   (bootstrap) => BusLoop.requests(bootstrap),
   (bootstrap) => BusLoop.jobs(bootstrap),

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { faultsOf } from './checker.js';
+import { findAnomalies } from './checker.js';
 import { History, type Outcome, type Seen } from './history.js';
 
-/** A history of one partition: what one process sent, and what the reader of the end saw. */
+/** A history of one partition: the sends of one process, and what the final reader saw. */
 function historyOf(
   sends: readonly (readonly [Outcome, number])[],
   end: readonly (readonly [number, number])[],
@@ -16,10 +16,10 @@ function historyOf(
 const seenOf = (pairs: readonly (readonly [number, number])[]): Seen[] =>
   pairs.map(([offset, value]) => ({ offset, value }));
 
-const kindsOf = (history: History): string[] => faultsOf(history, new Set(['end'])).map(({ kind }) => kind);
+const kindsOf = (history: History): string[] => findAnomalies(history, new Set(['end'])).map(({ kind }) => kind);
 
-describe('the checker of histories', () => {
-  it('finds nothing where every acknowledged record is there once and in order', () => {
+describe('the history checker', () => {
+  it('accepts a log that has every acknowledged record once and in order', () => {
     const history = historyOf(
       [
         ['acknowledged', 0],
@@ -35,14 +35,14 @@ describe('the checker of histories', () => {
         [5, 4],
       ],
     );
-    expect(faultsOf(history, new Set(['end']))).toEqual([]);
+    expect(findAnomalies(history, new Set(['end']))).toEqual([]);
   });
 
-  it('says nothing of a send whose outcome nobody knows and that nobody read', () => {
+  it('accepts an unread send whose outcome is unknown', () => {
     expect(kindsOf(historyOf([['unknown', -1]], []))).toEqual([]);
   });
 
-  it('finds an acknowledged record that is not there although later ones are', () => {
+  it('finds an acknowledged record that is missing although later ones exist', () => {
     const history = historyOf(
       [
         ['acknowledged', 0],
@@ -50,12 +50,16 @@ describe('the checker of histories', () => {
       ],
       [[1, 1]],
     );
-    expect(faultsOf(history, new Set(['end']))).toEqual([
-      { kind: 'lost-write', partition: 0, text: '0 of process 0 was acknowledged at 0, and is not there at the end' },
+    expect(findAnomalies(history, new Set(['end']))).toEqual([
+      {
+        kind: 'lost-write',
+        partition: 0,
+        text: 'value 0 of process 0 was acknowledged at offset 0, but is missing from the final read',
+      },
     ]);
   });
 
-  it('finds acknowledged records above everything that was read', () => {
+  it('finds acknowledged records beyond the highest offset read', () => {
     const history = historyOf(
       [
         ['acknowledged', 0],
@@ -66,7 +70,7 @@ describe('the checker of histories', () => {
     expect(kindsOf(history)).toEqual(['unseen']);
   });
 
-  it('finds a record that somebody read once and that is gone', () => {
+  it('finds a record that was read once and then disappeared', () => {
     const history = historyOf(
       [
         ['unknown', -1],
@@ -78,7 +82,7 @@ describe('the checker of histories', () => {
     expect(kindsOf(history)).toEqual(['lost-write']);
   });
 
-  it('finds a value at two offsets, whoever tells of them', () => {
+  it('finds a value at two offsets, from reads or from acknowledgements', () => {
     expect(kindsOf(historyOf([['acknowledged', 0]], [[0, 0], [1, 0]]))).toEqual(['duplicate']); // prettier-ignore
     expect(kindsOf(historyOf([['acknowledged', 0]], [[1, 0]]))).toEqual(['duplicate']);
   });
@@ -88,7 +92,7 @@ describe('the checker of histories', () => {
     expect(kindsOf(history)).toEqual(expect.arrayContaining(['inconsistent-offsets']));
   });
 
-  it('finds a read of what was refused, and of what nobody sent', () => {
+  it('finds a read of a rejected record, and of a record that was never sent', () => {
     expect(kindsOf(historyOf([['failed', -1]], [[0, 0]]))).toEqual(['aborted-read']);
     expect(kindsOf(historyOf([], [[0, 7]]))).toEqual(['invented']);
   });
@@ -98,32 +102,32 @@ describe('the checker of histories', () => {
     expect(kindsOf(history)).toEqual(['nonmonotonic-send']);
   });
 
-  it('lets two processes overtake each other', () => {
+  it('allows the sends of two processes to interleave', () => {
     const history = historyOf([['acknowledged', 1]], [[0, 1], [1, 0]]); // prettier-ignore
     Object.assign(history.send(1, 0), { outcome: 'acknowledged', offset: 0 });
     expect(kindsOf(history)).toEqual([]);
   });
 
-  it('finds a consumer that jumps over a record, or goes back, unless its partitions are given to it', () => {
+  it('finds a consumer that skips a record or goes back, unless a group assigns its partitions', () => {
     const sends = [0, 1, 2].map((offset) => ['acknowledged', offset] as const);
-    const whole = [0, 1, 2].map((offset) => [offset, offset] as const);
+    const complete = [0, 1, 2].map((offset) => [offset, offset] as const);
     const jumps = seenOf([[0, 0], [2, 2], [1, 1]]); // prettier-ignore
-    const chosen = historyOf(sends, whole);
-    chosen.reading('early', 0, 'assign').seen.push(...jumps);
-    expect(kindsOf(chosen)).toEqual(['poll-skip', 'nonmonotonic-poll']);
-    const given = historyOf(sends, whole);
-    given.reading('early', 0, 'subscribe').seen.push(...jumps);
-    expect(kindsOf(given)).toEqual([]);
+    const assigned = historyOf(sends, complete);
+    assigned.reading('early', 0, 'assign').seen.push(...jumps);
+    expect(kindsOf(assigned)).toEqual(['poll-skip', 'nonmonotonic-poll']);
+    const subscribed = historyOf(sends, complete);
+    subscribed.reading('early', 0, 'subscribe').seen.push(...jumps);
+    expect(kindsOf(subscribed)).toEqual([]);
   });
 
-  it('knows that offsets have gaps where markers stand', () => {
+  it('allows offset gaps, such as those of transaction markers', () => {
     const history = historyOf([['acknowledged', 0], ['acknowledged', 2]], [[0, 0], [2, 1]]); // prettier-ignore
     expect(kindsOf(history)).toEqual([]);
   });
 
-  it('keeps partitions apart', () => {
+  it('checks each partition separately', () => {
     const history = historyOf([['acknowledged', 0]], [[0, 0]]);
     Object.assign(history.send(0, 1), { outcome: 'acknowledged', offset: 0 });
-    expect(faultsOf(history, new Set(['end']))).toMatchObject([{ kind: 'unseen', partition: 1 }]);
+    expect(findAnomalies(history, new Set(['end']))).toMatchObject([{ kind: 'unseen', partition: 1 }]);
   });
 });

@@ -1,19 +1,18 @@
 import type { History, Reading, Send } from './history.js';
 
 /**
- * The kinds of faults, in the words of Jepsen's Kafka test (`jepsen/src/jepsen/tests/kafka.clj`).
+ * The kinds of anomaly, named as in Jepsen's Kafka test (`jepsen/src/jepsen/tests/kafka.clj`).
  *
- * - `lost-write`: acknowledged, or of unknown outcome but read once, at an offset below the highest that was read, and
- *   not seen by the readers of the end
- * - `unseen`: acknowledged, above everything that was read
- * - `duplicate`: one value at two offsets
- * - `inconsistent-offsets`: two values at one offset
- * - `aborted-read`: a value that is certainly not in the log was read
- * - `invented`: a value that nobody sent was read
- * - `poll-skip`, `nonmonotonic-poll`: a consumer that chose its partition jumped over a record, or went back
- * - `nonmonotonic-send`: a later send of a process got a lower offset of the same partition
+ * - `lost-write`: a record was acknowledged or read, lies below the highest offset read, and no final reader saw it
+ * - `unseen`: an acknowledged record lies beyond the highest offset read
+ * - `duplicate`: one value is at two offsets
+ * - `inconsistent-offsets`: two values are at one offset
+ * - `aborted-read`: a value whose send definitely failed was read
+ * - `invented`: a value that was never sent was read
+ * - `poll-skip`, `nonmonotonic-poll`: a consumer with a manual assignment skipped a record, or went back
+ * - `nonmonotonic-send`: a later send of a process got a lower offset in the same partition
  */
-export type FaultKind =
+export type AnomalyKind =
   | 'lost-write'
   | 'unseen'
   | 'duplicate'
@@ -24,37 +23,41 @@ export type FaultKind =
   | 'nonmonotonic-poll'
   | 'nonmonotonic-send';
 
-export interface Fault {
-  readonly kind: FaultKind;
+export interface Anomaly {
+  readonly kind: AnomalyKind;
   readonly partition: number;
   readonly text: string;
 }
 
-/** Which value stands at each offset, as sends and readings together tell it. */
+/** The value at each offset, according to all acknowledgements and reads. */
 class VersionOrder {
   readonly valueAt = new Map<number, number>();
   readonly offsetOf = new Map<number, number>();
-  /** Offsets at which something stands, ascending. */
+  /** The offsets that hold a value, in ascending order. */
   offsets: readonly number[] = [];
   highestRead = -1;
 
   constructor(
     readonly partition: number,
-    private readonly faults: Fault[],
+    private readonly anomalies: Anomaly[],
   ) {}
 
-  learn(offset: number, value: number, from: string): void {
-    const { partition, faults, valueAt, offsetOf } = this;
-    const standing = valueAt.get(offset);
-    if (standing === undefined) valueAt.set(offset, value);
-    else if (standing !== value) {
-      const text = `offset ${offset} holds ${standing} and, ${from}, ${value}`;
-      faults.push({ kind: 'inconsistent-offsets', partition, text });
+  add(offset: number, value: number, from: string): void {
+    const { partition, anomalies, valueAt, offsetOf } = this;
+    const existing = valueAt.get(offset);
+    if (existing === undefined) valueAt.set(offset, value);
+    else if (existing !== value) {
+      const text = `offset ${offset} holds value ${existing}, and also ${value} ${from}`;
+      anomalies.push({ kind: 'inconsistent-offsets', partition, text });
     }
     const known = offsetOf.get(value);
     if (known === undefined) offsetOf.set(value, offset);
     else if (known !== offset) {
-      faults.push({ kind: 'duplicate', partition, text: `${value} stands at ${known} and, ${from}, at ${offset}` });
+      anomalies.push({
+        kind: 'duplicate',
+        partition,
+        text: `value ${value} is at offset ${known}, and also at ${offset} ${from}`,
+      });
     }
   }
 
@@ -64,18 +67,18 @@ class VersionOrder {
 }
 
 /**
- * What is wrong with a history; empty when all is well. `final`: names of consumers that read each partition from its
- * start to its end after everything was calm: what they did not see is not there.
+ * Returns the anomalies in a history. `final` names the consumers that read each partition from start to end after the
+ * cluster recovered; a record that they did not see is not in the log.
  */
-export function faultsOf(history: History, final: ReadonlySet<string>): Fault[] {
-  const faults: Fault[] = [];
+export function findAnomalies(history: History, final: ReadonlySet<string>): Anomaly[] {
+  const anomalies: Anomaly[] = [];
   const partitions = new Set([...history.sends, ...history.readings].map(({ partition }) => partition));
   for (const partition of [...partitions].sort((left, right) => left - right)) {
     const sends = history.sends.filter((send) => send.partition === partition);
     const readings = history.readings.filter((reading) => reading.partition === partition);
-    checkPartition(partition, sends, readings, final, faults);
+    checkPartition(partition, sends, readings, final, anomalies);
   }
-  return faults;
+  return anomalies;
 }
 
 function checkPartition(
@@ -83,32 +86,32 @@ function checkPartition(
   sends: readonly Send[],
   readings: readonly Reading[],
   final: ReadonlySet<string>,
-  faults: Fault[],
+  anomalies: Anomaly[],
 ): void {
-  const order = new VersionOrder(partition, faults);
+  const order = new VersionOrder(partition, anomalies);
   for (const { outcome, offset, value, process } of sends) {
-    if (outcome === 'acknowledged' && offset >= 0) order.learn(offset, value, `as process ${process} was told`);
+    if (outcome === 'acknowledged' && offset >= 0) order.add(offset, value, `as acknowledged to process ${process}`);
   }
-  const [read, readAtTheEnd] = [new Set<number>(), new Set<number>()];
+  const [read, finalRead] = [new Set<number>(), new Set<number>()];
   for (const { consumer, seen } of readings) {
     for (const { offset, value } of seen) {
-      order.learn(offset, value, `as ${consumer} read`);
+      order.add(offset, value, `as read by ${consumer}`);
       order.highestRead = Math.max(order.highestRead, offset);
       read.add(value);
-      if (final.has(consumer)) readAtTheEnd.add(value);
+      if (final.has(consumer)) finalRead.add(value);
     }
   }
   order.finish();
-  checkSends(order, sends, read, readAtTheEnd, faults);
-  for (const reading of readings) if (reading.mode === 'assign') checkReading(order, reading, faults);
+  checkSends(order, sends, read, finalRead, anomalies);
+  for (const reading of readings) if (reading.mode === 'assign') checkReading(order, reading, anomalies);
 }
 
 function checkSends(
   { partition, highestRead, offsetOf }: VersionOrder,
   sends: readonly Send[],
   read: ReadonlySet<number>,
-  readAtTheEnd: ReadonlySet<number>,
-  faults: Fault[],
+  finalRead: ReadonlySet<number>,
+  anomalies: Anomaly[],
 ): void {
   const sent = new Set<number>();
   const last = new Map<number, Send>();
@@ -116,53 +119,55 @@ function checkSends(
     const { process, value, outcome, offset } = send;
     sent.add(value);
     if (outcome === 'failed' && read.has(value)) {
-      faults.push({
+      anomalies.push({
         kind: 'aborted-read',
         partition,
-        text: `${value} was refused to process ${process}, and was read`,
+        text: `value ${value} of process ${process} was rejected, but was read`,
       });
     }
-    const isThere = outcome === 'acknowledged' || (outcome === 'unknown' && read.has(value));
-    if (isThere && !readAtTheEnd.has(value)) {
+    const mustExist = outcome === 'acknowledged' || (outcome === 'unknown' && read.has(value));
+    if (mustExist && !finalRead.has(value)) {
       const kind = (offsetOf.get(value) ?? offset) <= highestRead ? 'lost-write' : 'unseen';
-      const known = outcome === 'acknowledged' ? `acknowledged at ${offset}` : `read at ${offsetOf.get(value)}`;
-      faults.push({
+      const known =
+        outcome === 'acknowledged' ? `acknowledged at offset ${offset}` : `read at offset ${offsetOf.get(value)}`;
+      anomalies.push({
         kind,
         partition,
-        text: `${value} of process ${process} was ${known}, and is not there at the end`,
+        text: `value ${value} of process ${process} was ${known}, but is missing from the final read`,
       });
     }
     if (outcome !== 'acknowledged' || offset < 0) continue;
     const before = last.get(process);
     if (before !== undefined && before.offset >= offset) {
-      const text = `process ${process} sent ${before.value} first and was told ${before.offset}, then ${value} and ${offset}`;
-      faults.push({ kind: 'nonmonotonic-send', partition, text });
+      const text = `process ${process} sent ${before.value} (offset ${before.offset}) before ${value} (offset ${offset})`;
+      anomalies.push({ kind: 'nonmonotonic-send', partition, text });
     }
     last.set(process, send);
   }
   for (const value of read) {
-    if (!sent.has(value)) faults.push({ kind: 'invented', partition, text: `${value} was read and nobody sent it` });
+    if (!sent.has(value))
+      anomalies.push({ kind: 'invented', partition, text: `value ${value} was read but never sent` });
   }
 }
 
-/** Offsets may have gaps (markers of transactions, what was aborted): a skip is a jump over something that stands there. */
-function checkReading({ partition, offsets, valueAt }: VersionOrder, reading: Reading, faults: Fault[]): void {
+/** Transaction markers and aborted records leave offset gaps, so only passing a known record counts as a skip. */
+function checkReading({ partition, offsets, valueAt }: VersionOrder, reading: Reading, anomalies: Anomaly[]): void {
   const { consumer, seen } = reading;
   for (let index = 1; index < seen.length; index++) {
     const [from, to] = [seen[index - 1]!.offset, seen[index]!.offset];
     if (to <= from) {
-      faults.push({ kind: 'nonmonotonic-poll', partition, text: `${consumer} read ${from}, then ${to}` });
+      anomalies.push({ kind: 'nonmonotonic-poll', partition, text: `${consumer} read offset ${from}, then ${to}` });
       continue;
     }
     const skipped = offsets[firstAbove(offsets, from)];
     if (skipped !== undefined && skipped < to) {
-      const text = `${consumer} went from ${from} to ${to} past ${valueAt.get(skipped)} at ${skipped}`;
-      faults.push({ kind: 'poll-skip', partition, text });
+      const text = `${consumer} went from offset ${from} to ${to}, skipping value ${valueAt.get(skipped)} at ${skipped}`;
+      anomalies.push({ kind: 'poll-skip', partition, text });
     }
   }
 }
 
-/** The index of the first of the ascending numbers that is above `limit`. */
+/** The index of the first number above `limit` in a sorted array. */
 function firstAbove(ascending: readonly number[], limit: number): number {
   let [low, high] = [0, ascending.length];
   while (low < high) {

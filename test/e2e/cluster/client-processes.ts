@@ -9,28 +9,28 @@ import { Journal } from './journal.js';
 
 const PROGRAMS = fileURLToPath(new URL('./programs/', import.meta.url));
 const PARTITIONS = 3;
-const END_MS_MAX = 60_000;
+const FINISH_TIMEOUT_MS = 60_000;
 
-/** A client that writes and reads until it is told to stop. */
+/** A client that produces and consumes until it is stopped. */
 export interface WorkingClient {
   readonly journal: Journal;
-  /** Why it does not work any more; undefined as long as it does. */
+  /** Why the client exited unexpectedly; undefined while it runs. */
   readonly ended: string | undefined;
-  /** Resolves when what it was writing is settled; it goes on reading. */
+  /** Resolves when all pending sends have settled. The client keeps consuming. */
   stopWriting(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** How another client is begun, on a topic of three partitions of its own. */
-export interface ForeignClient {
+/** A third-party client, which runs on its own topic of three partitions. */
+export interface ThirdPartyClient {
   readonly name: string;
-  readonly leftOut?: string | undefined;
-  /** Whether its producer is idempotent: if so it writes nothing twice. */
+  readonly skipReason?: string | undefined;
+  /** Whether its producer is idempotent, and so must not write duplicates. */
   readonly idempotent: boolean;
   start(bootstrap: string, topic: string, group: string): WorkingClient;
 }
 
-/** One line of a program, in the words of Java's VerifiableProducer and VerifiableConsumer. */
+/** One line of a client's output, in the format of Java's VerifiableProducer and VerifiableConsumer. */
 interface Line {
   readonly name: string;
   readonly value?: string;
@@ -44,10 +44,10 @@ class ClientProcesses implements WorkingClient {
   readonly #processes: readonly ChildProcess[];
   #isClosing = false;
   #hasStopped = false;
-  #errors = '';
+  #stderr = '';
   ended: string | undefined;
 
-  /** The first process writes; it, or a second one, reads. */
+  /** The first process produces. The second one consumes, or the first does both. */
   constructor(
     name: string,
     commands: readonly (readonly [string, readonly string[]])[],
@@ -60,33 +60,33 @@ class ClientProcesses implements WorkingClient {
   #spawn(command: string, args: readonly string[]): ChildProcess {
     const { NODE_OPTIONS: _ours, ...env } = process.env;
     const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'], env });
-    const orphaned = (): void => void child.kill('SIGKILL');
-    process.once('exit', orphaned);
+    const killOnExit = (): void => void child.kill('SIGKILL');
+    process.once('exit', killOnExit);
     child.once('close', (code, signal) => {
-      process.off('exit', orphaned);
+      process.off('exit', killOnExit);
       if (!this.#isClosing && !this.#hasStopped)
-        this.ended = `${command} ended with ${code ?? signal}: ${this.#errors}`;
+        this.ended = `${command} exited with ${code ?? signal}: ${this.#stderr}`;
     });
     child.stderr!.on('data', (bytes) => {
-      this.#errors = (this.#errors + String(bytes)).slice(-2_000);
-      this.journal.troubles.push(String(bytes).trim().slice(-500));
+      this.#stderr = (this.#stderr + String(bytes)).slice(-2_000);
+      this.journal.errors.push(String(bytes).trim().slice(-500));
     });
-    createInterface({ input: child.stdout! }).on('line', (line) => this.#take(JSON.parse(line) as Line));
+    createInterface({ input: child.stdout! }).on('line', (line) => this.#onLine(JSON.parse(line) as Line));
     return child;
   }
 
-  #take({ name, value = '', partition = -1, offset, message = '' }: Line): void {
-    const told = { value, lane: partition, offset: Number(offset) };
-    if (name === 'producer_send_success') this.journal.acknowledge(told);
-    else if (name === 'record_data') this.journal.read(told);
+  #onLine({ name, value = '', partition = -1, offset, message = '' }: Line): void {
+    const record = { value, partition: partition, offset: Number(offset) };
+    if (name === 'producer_send_success') this.journal.acknowledge(record);
+    else if (name === 'record_data') this.journal.read(record);
     else if (name === 'producer_send_error') this.journal.fail(value, message);
     else if (name === 'shutdown_complete') this.#hasStopped = true;
-    else if (name === 'crash' || name === 'trouble') this.journal.troubles.push(message);
+    else if (name === 'crash' || name === 'client_error') this.journal.errors.push(message);
   }
 
   async stopWriting(): Promise<void> {
     this.#processes[0]!.kill('SIGTERM');
-    await until(`${this.journal.name} has settled all`, () => this.#hasStopped, END_MS_MAX);
+    await until(`${this.journal.name} has settled all sends`, () => this.#hasStopped, FINISH_TIMEOUT_MS);
   }
 
   async close(): Promise<void> {
@@ -100,9 +100,9 @@ async function ended(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const closed = new Promise((resolve) => child.once('close', resolve));
   child.kill('SIGTERM');
-  const late = setTimeout(() => child.kill('SIGKILL'), 10_000);
+  const timer = setTimeout(() => child.kill('SIGKILL'), 10_000);
   await closed;
-  clearTimeout(late);
+  clearTimeout(timer);
 }
 
 const program = (
@@ -110,23 +110,23 @@ const program = (
   file: string,
   command: string,
   idempotent: boolean,
-  leftOut?: string,
-): ForeignClient => ({
+  skipReason?: string,
+): ThirdPartyClient => ({
   name,
-  leftOut,
+  skipReason,
   idempotent,
   start: (...args) => new ClientProcesses(name, [[command, [join(PROGRAMS, file), ...args]]]),
 });
 
-/** Two processes, Java's own tools for this. */
-const javaTools: ForeignClient = {
+/** Java's VerifiableProducer and VerifiableConsumer, as two processes. */
+const javaTools: ThirdPartyClient = {
   name: "Apache Kafka's Java client",
-  leftOut: whyLeftOut('Apache Kafka', '4'),
+  skipReason: whyLeftOut('Apache Kafka', '4'),
   idempotent: true,
   start: (bootstrap, topic, group) => {
     const dir = mkdtempSync(join(tmpdir(), 'trunkline-java-client-'));
     const config = join(dir, 'producer.properties');
-    // The tool would have it try once only.
+    // The tool disables retries by default.
     writeFileSync(config, 'retries=2147483647\nenable.idempotence=true\n');
     const java = (tool: string, args: readonly string[]): [string, string[]] => {
       const flags = ['-Xmx256M', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', `${apacheKafkaJars()!}/*`];
@@ -149,7 +149,7 @@ const javaTools: ForeignClient = {
   },
 };
 
-export const FOREIGN_CLIENTS: readonly ForeignClient[] = [
+export const THIRD_PARTY_CLIENTS: readonly ThirdPartyClient[] = [
   program('kafkajs', 'kafkajs.mjs', process.execPath, false),
   program('@platformatic/kafka', 'platformatic.mjs', process.execPath, true),
   program(

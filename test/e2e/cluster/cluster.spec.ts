@@ -4,24 +4,24 @@ import type { Send } from './history.js';
 import type { FaultName } from './nemesis.js';
 import { type Nodes, startApacheKafkaNodes, startTrunklineNodes } from './nodes.js';
 import { type Recorder, type Target, newClient } from './recorder.js';
-import { type RunOptions, type RunResult, run, told } from './run.js';
-import { whyNoVolumes } from './volume.js';
+import { type RunOptions, type RunResult, run, summarize } from './run.js';
+import { volumesUnavailableReason } from './volume.js';
 
 const RUNS = Number(process.env['RUNS'] ?? 2);
 const SECONDS = Number(process.env['SECONDS'] ?? 60);
 const SEED = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
-/** Apache Kafka in our place shows whether the run itself is sound. */
+/** `CLUSTER=kafka` runs against Apache Kafka, to validate the test itself. */
 const IS_KAFKA = process.env['CLUSTER'] === 'kafka';
 const PORT = Number(process.env['PORT'] ?? 23_192);
-/** Runs that are under way side by side, each on a cluster of its own: they mostly wait. */
-const AT_ONCE = Number(process.env['AT_ONCE'] ?? 1);
-const PORTS_EACH = 10;
-/** The one that loses in an unclean election. */
+/** The number of concurrent runs, each on its own cluster. Runs mostly wait, so they can share the cores. */
+const CONCURRENT_RUNS = Number(process.env['AT_ONCE'] ?? 1);
+const PORTS_PER_RUN = 10;
+/** The partition that loses records in the unclean election test. */
 const PARTITION = 0;
 const KINDS: readonly FaultName[] = ['kill', 'kill', 'kill-two', 'pause', 'stop', 'roll', 'wipe', 'slow', 'half-open', 'isolate', 'cut']; // prettier-ignore
-const noVolumes = IS_KAFKA ? 'its nodes share a disk' : whyNoVolumes();
+const noVolumes = IS_KAFKA ? 'its nodes share a disk' : volumesUnavailableReason();
 const ALL_FAULTS: readonly FaultName[] = noVolumes === undefined ? [...KINDS, 'crowded', 'full'] : KINDS;
-/** `FAULTS=kill,full`: only these. */
+/** `FAULTS=kill,full` restricts the run to those faults. */
 const FAULTS = ALL_FAULTS.filter((fault) => process.env['FAULTS']?.split(',').includes(fault) ?? true);
 
 const start = (port = PORT, settings: Readonly<Record<string, string>> = {}): Promise<Nodes> =>
@@ -30,40 +30,40 @@ const start = (port = PORT, settings: Readonly<Record<string, string>> = {}): Pr
     : startTrunklineNodes({ port, proxied: true, volumes: noVolumes === undefined, settings });
 
 async function oneRun(index: number, options: RunOptions): Promise<RunResult> {
-  const nodes = await start(PORT + (index % AT_ONCE) * PORTS_EACH);
+  const nodes = await start(PORT + (index % CONCURRENT_RUNS) * PORTS_PER_RUN);
   try {
     const result = await run(nodes, options);
-    console.log(`${nodes.name}, ${told(options, result)}`);
+    console.log(`${nodes.name}, ${summarize(options, result)}`);
     return result;
   } finally {
     await nodes.close();
   }
 }
 
-describe('a cluster of three under faults', () => {
+describe('a three-node cluster under faults', () => {
   let nodes: Nodes | undefined;
   afterEach(() => nodes?.close(), 60_000);
 
-  itUnless(noVolumes, 'has full disks among its faults', async () => expect(ALL_FAULTS).toContain('full'));
+  itUnless(noVolumes, 'includes full disks in the injected faults', async () => expect(ALL_FAULTS).toContain('full'));
 
   const seeds = Array.from({ length: RUNS }, (_, index) => SEED + index);
   const runs: Promise<RunResult>[] = [];
-  const begin = (index: number): void => {
-    const made = oneRun(index, { seed: seeds[index]!, seconds: SECONDS, faults: FAULTS });
-    made.catch(() => {}); // Its own test hears of it.
-    runs.push(made);
+  const startRun = (index: number): void => {
+    const pending = oneRun(index, { seed: seeds[index]!, seconds: SECONDS, faults: FAULTS });
+    pending.catch(() => {}); // The test of this seed awaits the promise and reports the error.
+    runs.push(pending);
   };
-  it.each(seeds)(`loses nothing, writes nothing twice, and keeps the order: seed %d, ${SECONDS} s`, async (seed) => {
+  it.each(seeds)(`loses, duplicates and reorders nothing: seed %d, ${SECONDS} s`, async (seed) => {
     const index = seed - SEED;
-    while (runs.length < Math.min(index + AT_ONCE, RUNS)) begin(runs.length);
+    while (runs.length < Math.min(index + CONCURRENT_RUNS, RUNS)) startRun(runs.length);
     const result = await runs[index]!;
-    expect(result.faults.slice(0, 10)).toEqual([]);
-    expect(result.jobs.faults.slice(0, 10)).toEqual([]);
+    expect(result.anomalies.slice(0, 10)).toEqual([]);
+    expect(result.jobs.anomalies.slice(0, 10)).toEqual([]);
     expect(result.missedByGroup).toBe(0);
-    expect(result.troubles).toEqual([]);
+    expect(result.errors).toEqual([]);
   }, SECONDS * 2_000 + 300_000); // prettier-ignore
 
-  it('sees the loss where acks=1 allows it: the leader goes while its followers sleep', async () => {
+  it('detects the loss that acks=1 allows, when the leader is killed while its followers are paused', async () => {
     nodes = await start();
     const options: RunOptions = {
       seed: SEED,
@@ -71,20 +71,20 @@ describe('a cluster of three under faults', () => {
       acks: 1,
       faults: async (cluster, recorder) => {
         for (const id of [2, 3]) cluster.pause(id);
-        await goesOn('the leader goes on alone', recorder);
+        await waitForWrites('the leader accepts writes alone', recorder);
         await cluster.kill(1);
         for (const id of [2, 3]) cluster.resume(id);
-        await goesOn('the others go on without it', recorder);
+        await waitForWrites('the other nodes accept writes', recorder);
         await cluster.start(1);
       },
     };
     const result = await run(nodes, options);
-    console.log(`${nodes.name}, acks=1, ${told(options, result)}`);
-    expect(result.faults.map(({ kind }) => kind)).toContain('lost-write');
+    console.log(`${nodes.name}, acks=1, ${summarize(options, result)}`);
+    expect(result.anomalies.map(({ kind }) => kind)).toContain('lost-write');
   }, 300_000); // prettier-ignore
 
   const noProxies = IS_KAFKA ? 'its nodes have no proxies' : undefined;
-  itUnless(noProxies, 'sees the loss where an unclean election allows it: who leads had heard nothing', async () => {
+  itUnless(noProxies, 'detects the loss that an unclean election of an out-of-sync replica allows', async () => {
     nodes = await start(PORT, { 'replica.lag.time.max.ms': '2000' });
     const options: RunOptions = {
       seed: SEED,
@@ -95,26 +95,26 @@ describe('a cluster of three under faults', () => {
         const proxy = cluster.proxy!(leader);
         const hold = { kind: 'hold' } as const;
         for (const id of cluster.ids.filter((other) => other !== leader)) proxy.set(id, { to: hold, back: hold });
-        // What it opens itself passes: it tells the controller, one of the others, that they are not in sync.
-        await goesOn('the leader goes on alone', recorder, PARTITION);
+        // The leader's outgoing connections still work, so it can ask the controller on another node to shrink the ISR.
+        await waitForWrites('the leader accepts writes alone', recorder, PARTITION);
         await cluster.kill(leader);
-        await goesOn('one that was not in sync leads', recorder, PARTITION);
+        await waitForWrites('an out-of-sync replica is the leader', recorder, PARTITION);
         proxy.heal();
         await cluster.start(leader);
       },
     };
     const result = await run(nodes, options);
-    console.log(`${nodes.name}, unclean election, ${told(options, result)}`);
-    expect(result.faults.map(({ kind }) => kind)).toContain('lost-write');
+    console.log(`${nodes.name}, unclean election, ${summarize(options, result)}`);
+    expect(result.anomalies.map(({ kind }) => kind)).toContain('lost-write');
   }, 300_000); // prettier-ignore
 });
 
-/** Waits until records are acknowledged, in one partition or in any, that were not even sent yet. */
-async function goesOn(what: string, { history }: Recorder, partition?: number): Promise<void> {
+/** Waits until records sent after this call are acknowledged, in the given partition or in any. */
+async function waitForWrites(description: string, { history }: Recorder, partition?: number): Promise<void> {
   const from = history.sends.length;
   const isNew = (send: Send): boolean =>
     send.outcome === 'acknowledged' && (partition === undefined || send.partition === partition);
-  await until(what, () => history.sends.slice(from).filter(isNew).length > 50, 60_000);
+  await until(description, () => history.sends.slice(from).filter(isNew).length > 50, 60_000);
 }
 
 async function leaderOf(partition: number, { bootstrap, topic }: Target): Promise<number> {

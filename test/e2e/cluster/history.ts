@@ -1,15 +1,15 @@
-/** What became of a send, as the client that made it knows. */
+/** The outcome of a send, as far as the client knows. */
 export type Outcome = 'acknowledged' | 'failed' | 'unknown';
 
-/** One record that a process gave to its producer. */
+/** One record that a process passed to its producer. */
 export interface Send {
   readonly process: number;
   readonly partition: number;
-  /** Unique in the whole history. */
+  /** Unique within the history. */
   readonly value: number;
-  /** `failed`: certainly not in the log (refused, or its transaction was aborted). `unknown`: it may be there. */
+  /** `failed`: definitely not in the log (rejected, or its transaction aborted). `unknown`: it may be in the log. */
   outcome: Outcome;
-  /** Where it stands; -1 as long as nobody told. */
+  /** The acknowledged offset, or -1. */
   offset: number;
 }
 
@@ -19,22 +19,24 @@ export interface Seen {
   readonly value: number;
 }
 
-/** What one consumer saw of one partition between two moments at which it may jump: an assignment, a seek, a rebalance. */
+/** What one consumer read from one partition between two position changes: an assignment, a seek or a rebalance. */
 export interface Reading {
   readonly consumer: string;
   readonly partition: number;
-  /** Whether jumps inside are faults: `assign` chose the partition itself, `subscribe` may lose and regain it. */
+  /**
+   * Position jumps are anomalies only with `assign`. With `subscribe`, the consumer may lose and regain a partition.
+   */
   readonly mode: 'assign' | 'subscribe';
   readonly seen: Seen[];
 }
 
-/** What a run did and saw, in the order in which it happened. */
+/** The sends and reads of a run, in order. */
 export class History {
   readonly sends: Send[] = [];
   readonly readings: Reading[] = [];
   #values = 0;
 
-  /** Begins a send with a value that nobody else has. */
+  /** Records a new send with a unique value. */
   send(process: number, partition: number): Send {
     const send: Send = { process, partition, value: this.#values++, outcome: 'unknown', offset: -1 };
     this.sends.push(send);

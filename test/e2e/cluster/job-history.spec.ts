@@ -1,59 +1,66 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Attempt, JobHistory, doneAgain, jobFaultsOf, unfinished } from './job-history.js';
+import { type Attempt, JobHistory, repeatedJobs, findJobAnomalies, unfinished } from './job-history.js';
 
-function history(jobs: Readonly<Record<number, 'accepted' | 'unknown' | 'hopeless'>>): JobHistory {
-  const made = new JobHistory(3);
-  for (const [value, how] of Object.entries(jobs)) {
-    made.jobs.push({ value: Number(value), isHopeless: how === 'hopeless', isAccepted: how !== 'unknown' });
+function history(jobs: Readonly<Record<number, 'accepted' | 'unknown' | 'failing'>>): JobHistory {
+  const recorded = new JobHistory(3);
+  for (const [value, state] of Object.entries(jobs)) {
+    recorded.jobs.push({ value: Number(value), alwaysFails: state === 'failing', isAccepted: state !== 'unknown' });
   }
-  return made;
+  return recorded;
 }
 
 const attempt = (value: number, more: Partial<Attempt> = {}): Attempt => {
-  return { value, worker: 'a', number: 1, beside: undefined, outcome: 'done', ...more };
+  return { value, worker: 'a', number: 1, concurrentWorker: undefined, outcome: 'done', ...more };
 };
-const kinds = (made: JobHistory): string[] => jobFaultsOf(made).map(({ kind, text }) => `${kind}: ${text}`);
+const kinds = (recorded: JobHistory): string[] =>
+  findJobAnomalies(recorded).map(({ kind, text }) => `${kind}: ${text}`);
 
-describe('the checker of jobs', () => {
-  it('takes a job that was done, one that nobody answered for, and a hopeless one that was buried', () => {
-    const made = history({ 1: 'accepted', 2: 'unknown', 3: 'hopeless' });
-    made.attempts.push(attempt(1), ...[1, 2, 3].map((number) => attempt(3, { number, outcome: 'failed' })));
-    made.buried.push(3);
-    expect(kinds(made)).toEqual([]);
+describe('the job history checker', () => {
+  it('accepts a completed job, an unacknowledged one, and a dead-lettered one that always fails', () => {
+    const recorded = history({ 1: 'accepted', 2: 'unknown', 3: 'failing' });
+    recorded.attempts.push(attempt(1), ...[1, 2, 3].map((number) => attempt(3, { number, outcome: 'failed' })));
+    recorded.deadLettered.push(3);
+    expect(kinds(recorded)).toEqual([]);
   });
 
-  it('counts what was done again, and takes it', () => {
-    const made = history({ 1: 'accepted' });
-    made.attempts.push(attempt(1), attempt(1, { worker: 'b' }), attempt(1, { worker: 'b', outcome: 'failed' }));
-    expect([kinds(made), doneAgain(made)]).toEqual([[], 1]);
+  it('accepts and counts a job that was completed twice', () => {
+    const recorded = history({ 1: 'accepted' });
+    recorded.attempts.push(attempt(1), attempt(1, { worker: 'b' }), attempt(1, { worker: 'b', outcome: 'failed' }));
+    expect([kinds(recorded), repeatedJobs(recorded)]).toEqual([[], 1]);
   });
 
-  it('sees an accepted job that was never begun, never finished, or never buried', () => {
-    const made = history({ 1: 'accepted', 2: 'accepted', 3: 'hopeless' });
-    made.attempts.push(attempt(2, { outcome: 'running' }), attempt(3, { outcome: 'failed' }));
-    expect(unfinished(made)).toHaveLength(3);
-    expect(kinds(made)).toEqual([
-      'lost-job: 1 was accepted and is not done',
-      'lost-job: 2 was accepted and is not done',
-      'lost-job: 3 was accepted and is not buried',
+  it('finds an accepted job that was never started, finished or dead-lettered', () => {
+    const recorded = history({ 1: 'accepted', 2: 'accepted', 3: 'failing' });
+    recorded.attempts.push(attempt(2, { outcome: 'running' }), attempt(3, { outcome: 'failed' }));
+    expect(unfinished(recorded)).toHaveLength(3);
+    expect(kinds(recorded)).toEqual([
+      'lost-job: job 1 was accepted but not completed',
+      'lost-job: job 2 was accepted but not completed',
+      'lost-job: job 3 was accepted but not dead-lettered',
     ]);
   });
 
-  it('sees two workers that hold one job, and an attempt too many', () => {
-    const made = history({ 1: 'accepted', 2: 'hopeless' });
-    made.attempts.push(attempt(1, { worker: 'b', beside: 'a' }), attempt(2, { number: 4, outcome: 'failed' }));
-    made.buried.push(2);
-    expect(kinds(made)).toEqual(['held-twice: 1 was with a and b', 'tried-too-often: a began attempt 4 of 2']);
+  it('finds a job that two workers held, and too many attempts', () => {
+    const recorded = history({ 1: 'accepted', 2: 'failing' });
+    recorded.attempts.push(
+      attempt(1, { worker: 'b', concurrentWorker: 'a' }),
+      attempt(2, { number: 4, outcome: 'failed' }),
+    );
+    recorded.deadLettered.push(2);
+    expect(kinds(recorded)).toEqual([
+      'held-twice: job 1 was held by a and b',
+      'tried-too-often: a started attempt 4 of job 2',
+    ]);
   });
 
-  it('sees dead letters and jobs that should not be', () => {
-    const made = history({ 1: 'accepted' });
-    made.attempts.push(attempt(1), attempt(7));
-    made.buried.push(1, 8);
-    expect(kinds(made)).toEqual([
-      'invented-job: a got 7, which nobody gave',
-      'wrongly-buried: 1 never failed and was buried',
-      'invented-job: 8 was buried, which nobody gave',
+  it('finds unexpected dead letters and jobs', () => {
+    const recorded = history({ 1: 'accepted' });
+    recorded.attempts.push(attempt(1), attempt(7));
+    recorded.deadLettered.push(1, 8);
+    expect(kinds(recorded)).toEqual([
+      'invented-job: a received job 7, which was never enqueued',
+      'wrongly-dead-lettered: job 1 never failed but was dead-lettered',
+      'invented-job: job 8 was dead-lettered but never enqueued',
     ]);
   });
 });

@@ -1,85 +1,92 @@
-/** A job that was given to a queue. */
+/** A job that was passed to `enqueue()`. */
 export interface Job {
-  /** Unique in the whole history. */
+  /** Unique within the history. */
   readonly value: number;
-  /** Every attempt at it fails: it belongs to the dead letters. */
-  readonly isHopeless: boolean;
-  /** Whether the queue answered for it; if not, it may be there all the same. */
+  /** Whether every attempt fails, so that the job must be dead-lettered. */
+  readonly alwaysFails: boolean;
+  /** Whether `enqueue()` resolved. If it did not, the job may still have been stored. */
   isAccepted: boolean;
 }
 
-/** One attempt of a worker at a job. */
+/** One attempt of a worker to process a job. */
 export interface Attempt {
   readonly value: number;
   readonly worker: string;
-  /** As the bus counts: 1 the first time, and anew with each assignment. */
+  /** The bus's attempt number, which restarts at 1 with each assignment. */
   readonly number: number;
-  /** Another worker that was at the same job when this attempt began, and still held its partition. */
-  readonly beside: string | undefined;
+  /** Another worker that was processing the job when this attempt started, and still owned its partition. */
+  readonly concurrentWorker: string | undefined;
   outcome: 'running' | 'done' | 'failed';
 }
 
-/** What became of the jobs of a run, in the order in which it happened. */
+/** The jobs, attempts and dead letters of a run, in order. */
 export class JobHistory {
   readonly jobs: Job[] = [];
   readonly attempts: Attempt[] = [];
-  /** Values of the dead letters, as they came. */
-  readonly buried: number[] = [];
+  /** The values of the dead letters, in order of arrival. */
+  readonly deadLettered: number[] = [];
 
-  /** What the queue allows. */
-  readonly attemptsMax: number;
+  /** The attempt limit of the queue's retry policy. */
+  readonly maxAttempts: number;
 
-  // No parameter property: the soak gives this file to Node as it is.
-  constructor(attemptsMax: number) {
-    this.attemptsMax = attemptsMax;
+  // Not a parameter property, because the soak runs this file with Node's type stripping.
+  constructor(maxAttempts: number) {
+    this.maxAttempts = maxAttempts;
   }
 }
 
 /**
- * - `lost-job`: accepted, and neither done nor, when it is hopeless, among the dead letters
- * - `held-twice`: two workers at one job, both holding its partition
- * - `tried-too-often`: more attempts in one assignment than the queue allows
- * - `wrongly-buried`: a dead letter of a job that never failed
- * - `invented-job`: nobody gave it
+ * - `lost-job`: an accepted job was not completed or, if it always fails, not dead-lettered
+ * - `held-twice`: two workers processed one job while both owned its partition
+ * - `tried-too-often`: one assignment made more attempts than the queue allows
+ * - `wrongly-dead-lettered`: a job that never failed was dead-lettered
+ * - `invented-job`: the job was never enqueued
  */
-export type JobFaultKind = 'lost-job' | 'held-twice' | 'tried-too-often' | 'wrongly-buried' | 'invented-job';
+export type JobAnomalyKind = 'lost-job' | 'held-twice' | 'tried-too-often' | 'wrongly-dead-lettered' | 'invented-job';
 
-export interface JobFault {
-  readonly kind: JobFaultKind;
+export interface JobAnomaly {
+  readonly kind: JobAnomalyKind;
   readonly text: string;
 }
 
-/** Accepted jobs that have not come to their end yet. */
-export function unfinished({ jobs, attempts, buried }: JobHistory): readonly Job[] {
+/** The accepted jobs that are not yet completed or dead-lettered. */
+export function unfinished({ jobs, attempts, deadLettered }: JobHistory): readonly Job[] {
   const done = new Set(attempts.filter(({ outcome }) => outcome === 'done').map(({ value }) => value));
-  const dead = new Set(buried);
-  return jobs.filter(({ value, isHopeless, isAccepted }) => isAccepted && !(isHopeless ? dead : done).has(value));
+  const dead = new Set(deadLettered);
+  return jobs.filter(({ value, alwaysFails, isAccepted }) => isAccepted && !(alwaysFails ? dead : done).has(value));
 }
 
-/** What is wrong with a history; empty when all is well. Done again is no fault: delivery is at least once. */
-export function jobFaultsOf(history: JobHistory): JobFault[] {
-  const { jobs, attempts, buried, attemptsMax } = history;
-  const given = new Map(jobs.map((job) => [job.value, job]));
-  const faults: JobFault[] = unfinished(history).map(({ value, isHopeless }) => {
-    return { kind: 'lost-job', text: `${value} was accepted and is not ${isHopeless ? 'buried' : 'done'}` };
+/** Returns the anomalies in a history. A repeated job is not an anomaly, because delivery is at least once. */
+export function findJobAnomalies(history: JobHistory): JobAnomaly[] {
+  const { jobs, attempts, deadLettered, maxAttempts } = history;
+  const enqueued = new Map(jobs.map((job) => [job.value, job]));
+  const anomalies: JobAnomaly[] = unfinished(history).map(({ value, alwaysFails }) => {
+    return {
+      kind: 'lost-job',
+      text: `job ${value} was accepted but not ${alwaysFails ? 'dead-lettered' : 'completed'}`,
+    };
   });
-  for (const { value, worker, number, beside } of attempts) {
-    if (!given.has(value)) faults.push({ kind: 'invented-job', text: `${worker} got ${value}, which nobody gave` });
-    if (beside !== undefined) faults.push({ kind: 'held-twice', text: `${value} was with ${beside} and ${worker}` });
-    if (number > attemptsMax) {
-      faults.push({ kind: 'tried-too-often', text: `${worker} began attempt ${number} of ${value}` });
+  for (const { value, worker, number, concurrentWorker } of attempts) {
+    if (!enqueued.has(value))
+      anomalies.push({ kind: 'invented-job', text: `${worker} received job ${value}, which was never enqueued` });
+    if (concurrentWorker !== undefined)
+      anomalies.push({ kind: 'held-twice', text: `job ${value} was held by ${concurrentWorker} and ${worker}` });
+    if (number > maxAttempts) {
+      anomalies.push({ kind: 'tried-too-often', text: `${worker} started attempt ${number} of job ${value}` });
     }
   }
-  for (const value of buried) {
-    const job = given.get(value);
-    if (job === undefined) faults.push({ kind: 'invented-job', text: `${value} was buried, which nobody gave` });
-    else if (!job.isHopeless) faults.push({ kind: 'wrongly-buried', text: `${value} never failed and was buried` });
+  for (const value of deadLettered) {
+    const job = enqueued.get(value);
+    if (job === undefined)
+      anomalies.push({ kind: 'invented-job', text: `job ${value} was dead-lettered but never enqueued` });
+    else if (!job.alwaysFails)
+      anomalies.push({ kind: 'wrongly-dead-lettered', text: `job ${value} never failed but was dead-lettered` });
   }
-  return faults;
+  return anomalies;
 }
 
-/** Jobs that were done more than once. */
-export function doneAgain({ attempts }: JobHistory): number {
+/** The number of completions beyond the first of each job. */
+export function repeatedJobs({ attempts }: JobHistory): number {
   const done = attempts.filter(({ outcome }) => outcome === 'done');
   return done.length - new Set(done.map(({ value }) => value)).size;
 }

@@ -2,54 +2,61 @@ import { describe, expect, it } from '@jest/globals';
 import { until } from '@trunkline/testing';
 import { Journal } from './journal.js';
 
-const told = (value: string, offset: number, lane = 0) => ({ value, offset, lane });
+const record = (value: string, offset: number, partition = 0) => ({ value, offset, partition });
 
 describe('a journal', () => {
-  it('finds nothing wrong when all is read once, where it was acknowledged', () => {
+  it('reports nothing when every record is read once at its acknowledged offset', () => {
     const journal = new Journal('client', 2);
-    for (const one of [told('a', 0), told('b', 0, 1), told('c', 1)]) journal.acknowledge(one);
-    for (const one of [told('c', 1), told('a', 0), told('b', 0, 1)]) journal.read(one);
-    expect(journal).toMatchObject({ acknowledged: 3, lost: [], writtenTwice: [], misplaced: [], readAgain: 0 });
+    for (const one of [record('a', 0), record('b', 0, 1), record('c', 1)]) journal.acknowledge(one);
+    for (const one of [record('c', 1), record('a', 0), record('b', 0, 1)]) journal.read(one);
+    expect(journal).toMatchObject({ acknowledged: 3, lost: [], duplicated: [], misplaced: [], redelivered: 0 });
   });
 
-  it('tells what was acknowledged and never read', () => {
+  it('reports records that were acknowledged but never read', () => {
     const journal = new Journal('client', 1);
-    journal.acknowledge(told('a', 0));
-    journal.acknowledge(told('b', 1));
-    journal.read(told('a', 0));
+    journal.acknowledge(record('a', 0));
+    journal.acknowledge(record('b', 1));
+    journal.read(record('a', 0));
     expect(journal.lost).toEqual(['b']);
   });
 
-  it('tells what was read again from what was written twice', () => {
+  it('distinguishes redeliveries from duplicate writes', () => {
     const journal = new Journal('client', 2);
-    for (const one of [told('a', 0), told('a', 0), told('b', 1), told('b', 2), told('c', 3), told('c', 3, 1)])
+    for (const one of [
+      record('a', 0),
+      record('a', 0),
+      record('b', 1),
+      record('b', 2),
+      record('c', 3),
+      record('c', 3, 1),
+    ])
       journal.read(one);
-    expect(journal).toMatchObject({ readAgain: 1, writtenTwice: ['b', 'c'] });
+    expect(journal).toMatchObject({ redelivered: 1, duplicated: ['b', 'c'] });
   });
 
-  it('tells what was not read where it was acknowledged; a client that tells no place is believed', () => {
+  it('reports records read at another offset than acknowledged, unless the client gives no offsets', () => {
     const journal = new Journal('client', 1);
-    for (const one of [told('a', 0), told('b', 1), { value: 'c', lane: 0 }]) journal.acknowledge(one);
-    for (const one of [told('a', 0), told('b', 2), { value: 'c', lane: 0 }]) journal.read(one);
+    for (const one of [record('a', 0), record('b', 1), { value: 'c', partition: 0 }]) journal.acknowledge(one);
+    for (const one of [record('a', 0), record('b', 2), { value: 'c', partition: 0 }]) journal.read(one);
     expect(journal.misplaced).toEqual(['b']);
   });
 
-  it('goes on once every lane was written and read', () => {
+  it('reports progress once every partition was written and read', () => {
     const journal = new Journal('client', 2);
     const sinceMs = performance.now();
-    journal.acknowledge(told('a', 0));
-    journal.read(told('a', 0));
-    journal.acknowledge(told('b', 0, 1));
-    expect(journal.goesOn(sinceMs, 1)).toBe(false);
-    journal.read(told('b', 0, 1));
-    expect(journal.goesOn(sinceMs, 1)).toBe(true);
-    expect(journal.goesOn(performance.now(), 1)).toBe(false);
+    journal.acknowledge(record('a', 0));
+    journal.read(record('a', 0));
+    journal.acknowledge(record('b', 0, 1));
+    expect(journal.hasProgressed(sinceMs, 1)).toBe(false);
+    journal.read(record('b', 0, 1));
+    expect(journal.hasProgressed(sinceMs, 1)).toBe(true);
+    expect(journal.hasProgressed(performance.now(), 1)).toBe(false);
   });
 
-  it('counts a lane that stands still now as one that did', async () => {
+  it('includes a stall that is still in progress', async () => {
     const journal = new Journal('client', 1);
     const sinceMs = performance.now();
     await until('some time has passed', () => performance.now() - sinceMs > 30);
-    expect(journal.pauses(sinceMs).writeMs).toBeGreaterThanOrEqual(30);
+    expect(journal.stalls(sinceMs).writeMs).toBeGreaterThanOrEqual(30);
   });
 });

@@ -1,122 +1,126 @@
-/** A record as a client was told of it. `lane`: what stands still together, as a partition. */
-export interface Told {
+/** A record as a client reported it. A workload without partitions uses partition 0. */
+export interface ReportedRecord {
   readonly value: string;
-  readonly lane: number;
-  /** Undefined: the client does not tell. */
+  readonly partition: number;
+  /** Undefined if the client does not report offsets. */
   readonly offset?: number | undefined;
 }
 
 /** What one client wrote and read, and when. */
 export class Journal {
-  /** What the client said of failures, in words. */
-  readonly troubles: string[] = [];
+  /** The error messages that the client reported. */
+  readonly errors: string[] = [];
   readonly failed = new Set<string>();
-  readonly #acknowledged = new Map<string, Told>();
-  readonly #readings = new Map<string, Told[]>();
-  readonly #writes: Times[];
-  readonly #reads: Times[];
+  readonly #acknowledged = new Map<string, ReportedRecord>();
+  readonly #readings = new Map<string, ReportedRecord[]>();
+  readonly #writes: Timeline[];
+  readonly #reads: Timeline[];
 
   constructor(
     readonly name: string,
-    readonly lanes: number,
+    readonly partitions: number,
   ) {
-    this.#writes = Array.from({ length: lanes }, () => new Times());
-    this.#reads = Array.from({ length: lanes }, () => new Times());
+    this.#writes = Array.from({ length: partitions }, () => new Timeline());
+    this.#reads = Array.from({ length: partitions }, () => new Timeline());
   }
 
-  acknowledge(told: Told): void {
-    this.#acknowledged.set(told.value, told);
-    this.#writes[told.lane]!.add();
+  acknowledge(record: ReportedRecord): void {
+    this.#acknowledged.set(record.value, record);
+    this.#writes[record.partition]!.add();
   }
 
-  fail(value: string, why: string): void {
+  fail(value: string, message: string): void {
     this.failed.add(value);
-    this.troubles.push(why);
+    this.errors.push(message);
   }
 
-  read(told: Told): void {
-    const readings = this.#readings.get(told.value);
-    if (readings === undefined) this.#readings.set(told.value, [told]);
-    else readings.push(told);
-    this.#reads[told.lane]!.add();
+  read(record: ReportedRecord): void {
+    const readings = this.#readings.get(record.value);
+    if (readings === undefined) this.#readings.set(record.value, [record]);
+    else readings.push(record);
+    this.#reads[record.partition]!.add();
   }
 
   get acknowledged(): number {
     return this.#acknowledged.size;
   }
 
-  /** Acknowledged and never read. */
+  /** The values that were acknowledged but never read. */
   get lost(): readonly string[] {
     return [...this.#acknowledged.keys()].filter((value) => !this.#readings.has(value));
   }
 
-  /** Delivered again: more readings than places at which the value stands. */
-  get readAgain(): number {
-    return [...this.#readings.values()].reduce((sum, readings) => sum + readings.length - placesOf(readings).size, 0);
+  /** The number of redeliveries: reads of a value at a position that was already read. */
+  get redelivered(): number {
+    return [...this.#readings.values()].reduce(
+      (sum, readings) => sum + readings.length - positionsOf(readings).size,
+      0,
+    );
   }
 
-  /** Values that stand at two places of the log. */
-  get writtenTwice(): readonly string[] {
-    return [...this.#readings].flatMap(([value, readings]) => (placesOf(readings).size > 1 ? [value] : []));
+  /** The values that were read at two positions in the log. */
+  get duplicated(): readonly string[] {
+    return [...this.#readings].flatMap(([value, readings]) => (positionsOf(readings).size > 1 ? [value] : []));
   }
 
-  /** Values that were not read where their acknowledgement said. */
+  /** The values that were not read at their acknowledged position. */
   get misplaced(): readonly string[] {
     return [...this.#acknowledged.values()]
-      .filter(({ value, offset, lane }) => {
+      .filter(({ value, offset, partition }) => {
         const readings = this.#readings.get(value) ?? [];
-        return offset !== undefined && readings.length > 0 && !placesOf(readings).has(`${lane}/${offset}`);
+        return offset !== undefined && readings.length > 0 && !positionsOf(readings).has(`${partition}/${offset}`);
       })
       .map(({ value }) => value);
   }
 
-  /** Whether every lane had `count` writes and reads since a moment of `performance.now()`. */
-  goesOn(sinceMs: number, count: number): boolean {
+  /** Whether every partition had `count` writes and reads since `sinceMs`, a `performance.now()` time. */
+  hasProgressed(sinceMs: number, count: number): boolean {
     return [...this.#writes, ...this.#reads].every((times) => times.since(sinceMs) >= count);
   }
 
-  /** The longest pause of any lane since a moment, ms: of writes, of reads. */
-  pauses(sinceMs: number): { readonly writeMs: number; readonly readMs: number } {
-    const longest = (all: readonly Times[]): number => Math.round(Math.max(...all.map((one) => one.pauseMs(sinceMs))));
+  /** The longest write stall and read stall of any partition since `sinceMs`. */
+  stalls(sinceMs: number): { readonly writeMs: number; readonly readMs: number } {
+    const longest = (all: readonly Timeline[]): number =>
+      Math.round(Math.max(...all.map((one) => one.longestGapMs(sinceMs))));
     return { writeMs: longest(this.#writes), readMs: longest(this.#reads) };
   }
 
-  /** What each lane had since a moment, for the text of a failed test. */
+  /** The writes and reads per partition since `sinceMs`, for a failure message. */
   progress(sinceMs: number): string {
-    const counts = (all: readonly Times[]): string => all.map((one) => one.since(sinceMs)).join('/');
-    return `${this.name}: writes ${counts(this.#writes)}, reads ${counts(this.#reads)}; ${this.troubles.slice(-3).join(' | ')}`;
+    const counts = (all: readonly Timeline[]): string => all.map((one) => one.since(sinceMs)).join('/');
+    return `${this.name}: writes ${counts(this.#writes)}, reads ${counts(this.#reads)}; ${this.errors.slice(-3).join(' | ')}`;
   }
 }
 
-const placesOf = (readings: readonly Told[]): Set<string> =>
-  new Set(readings.map(({ lane, offset }) => `${lane}/${offset}`));
+const positionsOf = (readings: readonly ReportedRecord[]): Set<string> =>
+  new Set(readings.map(({ partition, offset }) => `${partition}/${offset}`));
 
-/** Moments, ascending, of `performance.now()`. */
-class Times {
-  readonly #moments: number[] = [];
+/** Ascending `performance.now()` timestamps. */
+class Timeline {
+  readonly #timestamps: number[] = [];
 
   add(): void {
-    this.#moments.push(performance.now());
+    this.#timestamps.push(performance.now());
   }
 
-  since(momentMs: number): number {
-    return this.#moments.length - this.#first(momentMs);
+  since(sinceMs: number): number {
+    return this.#timestamps.length - this.#first(sinceMs);
   }
 
-  /** The longest time without one, of those that end after a moment. */
-  pauseMs(sinceMs: number): number {
+  /** The longest gap between timestamps, among the gaps that end after `sinceMs`. */
+  longestGapMs(sinceMs: number): number {
     const first = this.#first(sinceMs);
-    let last = this.#moments[first - 1] ?? sinceMs;
+    let last = this.#timestamps[first - 1] ?? sinceMs;
     let longest = 0;
-    for (const moment of [...this.#moments.slice(first), performance.now()]) {
-      longest = Math.max(longest, moment - last);
-      last = moment;
+    for (const timestamp of [...this.#timestamps.slice(first), performance.now()]) {
+      longest = Math.max(longest, timestamp - last);
+      last = timestamp;
     }
     return longest;
   }
 
-  #first(momentMs: number): number {
-    const found = this.#moments.findIndex((moment) => moment > momentMs);
-    return found < 0 ? this.#moments.length : found;
+  #first(sinceMs: number): number {
+    const found = this.#timestamps.findIndex((timestamp) => timestamp > sinceMs);
+    return found < 0 ? this.#timestamps.length : found;
   }
 }

@@ -1,10 +1,10 @@
 import type { Uuid } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
-import type { Dice } from './dice.js';
+import type { RandomInt } from './random.js';
 import type { Nodes } from './nodes.js';
 import { newClient } from './recorder.js';
 
-/** What can be done to a cluster. Each ends whole again: what it took down is back when its promise resolves. */
+/** The faults that can be injected. Each one is repaired before its promise resolves. */
 export type FaultName =
   | 'kill'
   | 'kill-two'
@@ -21,54 +21,54 @@ export type FaultName =
 
 const NEEDS_PROXY: ReadonlySet<FaultName> = new Set(['slow', 'half-open', 'isolate', 'cut']);
 const NEEDS_VOLUME: ReadonlySet<FaultName> = new Set(['crowded', 'full']);
-/** Less than a broker keeps for what must go on: it takes nothing more from producers, and looks every 5 s. */
+/** Less than the broker's disk reserve, so it rejects produce requests. The broker checks free space every 5 s. */
 const CROWDED_BYTES = 32 * 1024 * 1024;
 const CROWDED_MS = 6_000;
-const DOWN_MS = { least: 500, most: 5_000 };
-const DELAY_MS_MAX = 150;
-const VOTES_MS_MAX = 60_000;
+const DOWN_MS = { min: 500, max: 5_000 };
+const MAX_DELAY_MS = 150;
+const VOTER_TIMEOUT_MS = 60_000;
 
-/** Makes faults at a cluster's nodes, one after the other, as a seed decides. */
+/** Injects faults into a cluster one at a time, as chosen by a seeded generator. */
 export class Nemesis {
-  /** How often each was made. */
-  readonly made = new Map<FaultName, number>();
+  /** How often each fault was injected. */
+  readonly injected = new Map<FaultName, number>();
   readonly #possible: readonly FaultName[];
 
   constructor(
     private readonly nodes: Nodes,
-    private readonly roll: Dice,
-    wanted: readonly FaultName[],
+    private readonly random: RandomInt,
+    requested: readonly FaultName[],
   ) {
-    this.#possible = wanted.filter((fault) => {
+    this.#possible = requested.filter((fault) => {
       if (fault === 'wipe') return nodes.wipe !== undefined;
       if (NEEDS_VOLUME.has(fault)) return nodes.volume !== undefined;
       return nodes.proxy !== undefined || !NEEDS_PROXY.has(fault);
     });
   }
 
-  /** One fault, from its beginning to its end. */
-  async strike(): Promise<void> {
-    const fault = this.#possible[this.roll(this.#possible.length)]!;
-    const [first, second] = this.#two();
-    await this.#make(fault, first, second);
-    this.made.set(fault, (this.made.get(fault) ?? 0) + 1);
+  /** Injects one random fault and repairs it. */
+  async injectFault(): Promise<void> {
+    const fault = this.#possible[this.random(this.#possible.length)]!;
+    const [first, second] = this.#pickTwoNodes();
+    await this.#inject(fault, first, second);
+    this.injected.set(fault, (this.injected.get(fault) ?? 0) + 1);
   }
 
-  async #make(fault: FaultName, first: number, second: number): Promise<void> {
+  async #inject(fault: FaultName, first: number, second: number): Promise<void> {
     const { nodes } = this;
     switch (fault) {
       case 'kill':
         await nodes.kill(first);
-        await this.#while();
+        await this.#waitWhileFaulty();
         return nodes.start(first);
       case 'kill-two':
         await Promise.all([nodes.kill(first), nodes.kill(second)]);
-        await this.#while();
+        await this.#waitWhileFaulty();
         await Promise.all([nodes.start(first), nodes.start(second)]);
         return;
       case 'pause':
         nodes.pause(first);
-        await this.#while();
+        await this.#waitWhileFaulty();
         return nodes.resume(first);
       case 'stop':
         await nodes.stop(first);
@@ -81,69 +81,71 @@ export class Nemesis {
         return;
       case 'wipe': {
         const directoryId = await nodes.wipe!(first);
-        await this.#while();
+        await this.#waitWhileFaulty();
         await nodes.start(first);
-        return this.#untilVotes(first, directoryId);
+        return this.#waitUntilVoter(first, directoryId);
       }
       case 'crowded':
         nodes.volume!(first).fill(CROWDED_BYTES);
-        await pause(CROWDED_MS);
-        return nodes.volume!(first).makeRoom();
+        await sleep(CROWDED_MS);
+        return nodes.volume!(first).freeSpace();
       case 'full':
-        // What could not be written is not tried again: an operator makes room, and starts it anew.
+        // Repair it as an operator would: free disk space and restart the node.
         nodes.volume!(first).fill(0);
-        await this.#while();
-        nodes.volume!(first).makeRoom();
+        await this.#waitWhileFaulty();
+        nodes.volume!(first).freeSpace();
         await nodes.stop(first);
         return nodes.start(first);
       default:
-        return this.#link(fault, first, second);
+        return this.#injectNetworkFault(fault, first, second);
     }
   }
 
   /**
-   * A blank disk has to take its node's place among the voters first. Were another one wiped before, two of three voters
-   * would be gone for good: then nobody leads again, and nobody has promised so.
+   * Waits until the wiped node's new directory has replaced the old one in the voter set. Wiping another node before
+   * that would permanently lose two of three voters, and the quorum is not designed to recover from that.
    */
-  async #untilVotes(id: number, directoryId: Uuid): Promise<void> {
+  async #waitUntilVoter(id: number, directoryId: Uuid): Promise<void> {
     const client = newClient(this.nodes.bootstrap, 'nemesis');
-    const votes = async (): Promise<boolean> => {
+    const isVoter = async (): Promise<boolean> => {
       const { voters } = await client.admin().cluster.describeQuorum();
       return voters.some((voter) => voter.nodeId === id && voter.directoryId === directoryId);
     };
-    await until(`node ${id} votes with its new disk`, votes, VOTES_MS_MAX).finally(() => client.close());
+    await until(`node ${id} is a voter with its new directory`, isVoter, VOTER_TIMEOUT_MS).finally(() =>
+      client.close(),
+    );
   }
 
-  /** Faults of links. A node's outgoing connections are found at the proxies of the others. */
-  async #link(fault: FaultName, first: number, second: number): Promise<void> {
-    const { nodes, roll } = this;
+  /** Injects a network fault. A node's outgoing connections are controlled at the other nodes' proxies. */
+  async #injectNetworkFault(fault: FaultName, first: number, second: number): Promise<void> {
+    const { nodes, random } = this;
     const proxy = nodes.proxy!;
     const hold = { kind: 'hold' } as const;
     const pass = { kind: 'pass' } as const;
-    const slow = { kind: 'pass', delayMs: 1 + roll(DELAY_MS_MAX) } as const;
-    if (fault === 'cut') return proxy(first).cut(roll(2) === 0 ? 'client' : second);
+    const slow = { kind: 'pass', delayMs: 1 + random(MAX_DELAY_MS) } as const;
+    if (fault === 'cut') return proxy(first).cut(random(2) === 0 ? 'client' : second);
     if (fault === 'slow') proxy(first).set(second, { to: slow, back: slow });
     if (fault === 'half-open')
-      proxy(first).set(second, roll(2) === 0 ? { to: hold, back: pass } : { to: pass, back: hold });
+      proxy(first).set(second, random(2) === 0 ? { to: hold, back: pass } : { to: pass, back: hold });
     if (fault === 'isolate') {
       for (const other of nodes.ids.filter((id) => id !== first)) {
         proxy(first).set(other, { to: hold, back: hold });
         proxy(other).set(first, { to: hold, back: hold });
       }
     }
-    await this.#while();
+    await this.#waitWhileFaulty();
     for (const id of nodes.ids) proxy(id).heal();
   }
 
-  #two(): [number, number] {
+  #pickTwoNodes(): [number, number] {
     const { ids } = this.nodes;
-    const first = this.roll(ids.length);
-    return [ids[first]!, ids[(first + 1 + this.roll(ids.length - 1)) % ids.length]!];
+    const first = this.random(ids.length);
+    return [ids[first]!, ids[(first + 1 + this.random(ids.length - 1)) % ids.length]!];
   }
 
-  #while(): Promise<void> {
-    return pause(DOWN_MS.least + this.roll(DOWN_MS.most - DOWN_MS.least));
+  #waitWhileFaulty(): Promise<void> {
+    return sleep(DOWN_MS.min + this.random(DOWN_MS.max - DOWN_MS.min));
   }
 }
 
-export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

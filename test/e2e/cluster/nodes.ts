@@ -8,45 +8,45 @@ import { type TestProcess, startApacheKafkaCluster, startProcess } from '@trunkl
 import { Proxy } from './proxy.js';
 import { Volume } from './volume.js';
 
-/** Nodes that are killed and come back. Node ids begin at 1. */
+/** A cluster whose nodes can be killed and restarted. Node ids start at 1. */
 export interface Nodes {
   readonly name: string;
   readonly bootstrap: string;
   readonly ids: readonly number[];
-  /** Those whose process runs and is not paused. */
+  /** The nodes that are running and not paused. */
   readonly running: ReadonlySet<number>;
-  /** SIGKILL. */
+  /** Sends SIGKILL. */
   kill(id: number): Promise<void>;
-  /** SIGTERM, and waits for the end. */
+  /** Sends SIGTERM and waits for the process to exit. */
   stop(id: number): Promise<void>;
   start(id: number): Promise<void>;
   pause(id: number): void;
   resume(id: number): void;
-  /** Kills a node and takes its data; it starts with an empty disk, whose id this gives. Undefined where nobody can. */
+  /** Kills a node and reformats its data directory. Resolves with the new directory id. Undefined if unsupported. */
   readonly wipe?: ((id: number) => Promise<Uuid>) | undefined;
-  /** The proxy that all connections to a node pass; undefined where there is none. */
+  /** The proxy that all connections to a node pass through. Undefined if the cluster has no proxies. */
   readonly proxy?: ((id: number) => Proxy) | undefined;
-  /** The file system that holds a node's data and nothing else; undefined where there is none. */
+  /** The file system that holds only this node's data. Undefined if the cluster has no volumes. */
   readonly volume?: ((id: number) => Volume) | undefined;
-  /** What a node printed last, for the text of a failed test. */
+  /** A node's last log lines, for a failure message. */
   log(id: number): string;
   close(): Promise<void>;
 }
 
 export interface TrunklineNodesOptions {
-  /** Nodes listen on these ports in a row; with proxies, on as many behind them. */
+  /** The first of the consecutive node ports. With proxies, the nodes listen on the ports after those. */
   readonly port: number;
   readonly count?: number;
   /** Whether clients and nodes reach a node through a proxy. */
   readonly proxied?: boolean;
-  /** Whether each node's data is on a volume of its own, which can be full. */
+  /** Whether each node stores its data on its own volume, which a test can fill. */
   readonly volumes?: boolean;
   readonly settings?: Readonly<Record<string, string>>;
 }
 
 const CLUSTER_ID = 'RealNodesRealNodesReaA';
 
-/** Starts brokers of ours, each broker and controller, as processes with data of their own on the disk. */
+/** Starts Trunkline nodes as processes, each a combined broker and controller with its own data directory. */
 export async function startTrunklineNodes(options: TrunklineNodesOptions): Promise<Nodes> {
   const nodes = new TrunklineNodes(options);
   await nodes.startAll().catch(async (reason: unknown) => {
@@ -74,12 +74,12 @@ class TrunklineNodes implements Nodes {
   constructor(private readonly options: TrunklineNodesOptions) {
     this.ids = Array.from({ length: options.count ?? 3 }, (_, index) => index + 1);
     if (options.proxied === true) {
-      for (const id of this.ids) this.#proxies.set(id, new Proxy(this.#port(id), this.#listens(id)));
+      for (const id of this.ids) this.#proxies.set(id, new Proxy(this.#port(id), this.#listenPort(id)));
       this.proxy = (id) => this.#proxies.get(id)!;
     }
-    process.once('exit', this.#remove); // The run may end by an error or a signal.
+    process.once('exit', this.#remove); // Clean up even if the run exits on an error or a signal.
     if (options.volumes !== true) return;
-    for (const id of this.ids) this.#volumes.set(id, new Volume(this.#place(id), join(this.#dir, `image-${id}`)));
+    for (const id of this.ids) this.#volumes.set(id, new Volume(this.#nodeDir(id), join(this.#dir, `image-${id}`)));
     this.volume = (id) => this.#volumes.get(id)!;
   }
 
@@ -107,8 +107,8 @@ class TrunklineNodes implements Nodes {
       ...this.options.settings,
     };
     const set = Object.entries(settings).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
-    const place = ['--listeners', `PLAINTEXT://127.0.0.1:${this.#listens(id)}`, '--data-dir', this.#dataDir(id)];
-    this.#processes.set(id, await startProcess('apps/broker/bin/trunkline-broker.js', ['start', ...place, ...set]));
+    const location = ['--listeners', `PLAINTEXT://127.0.0.1:${this.#listenPort(id)}`, '--data-dir', this.#dataDir(id)];
+    this.#processes.set(id, await startProcess('apps/broker/bin/trunkline-broker.js', ['start', ...location, ...set]));
     this.running.add(id);
   }
 
@@ -135,7 +135,7 @@ class TrunklineNodes implements Nodes {
   readonly wipe = async (id: number): Promise<Uuid> => {
     await this.kill(id);
     rmSync(this.#dataDir(id), { recursive: true, force: true });
-    const directoryId = nodeRandom.uuid(); // Another disk is another replica (KIP-853).
+    const directoryId = nodeRandom.uuid(); // A new disk is a new replica (KIP-853).
     await this.#format(id, directoryId);
     return directoryId;
   };
@@ -151,12 +151,12 @@ class TrunklineNodes implements Nodes {
     this.#remove();
   }
 
-  /** Where clients and nodes reach it. */
+  /** The port on which clients and other nodes reach the node. */
   #port(id: number): number {
     return this.options.port + id - 1;
   }
 
-  #listens(id: number): number {
+  #listenPort(id: number): number {
     return this.#port(id) + (this.options.proxied === true ? this.ids.length : 0);
   }
 
@@ -169,15 +169,15 @@ class TrunklineNodes implements Nodes {
   }
 
   #dataDir(id: number): string {
-    return join(this.#place(id), 'data');
+    return join(this.#nodeDir(id), 'data');
   }
 
-  #place(id: number): string {
+  #nodeDir(id: number): string {
     return join(this.#dir, `node-${id}`);
   }
 }
 
-/** Starts three nodes of Apache Kafka: the same run on them shows whether the run itself is sound. */
+/** Starts three Apache Kafka nodes. Running a test against them validates the test itself. */
 export async function startApacheKafkaNodes(
   port: number,
   settings: Readonly<Record<string, string>> = {},

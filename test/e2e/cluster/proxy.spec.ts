@@ -3,15 +3,15 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { freePort, until } from '@trunkline/testing';
 import { Proxy, type Source } from './proxy.js';
 
-/** The head of a request of the Kafka protocol, with a client id. */
-function head(clientId: string): Buffer {
+/** A Kafka request header with a client id. */
+function header(clientId: string): Buffer {
   const bytes = Buffer.alloc(14 + clientId.length);
   bytes.writeInt16BE(clientId.length, 12);
   bytes.write(clientId, 14, 'latin1');
   return bytes;
 }
 
-describe('a proxy before a node', () => {
+describe('the fault-injecting proxy', () => {
   const server = createServer((socket) => socket.on('error', () => {}).on('data', (bytes) => socket.write(bytes)));
   const sockets: Socket[] = [];
   let proxy: Proxy;
@@ -28,63 +28,63 @@ describe('a proxy before a node', () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  /** A connection of a node or a client, and all that came back on it. */
-  async function opened(source: Source): Promise<{ socket: Socket; heard: () => string }> {
+  /** Opens a connection as a node or a client, and collects what it receives. */
+  async function open(source: Source): Promise<{ socket: Socket; received: () => string }> {
     const socket = connect(proxy.port, '127.0.0.1').on('error', () => {});
     sockets.push(socket);
-    let heard = '';
-    socket.on('data', (bytes) => (heard += bytes.toString('latin1')));
-    const first = head(source === 'client' ? 'someone' : `trunkline-node-${source}`);
+    let received = '';
+    socket.on('data', (bytes) => (received += bytes.toString('latin1')));
+    const first = header(source === 'client' ? 'someone' : `trunkline-node-${source}`);
     socket.write(first);
-    await until('the head comes back', () => heard.length === first.byteLength);
-    heard = '';
-    return { socket, heard: () => heard };
+    await until('the header is echoed', () => received.length === first.byteLength);
+    received = '';
+    return { socket, received: () => received };
   }
 
-  it('holds what one node says, and nobody else’s, and hands it on in order afterwards', async () => {
-    const [one, two] = [await opened(1), await opened('client')];
+  it('holds back the bytes of one node only, and later forwards them in order', async () => {
+    const [one, two] = [await open(1), await open('client')];
     proxy.set(1, { to: { kind: 'hold' }, back: { kind: 'pass' } });
     one.socket.write('a');
     two.socket.write('x');
-    await until('the other is answered', () => two.heard() === 'x');
-    expect(one.heard()).toBe('');
+    await until('the other connection gets its echo', () => two.received() === 'x');
+    expect(one.received()).toBe('');
     one.socket.write('b');
     proxy.heal();
-    await until('it is handed on', () => one.heard() === 'ab');
+    await until('the held bytes are forwarded', () => one.received() === 'ab');
   });
 
-  it('treats connections that come later by the same rule', async () => {
+  it('applies a rule to connections that are opened later', async () => {
     proxy.set(1, { to: { kind: 'pass' }, back: { kind: 'hold' } });
     const socket = connect(proxy.port, '127.0.0.1').on('error', () => {});
     sockets.push(socket);
-    let heard = 0;
-    socket.on('data', ({ byteLength }) => (heard += byteLength));
-    socket.write(head('trunkline-node-1'));
-    const other = await opened(2);
+    let received = 0;
+    socket.on('data', ({ byteLength }) => (received += byteLength));
+    socket.write(header('trunkline-node-1'));
+    const other = await open(2);
     other.socket.write('x');
-    await until('the other is answered', () => other.heard() === 'x');
-    expect(heard).toBe(0);
+    await until('the other connection gets its echo', () => other.received() === 'x');
+    expect(received).toBe(0);
     proxy.heal();
-    await until('the answer comes', () => heard > 0);
+    await until('the echo arrives', () => received > 0);
   });
 
-  it('delays, and keeps the order', async () => {
-    const one = await opened(1);
+  it('delays bytes without reordering them', async () => {
+    const one = await open(1);
     proxy.set(1, { to: { kind: 'pass', delayMs: 30 }, back: { kind: 'pass' } });
     const sentMs = performance.now();
     one.socket.write('a');
     one.socket.write('b');
-    await until('both are there', () => one.heard() === 'ab');
+    await until('both bytes are echoed', () => one.received() === 'ab');
     expect(performance.now() - sentMs).toBeGreaterThanOrEqual(29);
   });
 
-  it('cuts the connections of one', async () => {
-    const [one, two] = [await opened(1), await opened(2)];
+  it('closes the connections of one source only', async () => {
+    const [one, two] = [await open(1), await open(2)];
     let isCut = false;
     one.socket.once('close', () => (isCut = true));
     proxy.cut(1);
-    await until('it is cut', () => isCut);
+    await until('the connection is closed', () => isCut);
     two.socket.write('x');
-    await until('the other goes on', () => two.heard() === 'x');
+    await until('the other connection still works', () => two.received() === 'x');
   });
 });

@@ -1,39 +1,39 @@
 import { type Server, type Socket, connect, createServer } from 'node:net';
 
 /**
- * What a proxy does with bytes of one way.
+ * How a proxy treats the bytes of one direction.
  *
- * - `pass`: hands them on, `delayMs` later when that is set
- * - `hold`: keeps them (up to a limit, then stops reading): the peer sees an open connection on which nothing comes
+ * - `pass`: forwards them, after `delayMs` if that is set
+ * - `hold`: buffers them up to a limit and then stops reading, so the peer sees an open but silent connection
  */
-export interface Way {
+export interface DirectionRule {
   readonly kind: 'pass' | 'hold';
   readonly delayMs?: number;
 }
 
-/** Who opened a connection: a node, by the client id of its first request, or some client. */
+/** The origin of a connection: a node, identified by the client id of its first request, or any other client. */
 export type Source = number | 'client';
 
-/** What holds for connections of a source: bytes to the node behind the proxy, and bytes back. */
+/** The rule for a source's connections: `to` applies to bytes sent to the proxied node, `back` to its responses. */
 export interface Rule {
-  readonly to: Way;
-  readonly back: Way;
+  readonly to: DirectionRule;
+  readonly back: DirectionRule;
 }
 
 const PASS: Rule = { to: { kind: 'pass' }, back: { kind: 'pass' } };
 const NODE_ID = /\bnode-(\d+)\b/;
 /** Size, API key, version, correlation id and the length of the client id. */
 const HEADER_BYTES = 14;
-const CLIENT_ID_BYTES_MAX = 256;
-const HELD_BYTES_MAX = 4 * 1024 * 1024;
+const MAX_CLIENT_ID_BYTES = 256;
+const MAX_HELD_BYTES = 4 * 1024 * 1024;
 
 /**
- * A TCP proxy before one node: it knows who opened each connection and treats them by rules that can change at any
- * moment, so that links can be slow, half open one way, or cut.
+ * A TCP proxy in front of one node. It identifies the source of each connection and applies rules that can change at
+ * any time, so that a link can be slow, half-open or cut.
  */
 export class Proxy {
   readonly #rules = new Map<Source, Rule>();
-  readonly #pairs = new Set<Pair>();
+  readonly #connections = new Set<ProxiedConnection>();
   #server: Server | undefined;
 
   constructor(
@@ -49,35 +49,35 @@ export class Proxy {
     });
   }
 
-  /** Holds for connections that are open and for those to come. */
+  /** Sets the rule for a source's open and future connections. */
   set(source: Source, rule: Rule): void {
     this.#rules.set(source, rule);
-    for (const pair of this.#pairs) pair.apply(this.#ruleOf(pair.source));
+    for (const connection of this.#connections) connection.apply(this.#ruleOf(connection.source));
   }
 
-  /** Everything passes again. */
+  /** Removes all rules. */
   heal(): void {
     this.#rules.clear();
-    for (const pair of this.#pairs) pair.apply(PASS);
+    for (const connection of this.#connections) connection.apply(PASS);
   }
 
-  /** Ends the open connections of a source, in the middle of whatever they say. */
+  /** Closes a source's open connections, even in the middle of a frame. */
   cut(source: Source): void {
-    for (const pair of this.#pairs) if (pair.source === source) pair.destroy();
+    for (const connection of this.#connections) if (connection.source === source) connection.destroy();
   }
 
   async close(): Promise<void> {
-    for (const pair of this.#pairs) pair.destroy();
+    for (const connection of this.#connections) connection.destroy();
     await new Promise<void>((resolve) =>
       this.#server === undefined ? resolve() : this.#server.close(() => resolve()),
     );
   }
 
-  #accept(opened: Socket): void {
-    const pair = new Pair(opened, this.targetPort);
-    this.#pairs.add(pair);
-    pair.onSource = (source) => pair.apply(this.#ruleOf(source));
-    pair.onEnd = () => this.#pairs.delete(pair);
+  #accept(incoming: Socket): void {
+    const connection = new ProxiedConnection(incoming, this.targetPort);
+    this.#connections.add(connection);
+    connection.onSource = (source) => connection.apply(this.#ruleOf(source));
+    connection.onEnd = () => this.#connections.delete(connection);
   }
 
   #ruleOf(source: Source | undefined): Rule {
@@ -86,7 +86,7 @@ export class Proxy {
 }
 
 /** One connection through the proxy. */
-class Pair {
+class ProxiedConnection {
   source: Source | undefined;
   onSource: (source: Source) => void = () => {};
   onEnd: () => void = () => {};
@@ -96,18 +96,18 @@ class Pair {
   #head = Buffer.alloc(0);
 
   constructor(
-    private readonly opened: Socket,
+    private readonly incoming: Socket,
     targetPort: number,
   ) {
     this.#target = connect(targetPort, '127.0.0.1');
-    this.#to = new Pipe(opened, this.#target);
-    this.#back = new Pipe(this.#target, opened);
-    for (const socket of [opened, this.#target]) {
+    this.#to = new Pipe(incoming, this.#target);
+    this.#back = new Pipe(this.#target, incoming);
+    for (const socket of [incoming, this.#target]) {
       socket.setNoDelay(true).on('error', () => {});
       socket.once('close', () => this.destroy());
     }
-    opened.on('data', (bytes) => {
-      if (this.source === undefined) this.#look(bytes);
+    incoming.on('data', (bytes) => {
+      if (this.source === undefined) this.#identifySource(bytes);
       this.#to.take(bytes);
     });
     this.#target.on('data', (bytes) => this.#back.take(bytes));
@@ -119,16 +119,16 @@ class Pair {
   }
 
   destroy(): void {
-    this.opened.destroy();
+    this.incoming.destroy();
     this.#target.destroy();
     this.onEnd();
   }
 
-  /** The client id stands in the header of the first request. */
-  #look(bytes: Buffer): void {
+  /** Identifies the source by the client id in the header of the first request. */
+  #identifySource(bytes: Buffer): void {
     this.#head = Buffer.concat([this.#head, bytes]);
     if (this.#head.byteLength < HEADER_BYTES) return;
-    const length = Math.min(Math.max(0, this.#head.readInt16BE(HEADER_BYTES - 2)), CLIENT_ID_BYTES_MAX);
+    const length = Math.min(Math.max(0, this.#head.readInt16BE(HEADER_BYTES - 2)), MAX_CLIENT_ID_BYTES);
     if (this.#head.byteLength < HEADER_BYTES + length) return;
     const clientId = this.#head.toString('latin1', HEADER_BYTES, HEADER_BYTES + length);
     const node = NODE_ID.exec(clientId)?.[1];
@@ -138,9 +138,9 @@ class Pair {
   }
 }
 
-/** One way of a connection. Bytes stay in order, whatever the rules were while they came. */
+/** One direction of a connection. Bytes stay in order when the rule changes. */
 class Pipe {
-  #way: Way = PASS.to;
+  #rule: DirectionRule = PASS.to;
   #waiting: { readonly bytes: Buffer; readonly dueMs: number }[] = [];
   #waitingBytes = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -154,29 +154,29 @@ class Pipe {
   }
 
   take(bytes: Buffer): void {
-    const { kind, delayMs = 0 } = this.#way;
+    const { kind, delayMs = 0 } = this.#rule;
     if (kind === 'pass' && delayMs === 0 && this.#waiting.length === 0) {
       this.#write(bytes);
       return;
     }
     this.#waiting.push({ bytes, dueMs: performance.now() + delayMs });
     this.#waitingBytes += bytes.byteLength;
-    if (this.#waitingBytes > HELD_BYTES_MAX) this.from.pause();
+    if (this.#waitingBytes > MAX_HELD_BYTES) this.from.pause();
     this.#flush();
   }
 
-  apply(way: Way): void {
-    this.#way = way;
+  apply(rule: DirectionRule): void {
+    this.#rule = rule;
     this.#flush();
   }
 
   #flush(): void {
     clearTimeout(this.#timer);
-    if (this.#way.kind === 'hold' || this.into.destroyed) return;
+    if (this.#rule.kind === 'hold' || this.into.destroyed) return;
     for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
-      const restMs = next.dueMs - performance.now();
-      if (restMs > 0) {
-        this.#timer = setTimeout(() => this.#flush(), restMs);
+      const remainingMs = next.dueMs - performance.now();
+      if (remainingMs > 0) {
+        this.#timer = setTimeout(() => this.#flush(), remainingMs);
         return;
       }
       this.#waiting.shift();

@@ -1,4 +1,4 @@
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Consumer,
   type FetchedRecord,
@@ -12,12 +12,12 @@ import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashe
 import type { History, Reading } from './history.js';
 
 const SEND_EVERY_MS = 10;
-const UNSETTLED_MAX = 500;
+const MAX_PENDING_SENDS = 500;
 const LARGE_EVERY = 199;
 const LARGE_BYTES = 40_000;
 const POLL_MS = 200;
-/** How long the end of a run may take to read everything. */
-const FINAL_MS_MAX = 120_000;
+/** The time allowed for the final read of all partitions. */
+const FINAL_READ_TIMEOUT_MS = 120_000;
 
 export function newClient(bootstrap: string, clientId: string): KafkaClient {
   const ports = { network: new NodeNetwork(), clock: nodeClock, random: nodeRandom, crc32c, compression };
@@ -30,12 +30,12 @@ export interface Target {
   readonly partitions: number;
 }
 
-/** Loops that record what they do until they are told to stop. */
+/** Runs producers and consumers that record their operations in a history until they are stopped. */
 export class Recorder {
   readonly #stop = new AbortController();
   readonly #loops: Promise<void>[] = [];
-  /** Errors that nobody expects, in words. */
-  readonly troubles: string[] = [];
+  /** The messages of unexpected errors. */
+  readonly errors: string[] = [];
   acknowledged = 0;
   #processes = 0;
 
@@ -44,50 +44,50 @@ export class Recorder {
     readonly history: History,
   ) {}
 
-  /** A process that writes to every partition in turn. `acks` other than -1 promises less: for runs that must lose. */
+  /** Starts a producer that writes to the partitions round-robin. `acks` 1 is for runs that must lose records. */
   write(acks: -1 | 1 = -1): void {
-    this.#loops.push(this.#writing(this.#processes++, acks));
+    this.#loops.push(this.#produceLoop(this.#processes++, acks));
   }
 
-  /** A consumer that chose all partitions itself. */
-  readAlone(name: string): void {
-    this.#loops.push(this.#readingAlone(name));
+  /** Starts a consumer with a manual assignment of all partitions. */
+  readAssigned(name: string): void {
+    this.#loops.push(this.#assignedLoop(name));
   }
 
-  /** A member of a group; its reading begins anew after each rebalance. */
+  /** Starts a group member. Its position may jump at each rebalance. */
   readInGroup(name: string, groupId: string): void {
-    this.#loops.push(this.#readingInGroup(name, groupId));
+    this.#loops.push(this.#groupLoop(name, groupId));
   }
 
-  /** Ends all loops; resolves when every send is settled and every consumer closed. */
+  /** Stops all loops, and resolves when every send has settled and every consumer is closed. */
   async stop(): Promise<void> {
     this.#stop.abort();
     await Promise.all(this.#loops);
   }
 
-  async #writing(process: number, acks: -1 | 1): Promise<void> {
+  async #produceLoop(process: number, acks: -1 | 1): Promise<void> {
     const client = newClient(this.target.bootstrap, `recorder-${process}`);
     const producer = client.producer({ acks, deliveryTimeoutMs: 60_000, requestTimeoutMs: 5_000 });
     let unsettled = 0;
     let partition = 0;
     while (!this.#stop.signal.aborted) {
-      if (unsettled < UNSETTLED_MAX) {
+      if (unsettled < MAX_PENDING_SENDS) {
         unsettled += 1;
         this.#send(producer, process, partition++ % this.target.partitions, () => (unsettled -= 1));
       }
-      await pause(SEND_EVERY_MS / this.target.partitions);
+      await sleep(SEND_EVERY_MS / this.target.partitions);
     }
     await client.close();
-    if (unsettled > 0) this.troubles.push(`process ${process}: ${unsettled} sends were never settled`);
+    if (unsettled > 0) this.errors.push(`process ${process}: ${unsettled} sends were never settled`);
   }
 
   #send(producer: Producer, process: number, partition: number, settled: () => void): void {
     const send = this.history.send(process, partition);
     producer.enqueue(
-      { topic: this.target.topic, partition, value: textOf(send.value) },
+      { topic: this.target.topic, partition, value: encodeValue(send.value) },
       (error, _partition, offset) => {
         settled();
-        if (error !== undefined) return; // It may be there or not.
+        if (error !== undefined) return; // The record may or may not be in the log.
         this.acknowledged += 1;
         send.outcome = 'acknowledged';
         send.offset = offset;
@@ -95,7 +95,7 @@ export class Recorder {
     );
   }
 
-  async #readingAlone(name: string): Promise<void> {
+  async #assignedLoop(name: string): Promise<void> {
     const client = newClient(this.target.bootstrap, name);
     const readings = new Map<number, Reading>();
     const consumer = client.consumer({ reset: 'earliest' });
@@ -103,12 +103,12 @@ export class Recorder {
     await this.#poll(consumer, ({ partition, offset, value }) => {
       let reading = readings.get(partition);
       if (reading === undefined) readings.set(partition, (reading = this.history.reading(name, partition, 'assign')));
-      reading.seen.push({ offset, value: numberOf(value) });
+      reading.seen.push({ offset, value: decodeValue(value) });
     });
     await client.close();
   }
 
-  async #readingInGroup(name: string, groupId: string): Promise<void> {
+  async #groupLoop(name: string, groupId: string): Promise<void> {
     const client = newClient(this.target.bootstrap, name);
     const consumer = client.consumer({ reset: 'earliest', autoCommitIntervalMs: 500 });
     const readings = new Map<number, Reading>();
@@ -117,7 +117,7 @@ export class Recorder {
       let reading = readings.get(partition);
       if (reading === undefined)
         readings.set(partition, (reading = this.history.reading(name, partition, 'subscribe')));
-      reading.seen.push({ offset, value: numberOf(value) });
+      reading.seen.push({ offset, value: decodeValue(value) });
     });
     await client.close();
   }
@@ -128,14 +128,14 @@ export class Recorder {
         for (const record of await consumer.poll(POLL_MS)) take(record);
       } catch (reason) {
         if (!(reason instanceof KafkaError)) throw reason;
-        this.troubles.push(`${consumer.assignment.length} partitions: ${reason.message}`);
+        this.errors.push(`${consumer.assignment.length} partitions: ${reason.message}`);
         if (!reason.retriable) return;
       }
     }
   }
 }
 
-/** Reads every partition from its start to its end: what this does not see is not there. */
+/** Reads every partition from start to end. A record that this does not see is not in the log. */
 export async function readAll(target: Target, history: History, name: string): Promise<void> {
   const client = newClient(target.bootstrap, name);
   const ends = await endsOf(client, target);
@@ -143,11 +143,12 @@ export async function readAll(target: Target, history: History, name: string): P
   await consumer.assign(partitionsOf(target).map((partition) => ({ ...partition, offset: 'earliest' as const })));
   const readings = ends.map((_, partition) => history.reading(name, partition, 'assign'));
   const reached = ends.map((end) => end === 0);
-  const limitMs = performance.now() + FINAL_MS_MAX;
+  const limitMs = performance.now() + FINAL_READ_TIMEOUT_MS;
   while (!reached.every(Boolean)) {
-    if (performance.now() > limitMs) throw new Error(`${name} read not to the end: ${ends.join(', ')}`);
+    if (performance.now() > limitMs)
+      throw new Error(`${name} did not reach the end offsets ${ends.join(', ')} in time`);
     for (const { partition, offset, value } of await consumer.poll(POLL_MS)) {
-      readings[partition]!.seen.push({ offset, value: numberOf(value) });
+      readings[partition]!.seen.push({ offset, value: decodeValue(value) });
       if (offset + 1 >= ends[partition]!) reached[partition] = true;
     }
   }
@@ -155,7 +156,7 @@ export async function readAll(target: Target, history: History, name: string): P
 }
 
 async function endsOf(client: KafkaClient, target: Target): Promise<number[]> {
-  const found = await offsetsFor(client.cluster, partitionsOf(target), 'latest', { timeoutMs: FINAL_MS_MAX });
+  const found = await offsetsFor(client.cluster, partitionsOf(target), 'latest', { timeoutMs: FINAL_READ_TIMEOUT_MS });
   return found.map(({ offset, error }) => {
     if (error !== undefined) throw error;
     return offset;
@@ -165,7 +166,9 @@ async function endsOf(client: KafkaClient, target: Target): Promise<number[]> {
 const partitionsOf = ({ topic, partitions }: Target): { topic: string; partition: number }[] =>
   Array.from({ length: partitions }, (_, partition) => ({ topic, partition }));
 
-/** Some are padded with blanks: followers keep large batches otherwise than small ones, and take them in several reads. */
-const textOf = (value: number): string => String(value).padEnd(value % LARGE_EVERY === 0 ? LARGE_BYTES : 0);
+/**
+ * Some values are padded with spaces, because followers store large batches differently and get them in several reads.
+ */
+const encodeValue = (value: number): string => String(value).padEnd(value % LARGE_EVERY === 0 ? LARGE_BYTES : 0);
 
-const numberOf = (value: Uint8Array | null): number => Number(fromUtf8(value ?? new Uint8Array()));
+const decodeValue = (value: Uint8Array | null): number => Number(fromUtf8(value ?? new Uint8Array()));

@@ -1,118 +1,122 @@
 import { until } from '@trunkline/testing';
-import { type Fault, faultsOf } from './checker.js';
-import { dice } from './dice.js';
+import { type Anomaly, findAnomalies } from './checker.js';
+import { seededRandom } from './random.js';
 import { History } from './history.js';
-import { type JobFault, type JobHistory, doneAgain, jobFaultsOf, unfinished } from './job-history.js';
+import { type JobAnomaly, type JobHistory, repeatedJobs, findJobAnomalies, unfinished } from './job-history.js';
 import { RecordedJobs } from './jobs.js';
-import { type FaultName, Nemesis, pause } from './nemesis.js';
+import { type FaultName, Nemesis, sleep } from './nemesis.js';
 import type { Nodes } from './nodes.js';
 import { Recorder, type Target, newClient, readAll } from './recorder.js';
 
 export interface RunOptions {
   readonly seed: number;
   readonly seconds: number;
-  /** Of these the seed chooses; a function: what is done instead, once. */
+  /** The faults that the seed chooses from, or a function that runs one fixed scenario instead. */
   readonly faults: readonly FaultName[] | ((nodes: Nodes, recorder: Recorder) => Promise<void>);
-  /** Other than -1: the run is allowed to lose, and shows that losing is seen. */
+  /** With 1 the run may lose records, which shows that the checker detects a loss. */
   readonly acks?: -1 | 1;
   readonly topicConfigs?: Readonly<Record<string, string>>;
 }
 
-/** What came of a run. */
+/** The result of a run. */
 export interface RunResult {
-  readonly faults: readonly Fault[];
+  readonly anomalies: readonly Anomaly[];
   /** Acknowledged records that no member of the group saw. */
   readonly missedByGroup: number;
   readonly sends: number;
   readonly acknowledged: number;
   readonly jobs: JobsResult;
-  readonly made: ReadonlyMap<FaultName, number>;
-  readonly troubles: readonly string[];
+  readonly injected: ReadonlyMap<FaultName, number>;
+  readonly errors: readonly string[];
 }
 
-/** What came of its work queue. */
+/** The result of a run's queue workload. */
 export interface JobsResult {
-  readonly faults: readonly JobFault[];
+  readonly anomalies: readonly JobAnomaly[];
   readonly accepted: number;
-  readonly doneAgain: number;
-  readonly buried: number;
+  readonly repeatedJobs: number;
+  readonly deadLettered: number;
 }
 
 const TOPIC = 'recorded';
 const PARTITIONS = 6;
 const WRITERS = 3;
 const BETWEEN_MS = 3_000;
-const PROGRESS_MS_MAX = 60_000;
-const BEGIN_MS_MAX = 200_000;
-const END_MS_MAX = 60_000;
+const PROGRESS_TIMEOUT_MS = 60_000;
+const START_TIMEOUT_MS = 200_000;
+const FINISH_TIMEOUT_MS = 60_000;
 
-/** Records what clients do and see while a nemesis is at work; then all is calm, everything is read, and judged. */
+/** Records client operations while faults are injected. After recovery it reads everything and checks the history. */
 export async function run(nodes: Nodes, options: RunOptions): Promise<RunResult> {
   const target: Target = { bootstrap: nodes.bootstrap, topic: TOPIC, partitions: PARTITIONS };
   await createTopic(target, options.topicConfigs ?? {});
   const history = new History();
   const recorder = new Recorder(target, history);
   for (let index = 0; index < WRITERS; index++) recorder.write(options.acks ?? -1);
-  recorder.readAlone('alone');
+  recorder.readAssigned('alone');
   for (const name of ['member-1', 'member-2']) recorder.readInGroup(name, 'recorded-group');
-  const over: (() => Promise<void>)[] = [() => recorder.stop()];
+  const cleanups: (() => Promise<void>)[] = [() => recorder.stop()];
   try {
-    const jobs = await until('the jobs begin', () => RecordedJobs.start(nodes.bootstrap), BEGIN_MS_MAX);
-    over.push(() => jobs.close());
-    const made = await strike(nodes, recorder, options);
-    await calm(target, nodes);
-    await jobs.stopGiving();
-    // What has not come to its end by then is told as a fault.
-    await until('all jobs are done', () => unfinished(jobs.history).length === 0, END_MS_MAX).catch(() => {});
-    const missed = await missedAtLast(history, mayLose(options) ? 0 : END_MS_MAX);
-    await Promise.all(over.splice(0).map((end) => end()));
+    const jobs = await until(
+      'the queue workload has started',
+      () => RecordedJobs.start(nodes.bootstrap),
+      START_TIMEOUT_MS,
+    );
+    cleanups.push(() => jobs.close());
+    const injected = await injectFaults(nodes, recorder, options);
+    await waitUntilInSync(target, nodes);
+    await jobs.stopEnqueuing();
+    // The checker reports any job that is still unfinished after this.
+    await until('all jobs are done', () => unfinished(jobs.history).length === 0, FINISH_TIMEOUT_MS).catch(() => {});
+    const missed = await waitForGroup(history, mayLose(options) ? 0 : FINISH_TIMEOUT_MS);
+    await Promise.all(cleanups.splice(0).map((end) => end()));
     await readAll(target, history, 'end');
-    return resultOf(recorder, jobs.history, missed, made);
+    return resultOf(recorder, jobs.history, missed, injected);
   } finally {
-    await Promise.all(over.map((end) => end())); // Nothing goes on behind a run that failed.
+    await Promise.all(cleanups.map((end) => end())); // Stop the workloads even if the run failed.
   }
 }
 
-/** What is lost, the group will not see either. */
+/** Whether the run may lose records, in which case there is no point in waiting for the group to see them. */
 const mayLose = ({ acks, topicConfigs }: RunOptions): boolean =>
   acks === 1 || topicConfigs?.['unclean.leader.election.enable'] === 'true';
 
-function resultOf(recorder: Recorder, jobs: JobHistory, missed: number, made: RunResult['made']): RunResult {
-  const { history, acknowledged, troubles } = recorder;
+function resultOf(recorder: Recorder, jobs: JobHistory, missed: number, injected: RunResult['injected']): RunResult {
+  const { history, acknowledged, errors } = recorder;
   return {
-    faults: faultsOf(history, new Set(['end'])),
+    anomalies: findAnomalies(history, new Set(['end'])),
     missedByGroup: missed,
     sends: history.sends.length,
     acknowledged,
     jobs: {
-      faults: jobFaultsOf(jobs),
+      anomalies: findJobAnomalies(jobs),
       accepted: jobs.jobs.filter(({ isAccepted }) => isAccepted).length,
-      doneAgain: doneAgain(jobs),
-      buried: new Set(jobs.buried).size,
+      repeatedJobs: repeatedJobs(jobs),
+      deadLettered: new Set(jobs.deadLettered).size,
     },
-    made,
-    troubles,
+    injected,
+    errors,
   };
 }
 
-async function strike(
+async function injectFaults(
   nodes: Nodes,
   recorder: Recorder,
   { seed, seconds, faults }: RunOptions,
 ): Promise<ReadonlyMap<FaultName, number>> {
-  await goesOn(recorder, nodes);
+  await waitForWrites(recorder, nodes);
   if (typeof faults === 'function') {
     await faults(nodes, recorder);
     return new Map();
   }
-  const nemesis = new Nemesis(nodes, dice(seed), faults);
+  const nemesis = new Nemesis(nodes, seededRandom(seed), faults);
   const endMs = performance.now() + seconds * 1_000;
   while (performance.now() < endMs) {
-    await nemesis.strike();
-    await goesOn(recorder, nodes); // A run in which nothing happens proves nothing.
-    await pause(Math.min(BETWEEN_MS, Math.max(0, endMs - performance.now())));
+    await nemesis.injectFault();
+    await waitForWrites(recorder, nodes); // A run without progress would prove nothing.
+    await sleep(Math.min(BETWEEN_MS, Math.max(0, endMs - performance.now())));
   }
-  return nemesis.made;
+  return nemesis.injected;
 }
 
 async function createTopic(
@@ -120,27 +124,32 @@ async function createTopic(
   configs: Readonly<Record<string, string>>,
 ): Promise<void> {
   const client = newClient(bootstrap, 'recorder-admin');
-  const wanted = { name: topic, partitions, replicationFactor: 3, configs: { 'min.insync.replicas': '2', ...configs } };
+  const topicSpec = {
+    name: topic,
+    partitions,
+    replicationFactor: 3,
+    configs: { 'min.insync.replicas': '2', ...configs },
+  };
   // A cluster that has just started may not have three live brokers yet.
-  await until('the topic is made', async () => {
-    const made = await client.admin().topics.create([wanted]).then((outcome) => outcome.get(topic));
-    return made?.ok === true || made?.error?.code === 'TOPIC_ALREADY_EXISTS';
+  await until('the topic is created', async () => {
+    const created = await client.admin().topics.create([topicSpec]).then((outcome) => outcome.get(topic));
+    return created?.ok === true || created?.error?.code === 'TOPIC_ALREADY_EXISTS';
   }, 60_000); // prettier-ignore
   await client.close();
 }
 
-async function goesOn(recorder: Recorder, nodes: Nodes): Promise<void> {
+async function waitForWrites(recorder: Recorder, nodes: Nodes): Promise<void> {
   const before = recorder.acknowledged;
-  await until('writes go on', () => recorder.acknowledged > before + PARTITIONS, PROGRESS_MS_MAX).catch(
+  await until('writes make progress', () => recorder.acknowledged > before + PARTITIONS, PROGRESS_TIMEOUT_MS).catch(
     (reason: unknown) => {
       const logs = nodes.ids.map((id) => `--- node ${id}\n${nodes.log(id)}`).join('\n');
-      throw new Error(`${String(reason)}\n${recorder.troubles.slice(-5).join('\n')}\n${logs}`);
+      throw new Error(`${String(reason)}\n${recorder.errors.slice(-5).join('\n')}\n${logs}`);
     },
   );
 }
 
 /** Waits until every partition has all its replicas in sync. */
-async function calm({ bootstrap, topic }: Target, nodes: Nodes): Promise<void> {
+async function waitUntilInSync({ bootstrap, topic }: Target, nodes: Nodes): Promise<void> {
   const client = newClient(bootstrap, 'recorder-calm');
   await until('every replica is in sync', async () => {
     const described = await client.admin().topics.describe([topic]);
@@ -149,9 +158,9 @@ async function calm({ bootstrap, topic }: Target, nodes: Nodes): Promise<void> {
   await client.close();
 }
 
-/** 0 as soon as the group has seen everything once; writers go on, so a moment later it is behind again. */
-async function missedAtLast(history: History, limitMs: number): Promise<number> {
-  const hasAll = until('the group has seen all', () => missedByGroup(history) === 0, limitMs);
+/** Returns 0 as soon as the group has caught up once. The producers keep running, so it falls behind again. */
+async function waitForGroup(history: History, limitMs: number): Promise<number> {
+  const hasAll = until('the group has read every record', () => missedByGroup(history) === 0, limitMs);
   return await hasAll.then(
     () => 0,
     () => missedByGroup(history),
@@ -165,25 +174,25 @@ function missedByGroup({ sends, readings }: History): number {
   return sends.filter(({ outcome, value }) => outcome === 'acknowledged' && !seen.has(value)).length;
 }
 
-const TOLD = {
+const SUMMARY_GROUPS = {
   lost: ['lost-write', 'unseen', 'lost-job'],
-  twice: ['duplicate', 'held-twice'],
+  duplicated: ['duplicate', 'held-twice'],
   'out of order': ['nonmonotonic-send', 'nonmonotonic-poll', 'poll-skip'],
 } as const;
 
-/** A line for people: what was done, and what came of it. */
-export function told(
+/** A one-line summary of a run's faults and results. */
+export function summarize(
   { seed }: RunOptions,
-  { sends, acknowledged, jobs, made, faults, missedByGroup: missed }: RunResult,
+  { sends, acknowledged, jobs, injected, anomalies, missedByGroup: missed }: RunResult,
 ): string {
-  const kinds: readonly string[] = [...faults, ...jobs.faults].map(({ kind }) => kind);
-  const counts = Object.entries(TOLD).map(([name, some]) => {
+  const kinds: readonly string[] = [...anomalies, ...jobs.anomalies].map(({ kind }) => kind);
+  const counts = Object.entries(SUMMARY_GROUPS).map(([name, some]) => {
     return `${kinds.filter((kind) => (some as readonly string[]).includes(kind)).length} ${name}`;
   });
   return [
     `seed ${seed}: ${acknowledged} of ${sends} records acknowledged`,
-    `${jobs.accepted} jobs accepted, ${jobs.doneAgain} done again, ${jobs.buried} buried`,
-    [...made].map(([fault, count]) => `${fault} ${count}`).join(', '),
-    `${kinds.length} faults: ${counts.join(', ')}; ${missed} missed by the group`,
+    `${jobs.accepted} jobs accepted, ${jobs.repeatedJobs} repeated, ${jobs.deadLettered} dead-lettered`,
+    [...injected].map(([fault, count]) => `${fault} ${count}`).join(', '),
+    `${kinds.length} anomalies: ${counts.join(', ')}; ${missed} missed by the group`,
   ].join('; ');
 }

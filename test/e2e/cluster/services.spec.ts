@@ -4,54 +4,54 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
 import { SlowMailServer } from '../slow-mail-server.js';
-import { pause } from './nemesis.js';
+import { sleep } from './nemesis.js';
 import { type Nodes, startTrunklineNodes } from './nodes.js';
 
 const PORT = Number(process.env['PORT'] ?? 23_192);
 const ROWS = 1_000;
-const ASK_MS_MAX = 60_000;
-const GOES_ON_MS_MAX = 90_000;
+const REQUEST_TIMEOUT_MS = 60_000;
+const PROGRESS_TIMEOUT_MS = 90_000;
 const BETWEEN_MS = 20;
 const items = [{ product: 'bell', quantity: 1, price: 1 }];
 
-/** What a service says when its brokers do not answer. */
-const CLEAR = /^50[34] .*"code":"(ENGINE_UNAVAILABLE|TIMED_OUT)","message":"[^"]{20,}/;
+/** The response that a service must give while its brokers are unavailable. */
+const UNAVAILABLE_RESPONSE = /^50[34] .*"code":"(ENGINE_UNAVAILABLE|TIMED_OUT)","message":"[^"]{20,}/;
 /**
- * E-mails under way at once (`EMAIL_CONCURRENCY`): those whose sending could not be noted anywhere before the service gave
- * up are sent again. Nothing else is.
+ * The number of emails in flight (`EMAIL_CONCURRENCY`). An email is sent twice only if the service timed out before it
+ * could record the first send.
  */
-const AGAIN_MAX = 10;
+const MAX_DUPLICATE_EMAILS = 10;
 
-/** One request after the other, as long as it is told to. */
+/** Sends requests sequentially until it is stopped. */
 class Traffic {
-  /** What was answered well, by the number of the request. */
-  readonly good: number[] = [];
-  /** What was said instead. */
-  readonly refusals: string[] = [];
-  #isOver = false;
+  /** The sequence numbers of the successful requests. */
+  readonly succeeded: number[] = [];
+  /** The responses of the failed requests. */
+  readonly failures: string[] = [];
+  #isStopped = false;
   readonly #running: Promise<void>;
 
-  /** `ask` resolves with the answer, and with what it has to be: `undefined` when the service said why not. */
-  constructor(private readonly ask: (count: number) => Promise<string | undefined>) {
+  /** `send` resolves with undefined on success, and with the error response otherwise. */
+  constructor(private readonly send: (count: number) => Promise<string | undefined>) {
     this.#running = this.#run();
   }
 
   async stop(): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     await this.#running;
   }
 
   async #run(): Promise<void> {
-    for (let count = 0; !this.#isOver; count++) {
-      const refusal = await this.ask(count);
-      if (refusal === undefined) this.good.push(count);
-      else this.refusals.push(refusal);
-      await pause(BETWEEN_MS);
+    for (let count = 0; !this.#isStopped; count++) {
+      const failure = await this.send(count);
+      if (failure === undefined) this.succeeded.push(count);
+      else this.failures.push(failure);
+      await sleep(BETWEEN_MS);
     }
   }
 }
 
-describe('the sample services on a cluster of three whose brokers die', () => {
+describe('the sample services on a three-node cluster with broker failures', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-services-'));
   const services: TestProcess[] = [];
   let nodes: Nodes;
@@ -70,7 +70,7 @@ describe('the sample services on a cluster of three whose brokers die', () => {
     const data = { QUERY_PORT: String(queryPort), QUERY_DATA_DIR: dataDir, QUERY_ROWS: String(ROWS) };
     services.push(await startProcess('apps/email/dist/main.js', [], { ...brokers, ...smtp }));
     services.push(await startProcess('apps/query/dist/main.js', [], { ...brokers, ...data }));
-    orders = new Traffic((count) => place(emailPort, count));
+    orders = new Traffic((count) => placeOrder(emailPort, count));
     queries = new Traffic(() => query(queryPort));
   }, 180_000);
   afterAll(async () => {
@@ -81,12 +81,12 @@ describe('the sample services on a cluster of three whose brokers die', () => {
     rmSync(dataDir, { recursive: true, force: true });
   }, 120_000);
 
-  async function place(port: number, count: number): Promise<string | undefined> {
+  async function placeOrder(port: number, count: number): Promise<string | undefined> {
     const response = await fetch(`http://127.0.0.1:${port}/orders`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ id: `order-${count}`, email: recipient(count), name: 'Ada', items }),
-      signal: AbortSignal.timeout(ASK_MS_MAX),
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     });
     const text = await response.text();
     return response.status === 202 ? undefined : `${response.status} ${text}`;
@@ -95,7 +95,7 @@ describe('the sample services on a cluster of three whose brokers die', () => {
   async function query(port: number): Promise<string | undefined> {
     const sql = encodeURIComponent('SELECT count(*) AS n FROM orders');
     const response = await fetch(`http://127.0.0.1:${port}/query?sql=${sql}`, {
-      signal: AbortSignal.timeout(ASK_MS_MAX),
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     });
     const text = await response.text();
     if (response.status !== 200) return `${response.status} ${text}`;
@@ -103,52 +103,52 @@ describe('the sample services on a cluster of three whose brokers die', () => {
     return undefined;
   }
 
-  /** Waits until both have answered well some times since now. */
-  async function goOn(): Promise<void> {
-    const [placed, asked] = [orders.good.length + 20, queries.good.length + 20];
-    await until('both services go on', () => orders.good.length >= placed && queries.good.length >= asked, GOES_ON_MS_MAX).catch((reason: unknown) => {
-      const said = [...orders.refusals.slice(-3), ...queries.refusals.slice(-3)];
-      throw new Error([String(reason), ...said, ...services.map(({ lines }) => lines.slice(-10).join('\n'))].join('\n'));
+  /** Waits until both services have handled 20 more requests successfully. */
+  async function waitForProgress(): Promise<void> {
+    const [placed, queried] = [orders.succeeded.length + 20, queries.succeeded.length + 20];
+    await until('both services make progress', () => orders.succeeded.length >= placed && queries.succeeded.length >= queried, PROGRESS_TIMEOUT_MS).catch((reason: unknown) => {
+      const details = [...orders.failures.slice(-3), ...queries.failures.slice(-3)];
+      throw new Error([String(reason), ...details, ...services.map(({ lines }) => lines.slice(-10).join('\n'))].join('\n'));
     }); // prettier-ignore
   }
 
-  const sentAgain = (): number => [...mailServer.received.values()].filter((times) => times > 1).length;
+  const duplicateEmails = (): number => [...mailServer.received.values()].filter((times) => times > 1).length;
 
-  it('go on through the death of each broker, of two at once, and a rolling restart', async () => {
-    await goOn();
+  it('survive the kill of each broker, of two brokers together, and a rolling restart', async () => {
+    await waitForProgress();
     for (const id of nodes.ids) {
       await nodes.kill(id);
-      await goOn();
+      await waitForProgress();
       await nodes.start(id);
-      await goOn();
+      await waitForProgress();
     }
     await Promise.all([nodes.kill(1), nodes.kill(2)]);
     await Promise.all([nodes.start(1), nodes.start(2)]);
-    await goOn();
+    await waitForProgress();
     for (const id of nodes.ids) {
       await nodes.stop(id);
       await nodes.start(id);
     }
-    await goOn();
+    await waitForProgress();
   }, 600_000); // prettier-ignore
 
-  it('say why not while two brokers are away for longer than anybody waits, and go on when they are back', async () => {
-    expect([orders.refusals, queries.refusals, sentAgain()]).toEqual([[], [], 0]);
+  it('return clear errors while two brokers are down for longer than the timeouts, and then recover', async () => {
+    expect([orders.failures, queries.failures, duplicateEmails()]).toEqual([[], [], 0]);
     await Promise.all([nodes.kill(2), nodes.kill(3)]);
-    await until('both refuse', () => orders.refusals.length > 0 && queries.refusals.length > 0, GOES_ON_MS_MAX);
+    await until('both services return errors', () => orders.failures.length > 0 && queries.failures.length > 0, PROGRESS_TIMEOUT_MS);
     await Promise.all([nodes.start(2), nodes.start(3)]);
-    await goOn();
-    for (const said of [...orders.refusals, ...queries.refusals]) expect(said).toMatch(CLEAR);
+    await waitForProgress();
+    for (const details of [...orders.failures, ...queries.failures]) expect(details).toMatch(UNAVAILABLE_RESPONSE);
   }, 300_000); // prettier-ignore
 
-  it('have sent the e-mail of every order that was accepted', async () => {
+  it('have sent the email of every accepted order', async () => {
     await Promise.all([orders.stop(), queries.stop()]);
-    const missing = (): number[] => orders.good.filter((count) => !mailServer.received.has(recipient(count)));
-    await until('every e-mail', () => missing().length === 0, GOES_ON_MS_MAX).catch(() => {}); // It is told below.
-    const placed = `${orders.good.length} orders accepted, ${orders.refusals.length} refused`;
-    const asked = `${queries.good.length} queries answered, ${queries.refusals.length} refused`;
-    console.log(`${placed}, ${sentAgain()} e-mails sent again; ${asked}`);
+    const missing = (): number[] => orders.succeeded.filter((count) => !mailServer.received.has(recipient(count)));
+    await until('every email has arrived', () => missing().length === 0, PROGRESS_TIMEOUT_MS).catch(() => {}); // The assertion below reports missing emails.
+    const placed = `${orders.succeeded.length} orders accepted, ${orders.failures.length} rejected`;
+    const queried = `${queries.succeeded.length} queries succeeded, ${queries.failures.length} failed`;
+    console.log(`${placed}, ${duplicateEmails()} emails sent twice; ${queried}`);
     expect(missing()).toEqual([]);
-    expect(sentAgain()).toBeLessThanOrEqual(AGAIN_MAX);
+    expect(duplicateEmails()).toBeLessThanOrEqual(MAX_DUPLICATE_EMAILS);
   }, 180_000); // prettier-ignore
 });

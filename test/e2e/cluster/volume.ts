@@ -3,16 +3,16 @@ import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statfsSync, trunca
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** As much as a node writes in some minutes, and the reserve that its broker keeps. */
+/** Enough for several minutes of writes plus the broker's disk reserve. */
 const SIZE_BYTES = 512 * 1024 * 1024;
-/** Written, not only taken: the file system needs some room for itself, nobody knows how much. */
+/** The last bytes are written instead of allocated, because the file system needs an unknown amount for itself. */
 const LAST_BYTES = 1024 * 1024;
 const BLOCK_BYTES = 4096;
 const FILLER = 'filler';
 
-/** A file system of its own on the disk, in an image behind a loop device, so that it can be full. */
+/** A file system in an image file on a loop device, so that a test can fill it. */
 export class Volume {
-  /** Makes it, and mounts it at `dir`, which is made too. Throws with the tool's own words when it is not allowed. */
+  /** Creates the file system and mounts it at `dir`. Throws the tool's error message if that is not permitted. */
   constructor(
     readonly dir: string,
     private readonly image: string,
@@ -24,29 +24,29 @@ export class Volume {
     run('mount', '-o', 'loop', image, dir);
   }
 
-  /** Takes all room but `leftBytes`; with 0 the next block that anybody wants is refused with `ENOSPC`. */
+  /** Fills the volume except for `leftBytes`. With 0, the next block allocation fails with `ENOSPC`. */
   fill(leftBytes: number): void {
     const { bavail, bsize } = statfsSync(this.dir);
     const path = join(this.dir, FILLER);
-    // Taken and not written: a disk that is busy with the filler is another fault.
-    const takenBytes = bavail * bsize - Math.max(leftBytes, LAST_BYTES);
-    run('fallocate', '--length', String(takenBytes), path);
-    if (leftBytes === 0) takeLast(path);
+    // Allocate without writing, because a disk that is busy with the filler would be a different fault.
+    const allocatedBytes = bavail * bsize - Math.max(leftBytes, LAST_BYTES);
+    run('fallocate', '--length', String(allocatedBytes), path);
+    if (leftBytes === 0) fillRemainder(path);
   }
 
-  makeRoom(): void {
+  freeSpace(): void {
     rmSync(join(this.dir, FILLER), { force: true });
   }
 
-  /** Lazily: a process that was killed a moment ago may still hold a file. */
+  /** Unmounts lazily, because a process that was just killed may still have a file open. */
   remove(): void {
     spawnSync('umount', ['-l', this.dir]);
     rmSync(this.image, { force: true });
   }
 }
 
-/** Why there can be no volumes here, undefined when there can. */
-export function whyNoVolumes(): string | undefined {
+/** The reason why this machine cannot create volumes, or undefined if it can. */
+export function volumesUnavailableReason(): string | undefined {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-volume-'));
   try {
     new Volume(join(dir, 'mounted'), join(dir, 'image')).remove();
@@ -58,8 +58,8 @@ export function whyNoVolumes(): string | undefined {
   }
 }
 
-/** Writes behind the end of a file until there is no block left. */
-function takeLast(path: string): void {
+/** Appends to a file until no free block is left. */
+function fillRemainder(path: string): void {
   const file = openSync(path, 'a');
   const block = Buffer.alloc(BLOCK_BYTES, 1);
   try {
@@ -73,6 +73,6 @@ function takeLast(path: string): void {
 
 function run(command: string, ...args: readonly string[]): void {
   const { error, status, stderr } = spawnSync(command, args, { encoding: 'utf8' });
-  if (error !== undefined) throw new Error(`${command} does not run: ${error.message}`);
-  if (status !== 0) throw new Error(`${command}: ${stderr.trim().split('\n')[0] ?? `ended with ${status}`}`);
+  if (error !== undefined) throw new Error(`could not run ${command}: ${error.message}`);
+  if (status !== 0) throw new Error(`${command}: ${stderr.trim().split('\n')[0] ?? `exited with code ${status}`}`);
 }

@@ -5,8 +5,8 @@ import { buildBatch } from '@trunkline/records';
 import { RawClient } from '@trunkline/testing';
 import type { Acknowledged } from './history.js';
 
-/** Batches of one producer that wait for their acknowledgement: what Kafka's own clients keep in flight. */
-const IN_FLIGHT_MAX = 5;
+/** The number of unacknowledged batches per producer, as in Kafka's own clients. */
+const MAX_IN_FLIGHT = 5;
 
 interface Batch {
   readonly firstSequence: number;
@@ -15,12 +15,12 @@ interface Batch {
 }
 
 /**
- * An idempotent producer of one partition that writes 0, 1, 2, … and remembers what it was told. When its broker dies it
- * connects again and sends what was not acknowledged once more, with the same sequence numbers.
+ * An idempotent producer that writes 0, 1, 2, … to one partition and records the acknowledgements. When the broker
+ * dies, it reconnects and resends the unacknowledged batches with the same sequence numbers.
  */
 export class Recorder {
   readonly acknowledged: Acknowledged[] = [];
-  /** The highest offset whose commit was acknowledged; -1: none. */
+  /** The highest offset whose commit was acknowledged, or -1. */
   committed = -1;
   #committing = -1;
   #producerId: bigint | undefined;
@@ -42,15 +42,15 @@ export class Recorder {
     return this.#committing;
   }
 
-  /** Runs until `stop`; over as many connections as it takes. */
+  /** Runs until `stop()`, reconnecting as often as necessary. */
   async run(): Promise<void> {
     while (!this.#stopping) {
       try {
         this.#client = await RawClient.connect(this.port);
         await this.#produce(this.#client);
       } catch (reason) {
-        if (reason instanceof UnexpectedAnswer) throw reason;
-        await new Promise((resolve) => setImmediate(resolve)); // The broker is down: try again until it is back.
+        if (reason instanceof UnexpectedResponse) throw reason;
+        await new Promise((resolve) => setImmediate(resolve)); // The broker is down; retry until it is back.
       } finally {
         this.#client?.close();
       }
@@ -61,7 +61,7 @@ export class Recorder {
     this.#stopping = true;
   }
 
-  /** Stops without waiting for anything: for a test that failed. */
+  /** Stops without waiting for pending batches, for cleanup after a failed test. */
   abandon(): void {
     this.#stopping = true;
     this.#unacknowledged = [];
@@ -72,10 +72,10 @@ export class Recorder {
     this.#producerId ??= await this.#initialise(client);
     while (client.open) {
       if (this.#stopping && this.#unacknowledged.length === 0) return;
-      while (!this.#stopping && this.#unacknowledged.length < IN_FLIGHT_MAX) this.#unacknowledged.push(this.#batch());
+      while (!this.#stopping && this.#unacknowledged.length < MAX_IN_FLIGHT) this.#unacknowledged.push(this.#batch());
       const sent = [...this.#unacknowledged];
-      const answers = sent.map((batch) => this.#send(client, batch));
-      const settled = await Promise.allSettled(answers);
+      const responses = sent.map((batch) => this.#send(client, batch));
+      const settled = await Promise.allSettled(responses);
       const failed = settled.find((outcome) => outcome.status === 'rejected');
       if (failed !== undefined) throw failed.reason;
       await this.#commit(client);
@@ -83,11 +83,11 @@ export class Recorder {
   }
 
   async #initialise(client: RawClient): Promise<bigint> {
-    // Asking for the coordinator makes the topic of offsets, as it does on Apache Kafka.
+    // FindCoordinator creates the offsets topic, as it does on Apache Kafka.
     await client.send(FindCoordinator, 3, { key: this.group, keyType: 0 });
-    const answer = await client.send(InitProducerId, 4, { transactionalId: null, transactionTimeoutMs: 60_000 });
-    check('InitProducerId', answer.errorCode);
-    return answer.producerId;
+    const response = await client.send(InitProducerId, 4, { transactionalId: null, transactionTimeoutMs: 60_000 });
+    check('InitProducerId', response.errorCode);
+    return response.producerId;
   }
 
   #batch(): Batch {
@@ -101,13 +101,13 @@ export class Recorder {
 
   async #send(client: RawClient, batch: Batch): Promise<void> {
     const partitionData = [{ index: this.partition, records: batch.bytes.slice() }];
-    const answer = await client.send(Produce, 9, {
+    const response = await client.send(Produce, 9, {
       transactionalId: null,
       acks: -1,
       timeoutMs: 10_000,
       topicData: [{ name: this.topic, partitionData }],
     });
-    const { errorCode, baseOffset } = answer.responses[0]!.partitionResponses[0]!;
+    const { errorCode, baseOffset } = response.responses[0]!.partitionResponses[0]!;
     check(`Produce of ${batch.firstSequence}`, errorCode);
     for (let index = 0; index < batch.count; index++) {
       this.acknowledged.push({ sequence: batch.firstSequence + index, offset: Number(baseOffset) + index });
@@ -119,25 +119,25 @@ export class Recorder {
     const offset = this.acknowledged.at(-1)!.offset + 1;
     this.#committing = offset;
     const partitions = [{ partitionIndex: this.partition, committedOffset: BigInt(offset), committedMetadata: '' }];
-    const answer = await client.send(OffsetCommit, 8, {
+    const response = await client.send(OffsetCommit, 8, {
       groupId: this.group,
       generationIdOrMemberEpoch: -1,
       memberId: '',
       topics: [{ name: this.topic, partitions }],
     });
-    const { errorCode } = answer.topics[0]!.partitions[0]!;
+    const { errorCode } = response.topics[0]!.partitions[0]!;
     const name = errorName(errorCode);
-    // A coordinator that is still loading says so; the next round commits again.
+    // The coordinator is still loading. The next round commits again.
     if (name === 'COORDINATOR_LOAD_IN_PROGRESS' || name === 'COORDINATOR_NOT_AVAILABLE') return;
     check('OffsetCommit', errorCode);
     this.committed = offset;
   }
 }
 
-/** An answer that no crash explains. */
-export class UnexpectedAnswer extends Error {}
+/** An error response that a crash cannot explain. */
+export class UnexpectedResponse extends Error {}
 
-function check(what: string, code: number): void {
+function check(operation: string, code: number): void {
   const name = errorName(code);
-  if (name !== 'NONE') throw new UnexpectedAnswer(`${what} was answered with ${name}`);
+  if (name !== 'NONE') throw new UnexpectedResponse(`${operation} failed with ${name}`);
 }

@@ -17,7 +17,7 @@ it.each([
     try {
       await app.get(Bus).publish(OrderPlaced, { email: 'ada@example.com' });
       await app.get(Bus).publish(OrderPlaced, { email: 'not an address' });
-      await testBus.quiet();
+      await testBus.idle();
       expect(app.get(Shop).sent).toEqual(['ada@example.com']);
       expect(await testBus.deadLetters(SendEmail)).toHaveLength(1);
       expect(await app.get(Bus).request(PriceOf, 'anvil')).toBe(5);

@@ -1,4 +1,4 @@
-import { type Acknowledged, faultsOf } from '../../e2e/crash/history.js';
+import { type Acknowledged, findAnomalies } from '../../e2e/crash/history.js';
 
 /** Lower bounds for the start offset and the high watermark of a log. */
 export interface LowerBounds {
@@ -90,7 +90,7 @@ export class PartitionLedger {
       // Records before the log start were deleted on purpose, so sequences are counted from the first remaining one.
       const first = start === 0 ? 0 : Math.min(...sequences.values(), ...acknowledged.map(({ sequence }) => sequence));
       const shifted = new Map([...sequences].map(([offset, sequence]) => [offset, sequence - first]));
-      const violations = faultsOf(
+      const violations = findAnomalies(
         acknowledged.map(({ sequence, offset }) => ({ sequence: sequence - first, offset })),
         shifted,
       );

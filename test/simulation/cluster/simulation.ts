@@ -1,5 +1,5 @@
 import { SimNetwork } from '@trunkline/testing';
-import { faultsOf } from '../../e2e/cluster/checker.js';
+import { findAnomalies } from '../../e2e/cluster/checker.js';
 import { History } from '../../e2e/cluster/history.js';
 import { SimHost } from '../system/host.js';
 import { committedOffsets } from '../system/raw-requests.js';
@@ -236,7 +236,7 @@ class ClusterSimulation {
     await this.#until('the end of the faults', () => this.#laggingClients(), RECOVERY_MS_MAX);
     await this.#checkCommits();
     const names = new Set(last.map(({ host }) => host.name));
-    this.#violations.push(...faultsOf(this.#history, names).map(({ kind, partition, text }) => `${kind} in ${partition}: ${text}`)); // prettier-ignore
+    this.#violations.push(...findAnomalies(this.#history, names).map(({ kind, partition, text }) => `${kind} in ${partition}: ${text}`)); // prettier-ignore
   }
 
   async #damageClosedSegment(): Promise<void> {

@@ -1,30 +1,30 @@
 import { call, exponential, json, queue, topic } from '@trunkline/bus';
 
-export const ATTEMPTS_MAX = 3;
+export const MAX_ATTEMPTS = 3;
 
 const partitions = 6;
-/** Longer than a group needs to find out that a member is dead: the request is then answered by another one. */
+/** Longer than a group takes to detect a dead member, after which another member handles the request. */
 const timeoutMs = 60_000;
-/** Who was in the middle of a stream is not replaced: that is an error within such a time. */
-const STANDSTILL_MS = 10_000;
+/** No other responder takes over a stream in progress, so the call fails after this much silence. */
+const STREAM_TIMEOUT_MS = 10_000;
 
 export const Job = queue('soak.jobs', json(), {
   partitions,
-  retry: { attempts: ATTEMPTS_MAX, backoff: exponential(20, 200) },
+  retry: { attempts: MAX_ATTEMPTS, backoff: exponential(20, 200) },
 });
 export const DeadJob = topic('soak.jobs.workers.dead', json(), { partitions: 1 });
-export const Fact = topic('soak.facts', json(), { partitions });
-export const Twice = call('soak.twice', { request: json(), reply: json(), timeoutMs, partitions });
+export const KeyedEvent = topic('soak.facts', json(), { partitions });
+export const Double = call('soak.twice', { request: json(), reply: json(), timeoutMs, partitions });
 export const CountTo = call.stream('soak.count', {
   request: json(),
   item: json(),
-  timeoutMs: STANDSTILL_MS,
+  timeoutMs: STREAM_TIMEOUT_MS,
   partitions,
 });
 export const Sum = call.upload('soak.sum', {
   request: json(),
   part: json(),
   reply: json(),
-  timeoutMs: STANDSTILL_MS,
+  timeoutMs: STREAM_TIMEOUT_MS,
   partitions,
 });

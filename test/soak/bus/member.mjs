@@ -1,39 +1,40 @@
-// One process of the service that the soak of the bus kills: `ADDRESS BOOK NAME`. It works, listens, answers, and asks.
-import { setTimeout as pause } from 'node:timers/promises';
+// One process of the service that the bus soak kills. Arguments: `ADDRESS EVENT_LOG NAME`. It processes jobs and
+// events, responds to calls and makes calls of its own.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Bus } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { Book } from './book.mjs';
-import { CountTo, Fact, Job, Sum, Twice } from './contracts.mjs';
+import { EventLog } from './event-log.mjs';
+import { CountTo, KeyedEvent, Job, Sum, Double } from './contracts.mjs';
 import { engineAt } from './engine.mjs';
 
-const WORK_MS_MAX = 40;
-const ASK_EVERY_MS = 100;
+const MAX_WORK_MS = 40;
+const CALL_EVERY_MS = 100;
 const DRAIN_MS = 20_000;
-const TELL_EVERY_MS = 5_000;
+const HEALTH_EVERY_MS = 5_000;
 
 const [bootstrap, path, name] = process.argv.slice(2);
-const book = new Book(path, name);
+const eventLog = new EventLog(path, name);
 const bus = new Bus({
   service: 'member',
   engine: engineAt(bootstrap),
   clock: nodeClock,
   random: nodeRandom,
 });
-const work = () => pause(nodeRandom.below(WORK_MS_MAX));
+const work = () => sleep(nodeRandom.below(MAX_WORK_MS));
 
 const jobs = bus.work(
   Job,
-  async ({ value, isHopeless }, { partition, attempt }) => {
-    book.write('begun', { value, attempt });
+  async ({ value, alwaysFails }, { partition, attempt }) => {
+    eventLog.write('started', { value, attempt });
     await work();
-    const holds = jobs.health().assigned.includes(`${Job.name}/${partition}`);
-    book.write(isHopeless ? 'failed' : 'done', { value, attempt, holds });
-    if (isHopeless) throw new Error(`${value} cannot be done`);
+    const ownsPartition = jobs.health().assigned.includes(`${Job.name}/${partition}`);
+    eventLog.write(alwaysFails ? 'failed' : 'done', { value, attempt, ownsPartition });
+    if (alwaysFails) throw new Error(`job ${value} always fails`);
   },
   { concurrency: 8 },
 );
-bus.subscribe(Fact, ({ key, number }) => book.write('heard', { key, number }));
-bus.respond(Twice, async (value) => {
+bus.subscribe(KeyedEvent, ({ key, number }) => eventLog.write('received', { key, number }));
+bus.respond(Double, async (value) => {
   await work();
   return 2 * value;
 });
@@ -53,25 +54,25 @@ bus.respondUpload(Sum, async (from, { parts }) => {
 });
 await bus.start();
 
-let isOver = false;
-/** Callers die too: their questions must trouble nobody. */
-const asking = (async () => {
-  for (let value = 0; !isOver; value++) {
+let isStopped = false;
+/** Members also make calls, to check that the death of a caller affects no other process. */
+const calling = (async () => {
+  for (let value = 0; !isStopped; value++) {
     try {
-      const answer = await bus.request(Twice, value);
-      if (answer !== 2 * value) book.write('trouble', { text: `${value} was answered with ${answer}` });
+      const reply = await bus.request(Double, value);
+      if (reply !== 2 * value) eventLog.write('call-failed', { text: `request ${value} got the reply ${reply}` });
     } catch (reason) {
-      book.write('trouble', { text: String(reason) });
+      eventLog.write('call-failed', { text: String(reason) });
     }
-    await pause(ASK_EVERY_MS);
+    await sleep(CALL_EVERY_MS);
   }
 })();
 process.once('SIGTERM', async () => {
-  isOver = true;
-  await asking;
+  isStopped = true;
+  await calling;
   await bus.drain(DRAIN_MS);
   process.exit(0);
 });
-// For who reads the book of a soak that failed.
-setInterval(() => book.write('health', { lanes: bus.health().lanes }), TELL_EVERY_MS).unref();
+// For diagnosing a failed soak.
+setInterval(() => eventLog.write('health', { lanes: bus.health().lanes }), HEALTH_EVERY_MS).unref();
 console.log('ready');

@@ -1,4 +1,4 @@
-# confluent-kafka (librdkafka) as a process; the same words as kafkajs.mjs.
+# A confluent-kafka (librdkafka) client with the same arguments, signals and output as kafkajs.mjs.
 import json
 import signal
 import sys
@@ -9,25 +9,25 @@ from confluent_kafka import Consumer, KafkaException, Producer
 
 bootstrap, topic, group = sys.argv[1:]
 lock = threading.Lock()
-ends = 0
+sigterms = 0
 
 
-def say(what):
+def emit(event):
     with lock:
-        print(json.dumps(what), flush=True)
+        print(json.dumps(event), flush=True)
 
 
 def stop(_signal, _frame):
-    global ends
-    ends += 1
+    global sigterms
+    sigterms += 1
 
 
 def delivered(error, message):
     value = message.value().decode()
     if error:
-        say({'name': 'producer_send_error', 'value': value, 'message': str(error)})
+        emit({'name': 'producer_send_error', 'value': value, 'message': str(error)})
     else:
-        say({
+        emit({
             'name': 'producer_send_success', 'value': value,
             'partition': message.partition(), 'offset': str(message.offset()),
         })
@@ -37,14 +37,14 @@ def new_producer():
     return Producer({
         'bootstrap.servers': bootstrap,
         'enable.idempotence': True,
-        'error_cb': lambda error: say({'name': 'trouble', 'message': str(error)}),
+        'error_cb': lambda error: emit({'name': 'client_error', 'message': str(error)}),
     })
 
 
 def write():
     producer = new_producer()
     value = 0
-    while ends == 0:
+    while sigterms == 0:
         try:
             producer.produce(topic, value=str(value), partition=value % 3, on_delivery=delivered)
             value += 1
@@ -52,12 +52,12 @@ def write():
         except BufferError:
             producer.poll(0.1)
         except KafkaException as reason:
-            # A fatal error ends an idempotent producer, not its program. Before 2.3.0 librdkafka takes a batch whose
-            # connection broke for written; when the new leader then wants it first, this is one (its issue 3584).
-            say({'name': 'trouble', 'message': f'a new producer after: {reason}'})
+            # A fatal error stops an idempotent producer but not the program. Before 2.3.0, librdkafka treats a batch as
+            # written when its connection breaks, and fails if the new leader then expects it (librdkafka issue 3584).
+            emit({'name': 'client_error', 'message': f'replacing the producer after: {reason}'})
             producer = new_producer()
     producer.flush()
-    say({'name': 'shutdown_complete'})
+    emit({'name': 'shutdown_complete'})
 
 
 signal.signal(signal.SIGTERM, stop)
@@ -72,14 +72,14 @@ consumer = Consumer({
 consumer.subscribe([topic])
 writing = threading.Thread(target=write)
 writing.start()
-while ends < 2:
+while sigterms < 2:
     message = consumer.poll(0.1)
     if message is None:
         continue
     if message.error():
-        say({'name': 'trouble', 'message': str(message.error())})
+        emit({'name': 'client_error', 'message': str(message.error())})
         continue
-    say({
+    emit({
         'name': 'record_data', 'value': message.value().decode(),
         'partition': message.partition(), 'offset': str(message.offset()),
     })

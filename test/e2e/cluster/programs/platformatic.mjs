@@ -1,4 +1,4 @@
-// @platformatic/kafka as a process; the same words as kafkajs.mjs.
+// A @platformatic/kafka client with the same arguments, signals and output as kafkajs.mjs.
 import {
   Consumer,
   MessagesStreamFallbackModes,
@@ -9,27 +9,27 @@ import {
 } from '@platformatic/kafka';
 
 const [bootstrap, topic, groupId] = process.argv.slice(2);
-// Its defaults give up after three tries, a second apart.
+// By default it gives up after three retries, one second apart.
 const common = { clientId: 'platformatic', bootstrapBrokers: bootstrap.split(','), retries: 100, retryDelay: 250 };
-const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-let isOver = false;
+const emit = (event) => process.stdout.write(`${JSON.stringify(event)}\n`);
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+let isStopped = false;
 let values = 0;
 
 async function write(producer, partition) {
-  while (!isOver) {
+  while (!isStopped) {
     const value = String(values++);
     try {
       const { offsets } = await producer.send({ messages: [{ topic, partition, key: value, value }], acks: -1 });
-      say({ name: 'producer_send_success', value, partition, offset: String(offsets[0].offset) });
+      emit({ name: 'producer_send_success', value, partition, offset: String(offsets[0].offset) });
     } catch (reason) {
-      say({ name: 'producer_send_error', value, message: wordsOf(reason) });
+      emit({ name: 'producer_send_error', value, message: describeError(reason) });
     }
-    await pause(50);
+    await sleep(50);
   }
 }
 
-const wordsOf = (reason) => [String(reason), ...(reason.errors ?? []).map(wordsOf)].join('; ');
+const describeError = (reason) => [String(reason), ...(reason.errors ?? []).map(describeError)].join('; ');
 
 const producer = new Producer({ ...common, serializers: stringSerializers, idempotent: true });
 const consumer = new Consumer({
@@ -50,16 +50,16 @@ const consume = () =>
   });
 let stream = await consume();
 
-/** A stream ends with an error that its retries did not get over: who uses it begins anew. */
+/** A stream fails when its retries are exhausted, and the application must then open a new one. */
 async function read() {
   for (;;) {
     try {
       for await (const { partition, offset, value } of stream)
-        say({ name: 'record_data', value, partition, offset: String(offset) });
+        emit({ name: 'record_data', value, partition, offset: String(offset) });
       return;
     } catch (reason) {
-      say({ name: 'crash', message: wordsOf(reason) });
-      await pause(250);
+      emit({ name: 'crash', message: describeError(reason) });
+      await sleep(250);
       stream = await consume();
     }
   }
@@ -67,14 +67,14 @@ async function read() {
 
 const writing = Promise.all([0, 1, 2].map((partition) => write(producer, partition)));
 process.on('SIGTERM', async () => {
-  if (isOver) {
+  if (isStopped) {
     await stream.close();
     await consumer.close(true);
     process.exit(0);
   }
-  isOver = true;
+  isStopped = true;
   await writing;
   await producer.close();
-  say({ name: 'shutdown_complete' });
+  emit({ name: 'shutdown_complete' });
 });
 await read();

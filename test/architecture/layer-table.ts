@@ -1,10 +1,10 @@
-/** What one lib may do. */
-export interface Row {
+/** The import rules of one lib. */
+export interface Layer {
   /** Libs it may import. */
   readonly imports: readonly string[];
-  /** No `node:`, no timers, clocks or dice: the world comes in by the kernel's ports. */
+  /** A pure lib uses no `node:` modules, timers, clocks or randomness. It gets them through the kernel's ports. */
   readonly pure: boolean;
-  /** Packages of others, by name. */
+  /** Third-party packages that it may import. */
   readonly thirdParty?: readonly string[];
 }
 
@@ -20,16 +20,16 @@ const NEST = [
   '@bufbuild/protobuf',
   'croner',
   'class-validator-jsonschema',
-  // Optional, looked for when the application starts: traces and metrics.
+  // Optional peers for tracing and metrics, loaded when the application starts.
   '@opentelemetry/api',
   'prom-client',
 ];
 
 /**
- * Who may import whom, the libs to come included. Think hard before a row grows: a new arrow is a new way for trouble
- * to travel.
+ * Which lib may import which, including planned libs. Add a dependency only with good reason: each one lets changes and
+ * failures spread further.
  */
-export const LAYERS: Readonly<Record<string, Row>> = {
+export const LAYERS: Readonly<Record<string, Layer>> = {
   kernel: { imports: [], pure: PURE },
 
   records: { imports: ['kernel'], pure: PURE },
@@ -41,7 +41,7 @@ export const LAYERS: Readonly<Record<string, Row>> = {
   coordinator: { imports: ['kernel', 'protocol'], pure: PURE },
   client: { imports: ['kernel', 'records', 'protocol'], pure: PURE },
 
-  // Its log of one voter is a file of record batches: records, and the log lib's way to put files in place.
+  // The single-voter metadata log is a file of record batches. It needs `records`, and `log` for atomic file writes.
   metadata: { imports: ['kernel', 'records', 'protocol', 'raft', 'log'], pure: PURE },
   bus: { imports: ['kernel'], pure: PURE, thirdParty: ['@standard-schema/spec'] },
 
@@ -53,7 +53,7 @@ export const LAYERS: Readonly<Record<string, Row>> = {
   'engine-kafka': { imports: ['kernel', 'bus', 'client', 'platform'], pure: false },
   streams: { imports: ['kernel', 'bus'], pure: false, thirdParty: ['lmdb'] },
 
-  // It fills the bus's ports with Node's clock and dice, so it needs the platform; its `testing` entry runs in memory.
+  // `platform` supplies Node's clock and random source to the bus. The `testing` entry uses the memory engine.
   nest: { imports: ['kernel', 'bus', 'platform', 'engine-memory'], pure: false, thirdParty: NEST },
   'engine-embedded': { imports: ['kernel', 'bus', 'engine-kafka', 'broker', 'platform'], pure: false },
 
@@ -76,12 +76,12 @@ export const LAYERS: Readonly<Record<string, Row>> = {
   },
 };
 
-/** May import every lib; only tests import it. */
+/** The testing lib may import every lib, and only tests may import it. */
 export const TESTING = 'testing';
 
-/** The wings that meet only on the wire. `engine-embedded` is the one bridge. */
-export const BROKER_WING = ['log', 'raft', 'metadata', 'coordinator', 'broker'];
-export const BUS_WING = [
+/** Broker libs and bus libs communicate only over the Kafka protocol. Only `engine-embedded` imports both. */
+export const BROKER_LIBS = ['log', 'raft', 'metadata', 'coordinator', 'broker'];
+export const BUS_LIBS = [
   'client',
   'bus',
   'claims',

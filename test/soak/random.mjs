@@ -1,5 +1,5 @@
-/** The same numbers for the same seed (mulberry32): from 0 to below 1. */
-export function dice(seed) {
+/** A seeded generator (mulberry32) of numbers in [0, 1). */
+export function seededRandom(seed) {
   let state = seed >>> 0;
   return () => {
     state = (state + 0x6d2b79f5) >>> 0;
