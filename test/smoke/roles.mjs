@@ -1,0 +1,150 @@
+// Runs every benchmark role with a tiny load against real servers. A role starts working when it is loaded, and several
+// import packages dynamically, so running it is the only way to prove that its imports exist.
+import assert from 'node:assert/strict';
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { createTopic } from '../bench/lib/kafka-wire.mjs';
+import { Role } from '../bench/lib/measure.mjs';
+import { hasRedis, startBroker, startRedis, tempDirectory } from '../bench/lib/servers.mjs';
+
+const LOAD = { count: 20, warm: 5, inFlight: 2 };
+const JOBS = { jobs: 20, warm: 5, concurrency: 2 };
+const ONE_JOB = { count: 10, warm: 2, extraWarm: 2 };
+
+/** The roles that have been started. The `start` and `developer` suites run these two; see bench.mjs. */
+const covered = new Set(['bare-server.mjs', 'test-start.mjs']);
+
+/** The servers, roles and files of one check, which are all removed when it ends. */
+class Fixture {
+  #cleanups = [];
+
+  async broker(...topics) {
+    const broker = await startBroker('os', { 'group.initial.rebalance.delay.ms': 0 });
+    this.#cleanups.push(() => broker.stop());
+    for (const topic of topics) await createTopic(broker.port, topic);
+    return broker;
+  }
+
+  async redis() {
+    const redis = await startRedis();
+    this.#cleanups.push(() => redis.stop());
+    return redis;
+  }
+
+  directory() {
+    const dir = tempDirectory('smoke');
+    this.#cleanups.push(() => rmSync(dir, { recursive: true, force: true }));
+    return dir;
+  }
+
+  /** Starts a role and waits for its first message. */
+  async start(file, args) {
+    covered.add(file);
+    const role = new Role(file, args);
+    this.#cleanups.push(() => role.stop());
+    return { role, message: await role.next() };
+  }
+
+  /** Runs a role and asserts that it reports a positive number in `field`. */
+  async measure(file, args, field) {
+    const { role, message } = await this.start(file, args);
+    await role.stop();
+    assertPositive(message, field);
+  }
+
+  async close() {
+    for (const cleanUp of this.#cleanups.toReversed()) await cleanUp();
+  }
+}
+
+function assertPositive(message, field) {
+  assert.ok(Number.isFinite(message[field]) && message[field] > 0, `no ${field} in ${JSON.stringify(message)}`);
+}
+
+async function baselines(fixture) {
+  const dir = fixture.directory();
+  const echo = await fixture.start('relay.mjs');
+  const relay = await fixture.start('relay.mjs', { upstreamPort: echo.message.port });
+  await fixture.measure('relay-client.mjs', { ...relay.message, ...LOAD }, 'p50');
+  const sink = await fixture.start('sink.mjs', { file: join(dir, 'sink'), sync: false });
+  await fixture.measure('sink-source.mjs', { ...sink.message, size: 1_024, window: 2, ms: 20 }, 'mbPerSecond');
+  const { port } = (await fixture.start('bare-call.mjs', { role: 'broker', file: join(dir, 'log') })).message;
+  await fixture.start('bare-call.mjs', { role: 'responder', port });
+  await fixture.measure('bare-call.mjs', { role: 'caller', port, ...LOAD }, 'p50');
+  await fixture.measure('disk-writer.mjs', { ms: 20, bytes: 4_096 }, 'mbPerSecond');
+  assert.deepEqual((await fixture.start('memory-toucher.mjs', { bytes: 0 })).message, { bytes: 0 });
+}
+
+async function rawProtocol(fixture) {
+  const { port } = await fixture.broker('ingest', 'request', 'reply');
+  const ingest = { topic: 'ingest', window: 1, ms: 20, size: 1_024 };
+  await fixture.measure('raw-ingest.mjs', { ...ingest, port, partitions: 1 }, 'mbPerSecond');
+  await fixture.measure('raw-fetch.mjs', { ...ingest, port }, 'mbPerSecond');
+  const cluster = { ...ingest, leaders: [port], connections: 1, records: 1 };
+  await fixture.measure('cluster-ingest.mjs', cluster, 'mbPerSecond');
+  await fixture.start('raw-responder.mjs', { port, read: 'request', publish: 'reply', ...LOAD });
+  await fixture.measure('raw-deliver.mjs', { port, publish: 'request', read: 'reply', ...LOAD }, 'p50');
+}
+
+async function clients(fixture) {
+  const { port } = await fixture.broker('probe', 'deliver', 'batches');
+  for (const file of readdirSync(new URL('../bench/clients/', import.meta.url))) {
+    const args = { client: file.replace('.mjs', ''), port, workload: 'send', topic: 'probe', ...LOAD };
+    await fixture.measure('client-probe.mjs', args, 'p50');
+  }
+  await fixture.measure('client-deliver.mjs', { port, topic: 'deliver', ...LOAD }, 'p50');
+  await fixture.measure('kafka-client.mjs', { port, topic: 'batches', batches: 2, inFlight: 2 }, 'consumeMbPerSecond');
+}
+
+async function library(fixture) {
+  const { port, pid } = await fixture.broker();
+  const server = await fixture.start('library-server.mjs', { port, ...JOBS });
+  await fixture.measure('library-client.mjs', { port, workload: 'jobs', ...LOAD }, 'perSecond');
+  assertPositive(await server.role.next(), 'perSecond');
+  await fixture.measure('library-embedded.mjs', { flush: 'os', ...LOAD }, 'p50');
+  await fixture.measure('one-job.mjs', { port, system: 'trunkline', ...ONE_JOB }, 'later');
+  await fixture.measure('one-job.mjs', { dataDir: fixture.directory(), system: 'embedded', ...ONE_JOB }, 'later');
+  const delayed = await fixture.start('delayed-jobs.mjs', { port, brokerPid: pid, count: 5, delayMs: 50, windowMs: 5 });
+  assert.ok(Number.isFinite(delayed.message.lateMs.p99));
+  for (const workload of ['tcp', 'kafka', 'embedded'])
+    assert.equal((await fixture.start('nest-start.mjs', { workload, port })).message, 'up');
+}
+
+async function redisPeers(fixture) {
+  if (!hasRedis()) {
+    for (const file of ['redis-streams.mjs', 'redis-flow.mjs', 'nest-redis.mjs', 'bullmq.mjs']) covered.add(file);
+    return { skipped: 'redis-server is not installed' };
+  }
+  const { port } = await fixture.redis();
+  await fixture.measure('redis-streams.mjs', { port, ...LOAD }, 'p50');
+  await fixture.measure('redis-flow.mjs', { port, engine: true, ...LOAD }, 'perSecond');
+  await fixture.start('nest-redis.mjs', { role: 'server', port });
+  await fixture.measure('nest-redis.mjs', { role: 'client', port, ...LOAD }, 'p50');
+  const worker = await fixture.start('bullmq.mjs', { role: 'worker', port, name: 'smoke', ...JOBS });
+  await fixture.measure('bullmq.mjs', { role: 'producer', port, name: 'smoke', ...JOBS, inFlight: 2 }, 'perSecond');
+  assertPositive(await worker.role.next(), 'perSecond');
+  await fixture.measure('one-job.mjs', { port, system: 'bullmq', ...ONE_JOB }, 'later');
+}
+
+const withFixture = (check) => async () => {
+  const fixture = new Fixture();
+  try {
+    return await check(fixture);
+  } finally {
+    await fixture.close();
+  }
+};
+
+function checkCoverage() {
+  const missing = readdirSync(new URL('../bench/roles/', import.meta.url)).filter((file) => !covered.has(file));
+  assert.ok(missing.length === 0, `test/smoke/roles.mjs did not run ${missing.join(', ')}`);
+}
+
+export const roleChecks = [
+  ['the baseline roles report results', withFixture(baselines)],
+  ['the raw protocol roles report results', withFixture(rawProtocol)],
+  ['the client roles report results', withFixture(clients)],
+  ['the library roles report results', withFixture(library)],
+  ['the Redis, Nest transport and BullMQ roles report results', withFixture(redisPeers)],
+  ['every role has been run', checkCoverage],
+];
