@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { KafkaError } from '@trunkline/client';
 import { parseContexts } from './context-file.js';
 import { CliError, UsageError, describeFailure } from './errors.js';
 import { prettyJson } from './json.js';
@@ -121,10 +122,8 @@ describe('broker selection', () => {
 });
 
 describe('describeFailure', () => {
-  const failed = Object.assign(new Error('[GROUP_ID_NOT_FOUND] group g: the broker refused'), {
-    name: 'KafkaError',
-    code: 'GROUP_ID_NOT_FOUND',
-  });
+  // The client's own error, because the explanation replaces part of its text. 69 is GROUP_ID_NOT_FOUND.
+  const failed = KafkaError.ofCode(69, 'group g')!;
   it.each([
     ['no', new CliError('no'), 1],
     ['bad usage', new UsageError('bad usage'), 2],

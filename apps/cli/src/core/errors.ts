@@ -25,7 +25,7 @@ const EXIT_INTERNAL_ERROR = 70;
 const LIBRARY_ERRORS = new Set(['KafkaError', 'TrunklineError', 'RemoteError', 'PublishFailed', 'FetchError']);
 
 /** The client's text for an error code that arrived without a message. */
-const BROKER_REJECTION = 'the broker refused';
+const BROKER_REJECTION = 'the broker rejected the request';
 
 /** Explanations for Kafka error codes that arrive without a message. */
 const EXPLANATIONS: Readonly<Record<string, string>> = {
@@ -50,7 +50,7 @@ export function describeFailure(reason: unknown): CommandFailure {
     return { text: reason.message, exitCode: code === 'UNKNOWN_ENCODING' ? EXIT_USAGE : EXIT_FAILURE };
   }
   if (LIBRARY_ERRORS.has(reason.name)) {
-    const explanation = EXPLANATIONS[String(code)] ?? 'the broker rejected the request';
+    const explanation = EXPLANATIONS[String(code)] ?? BROKER_REJECTION;
     const message = reason.message.replace(/^\[\w+\] /, '').replace(BROKER_REJECTION, explanation);
     return { text: `${message} (${String(code)})`, exitCode: code === 'MISUSE' ? EXIT_USAGE : EXIT_FAILURE };
   }
