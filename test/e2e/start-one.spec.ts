@@ -21,7 +21,7 @@ describe('a service that cannot start', () => {
   it.each(['email', 'query'])('%s: names the invalid variable', async (service) => {
     const name = `${service.toUpperCase()}_PORT`;
     const output = await startupError(service, { [name]: 'abc' });
-    expect(output).toContain('ended with 1');
+    expect(output).toContain('exited with 1');
     expect(output.split('\n').slice(1)).toEqual([
       `${service} service: ${name}=abc: a whole number from 0 to 65535 is wanted`,
     ]);
@@ -34,7 +34,7 @@ describe('a service that cannot start', () => {
     await once(other, 'listening');
     const output = await startupError(service, { [name]: String(port) });
     other.close();
-    expect(output).toContain('ended with 1');
+    expect(output).toContain('exited with 1');
     expect(output).toContain(`${service} service: port ${port} is taken: choose another with ${name}`);
   });
 
@@ -42,7 +42,7 @@ describe('a service that cannot start', () => {
     const port = await freePort();
     const brokers = `127.0.0.1:${port}`;
     const output = await startupError(service, { [`${service.toUpperCase()}_PORT`]: '0', TRUNKLINE_BROKERS: brokers });
-    expect(output).toContain('ended with 1');
+    expect(output).toContain('exited with 1');
     expect(output).toContain(`${service} service: [ENGINE_UNAVAILABLE] cannot reach any broker at ${brokers}`);
   });
 });
