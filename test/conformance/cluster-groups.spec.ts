@@ -4,7 +4,7 @@ import type { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { until } from '@trunkline/testing';
 import kafkajs from 'kafkajs';
 import { nodePorts } from './client/brokers.js';
-import { Reading, Writing } from './client/three-nodes-kit.js';
+import { BackgroundConsumer, BackgroundProducer } from './client/three-nodes-fixture.js';
 import { startThree } from './cluster-world.js';
 
 const PARTITIONS = 3;
@@ -68,21 +68,21 @@ describe('the coordinator of a group dies', () => {
       await consumer.subscribe({ groupId, topics: [topic], protocol: 'classic' }, { onLost: told, onRevoked: told });
       consumers.push(consumer);
     }
-    const reading = new Reading(consumers);
+    const reading = new BackgroundConsumer(consumers);
     await until('they share', () => consumers.every(({ assignment }) => assignment.length > 0), WAIT_MS);
     lost.length = 0;
-    const writing = new Writing(newClient().producer(), topic, PARTITIONS);
+    const writing = new BackgroundProducer(newClient().producer(), topic, PARTITIONS);
     for (let round = 0; round < 3; round++) {
-      await writing.goesOn(100);
+      await writing.waitForMoreAcks(100);
       const dead = await crashCoordinator(groupId);
-      await writing.goesOn(100);
+      await writing.waitForMoreAcks(100);
       await until('another coordinates', async () => (await cluster.coordinatorOf(groupId)) !== undefined, WAIT_MS);
       expect(await cluster.coordinatorOf(groupId)).not.toBe(dead);
       await cluster.restart(dead);
       await cluster.whole();
     }
     const values = await writing.stop();
-    await reading.reaches(values.at(-1) ?? '', PARTITIONS);
+    await reading.waitForValue(values.at(-1) ?? '', PARTITIONS);
     expect(writing.failures).toEqual([]);
     expect(reading.values).toEqual([values, values, values]);
     await until(

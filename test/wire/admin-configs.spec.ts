@@ -128,7 +128,7 @@ describe('DescribeConfigs', () => {
   });
 
   it('returns one result per resource, in request order', async () => {
-    const asked: readonly (readonly [number, string])[] = [
+    const requested: readonly (readonly [number, string])[] = [
       [TOPIC, 'nowhere'],
       [TOPIC, 'no good'],
       [TOPIC, ''],
@@ -142,13 +142,13 @@ describe('DescribeConfigs', () => {
       [99, 'x'],
       [TOPIC, 't'],
     ];
-    const resources = asked.map(([resourceType, resourceName]) => ({
+    const resources = requested.map(([resourceType, resourceName]) => ({
       resourceType,
       resourceName,
       configurationKeys: null,
     }));
     const { results } = await broker.send(DescribeConfigs, 4, { resources });
-    expect(results.map(({ resourceType, resourceName }) => [resourceType, resourceName])).toEqual(asked);
+    expect(results.map(({ resourceType, resourceName }) => [resourceType, resourceName])).toEqual(requested);
     expect(results.map(({ errorCode }) => errorName(errorCode))).toEqual([
       'UNKNOWN_TOPIC_OR_PARTITION',
       'INVALID_TOPIC_EXCEPTION',
@@ -286,13 +286,13 @@ describe('AlterConfigs', () => {
       const resources = [{ resourceType: type, resourceName: name, configurationKeys: null }];
       return (await broker.send(DescribeConfigs, 4, { resources })).results[0]?.configs ?? [];
     };
-    const told = (await read()).filter(({ value }) => value !== null);
-    expect(told.length).toBeGreaterThan(2);
-    expect(await replace([type, name], Object.fromEntries(told.map((one) => [one.name, one.value])))).toBe('NONE');
-    const changes = told.map((one): Change => [one.name, SET, one.value]);
+    const described = (await read()).filter(({ value }) => value !== null);
+    expect(described.length).toBeGreaterThan(2);
+    expect(await replace([type, name], Object.fromEntries(described.map((one) => [one.name, one.value])))).toBe('NONE');
+    const changes = described.map((one): Change => [one.name, SET, one.value]);
     expect(await change([type, name], changes)).toBe('NONE');
-    const values = (configs: typeof told) => configs.map((one) => [one.name, one.value]);
-    expect(values((await read()).filter(({ value }) => value !== null))).toEqual(values(told));
+    const values = (configs: typeof described) => configs.map((one) => [one.name, one.value]);
+    expect(values((await read()).filter(({ value }) => value !== null))).toEqual(values(described));
     expect(await replace([type, name], {})).toBe('NONE');
   });
 });
@@ -322,8 +322,8 @@ describe('broker configs', () => {
     ['9', ['log.retention.ms', SET, '9'], 'INVALID_REQUEST'],
     ['x', ['log.retention.ms', SET, '9'], 'INVALID_REQUEST'],
     ['1', ['nope', SET, '9'], 'INVALID_CONFIG'],
-  ])('changing broker %j with %j returns %s', async (name, wanted, code) => {
-    expect(await change([BROKER, name], [wanted])).toBe(code);
+  ])('changing broker %j with %j returns %s', async (name, requested, code) => {
+    expect(await change([BROKER, name], [requested])).toBe(code);
     expect(await configsOf(broker, BROKER, '')).toEqual([]);
   });
 });
@@ -340,9 +340,9 @@ describe('group configs', () => {
 
 describe('ListConfigResources', () => {
   const list = async (version: number, ...resourceTypes: readonly number[]): Promise<readonly string[]> => {
-    const answer = await broker.send(ListConfigResources, version, version === 0 ? {} : { resourceTypes });
-    if (answer.errorCode !== 0) return [errorName(answer.errorCode)];
-    return answer.configResources.map(({ resourceType, resourceName }) => `${resourceType}:${resourceName}`);
+    const response = await broker.send(ListConfigResources, version, version === 0 ? {} : { resourceTypes });
+    if (response.errorCode !== 0) return [errorName(response.errorCode)];
+    return response.configResources.map(({ resourceType, resourceName }) => `${resourceType}:${resourceName}`);
   };
 
   it('lists client metrics subscriptions, and other resource types from v1', async () => {

@@ -15,12 +15,12 @@ export interface Sender {
   send<A extends AnyApi>(api: A, version: number, body: Encodable<A['request']>): Promise<Decoded<A['response']>>;
 }
 
-export type TopicWish = Partial<CreateTopicsRequest['topics'][number]>;
-export type MetadataAnswer = Decoded<(typeof Metadata)['response']>;
+export type TopicOptions = Partial<CreateTopicsRequest['topics'][number]>;
+export type MetadataResponse = Decoded<(typeof Metadata)['response']>;
 
 export const NO_ID: Uuid = ZERO_UUID;
 /** An id that no topic has. */
-export const STRANGE_ID = 'AAAAAAAAAAAAAAAAAAAAAg' as Uuid;
+export const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAAAg' as Uuid;
 
 /** Kafka's config resource type ids. */
 export const TOPIC = 2;
@@ -34,8 +34,8 @@ export function versionsOf({ versions: [first, last] }: AnyApi): readonly number
   return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }
 
-export function topic(name: string, over: TopicWish = {}): CreateTopicsRequest['topics'][number] {
-  return { name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...over };
+export function topic(name: string, overrides: TopicOptions = {}): CreateTopicsRequest['topics'][number] {
+  return { name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...overrides };
 }
 
 /** Creates topics and returns each result as `name CODE`. */
@@ -44,8 +44,8 @@ export async function create(
   topics: readonly ReturnType<typeof topic>[],
   { version = 7, validateOnly = false }: { readonly version?: number; readonly validateOnly?: boolean } = {},
 ): Promise<readonly string[]> {
-  const answer = await broker.send(CreateTopics, version, { topics, timeoutMs: 10_000, validateOnly });
-  return answer.topics.map(({ name, errorCode }) => `${name} ${errorName(errorCode)}`);
+  const response = await broker.send(CreateTopics, version, { topics, timeoutMs: 10_000, validateOnly });
+  return response.topics.map(({ name, errorCode }) => `${name} ${errorName(errorCode)}`);
 }
 
 /** Returns the id of an existing topic. */
@@ -55,7 +55,7 @@ export async function idOf(broker: Sender, name: string): Promise<Uuid> {
 }
 
 /** Requests the metadata of topics without auto-creating them. */
-export async function metadataOf(broker: Sender, names: readonly string[] | null): Promise<MetadataAnswer> {
+export async function metadataOf(broker: Sender, names: readonly string[] | null): Promise<MetadataResponse> {
   const topics = names?.map((name) => ({ name, topicId: NO_ID })) ?? null;
   return broker.send(Metadata, 13, { topics, allowAutoTopicCreation: false });
 }

@@ -64,12 +64,12 @@ describe('a large read request', () => {
 
   it('gets a prompt response when it repeats a resource ten thousand times', async () => {
     const resource = { resourceType: BROKER, resourceName: '1', configurationKeys: ['num.partitions'] };
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     const { results } = await broker.send(DescribeConfigs, 4, { resources: Array(MANY).fill(resource) });
     expect([results.length, onlyCode(results)]).toEqual([MANY, ['NONE']]);
     const described = await broker.send(DescribeTopicPartitions, 0, { topics: names.map((name) => ({ name })) });
     expect(described.topics).toHaveLength(MANY);
-    expect(performance.now() - beganMs).toBeLessThan(5000);
+    expect(performance.now() - startedMs).toBeLessThan(5000);
   });
 
   it('is rejected when it names more than twenty thousand resources', async () => {

@@ -10,9 +10,9 @@ import {
   errorName,
 } from '@trunkline/protocol';
 import { type TestBroker, startTestBroker } from '@trunkline/testing';
-import { NO_ID, STRANGE_ID, codes, create, idOf, metadataOf, topic, versionsOf } from './admin-fixture.js';
+import { NO_ID, UNKNOWN_ID, codes, create, idOf, metadataOf, topic, versionsOf } from './admin-fixture.js';
 
-const NOT_ASKED = -2147483648;
+const NOT_REQUESTED = -2147483648;
 const TOPIC_OPERATIONS = 3576;
 const CLUSTER_OPERATIONS = 8096;
 
@@ -25,15 +25,20 @@ afterAll(() => broker.stop());
 
 describe('Metadata', () => {
   it.each(versionsOf(Metadata))('v%i returns brokers, topics and leaders', async (version) => {
-    const answer = await broker.send(Metadata, version, { topics: [{ name: 'a' }] });
+    const response = await broker.send(Metadata, version, { topics: [{ name: 'a' }] });
     const [listener] = broker.broker.addresses;
-    expect(answer.brokers).toEqual([
+    expect(response.brokers).toEqual([
       { nodeId: 1, host: '127.0.0.1', port: listener?.advertised.port, rack: version === 0 ? null : 'north' },
     ]);
-    expect(answer.controllerId).toBe(version === 0 ? -1 : 1);
-    expect(answer.clusterId).toBe(version < 2 ? null : broker.broker.parts.metadata.image.clusterId);
-    const [first] = answer.topics;
-    expect(first).toMatchObject({ errorCode: 0, name: 'a', isInternal: false, topicAuthorizedOperations: NOT_ASKED });
+    expect(response.controllerId).toBe(version === 0 ? -1 : 1);
+    expect(response.clusterId).toBe(version < 2 ? null : broker.broker.parts.metadata.image.clusterId);
+    const [first] = response.topics;
+    expect(first).toMatchObject({
+      errorCode: 0,
+      name: 'a',
+      isInternal: false,
+      topicAuthorizedOperations: NOT_REQUESTED,
+    });
     expect(first?.topicId).toBe(version < 10 ? NO_ID : await idOf(broker, 'a'));
     expect(first?.partitions).toEqual(
       [0, 1, 2].map((partitionIndex) => ({
@@ -67,10 +72,13 @@ describe('Metadata', () => {
   it('does not auto-create a topic when the request or the broker forbids it', async () => {
     const { topics } = await metadataOf(broker, ['forbidden']);
     expect(codes(topics)).toEqual(['forbidden UNKNOWN_TOPIC_OR_PARTITION']);
-    const frugal = await startTestBroker({ config: { 'auto.create.topics.enable': 'false' } });
-    const answer = await frugal.send(Metadata, 13, { topics: [{ name: 'forbidden' }], allowAutoTopicCreation: true });
-    expect(codes(answer.topics)).toEqual(['forbidden UNKNOWN_TOPIC_OR_PARTITION']);
-    await frugal.stop();
+    const noAutoCreate = await startTestBroker({ config: { 'auto.create.topics.enable': 'false' } });
+    const response = await noAutoCreate.send(Metadata, 13, {
+      topics: [{ name: 'forbidden' }],
+      allowAutoTopicCreation: true,
+    });
+    expect(codes(response.topics)).toEqual(['forbidden UNKNOWN_TOPIC_OR_PARTITION']);
+    await noAutoCreate.stop();
   });
 
   it('returns one result per topic, known or not, in request order', async () => {
@@ -110,42 +118,42 @@ describe('Metadata', () => {
     const { topics } = await broker.send(Metadata, 12, {
       topics: [
         { name: null, topicId: id },
-        { name: null, topicId: STRANGE_ID },
+        { name: null, topicId: UNKNOWN_ID },
         { name: null, topicId: NO_ID },
       ],
     });
     expect(topics.map((one) => [one.name, one.topicId, errorName(one.errorCode)])).toEqual([
       ['b', id, 'NONE'],
-      [null, STRANGE_ID, 'UNKNOWN_TOPIC_ID'],
+      [null, UNKNOWN_ID, 'UNKNOWN_TOPIC_ID'],
       [null, NO_ID, 'INVALID_REQUEST'],
     ]);
     for (const version of [10, 11]) {
-      const refused = await broker.send(Metadata, version, { topics: [{ name: null, topicId: id }] });
-      expect(refused.topics[0]?.errorCode).toBe(42);
+      const rejected = await broker.send(Metadata, version, { topics: [{ name: null, topicId: id }] });
+      expect(rejected.topics[0]?.errorCode).toBe(42);
     }
   });
 
   it('returns the authorized operations on request', async () => {
-    const asked = { topics: [{ name: 'b' }], includeTopicAuthorizedOperations: true };
-    const ten = await broker.send(Metadata, 10, { ...asked, includeClusterAuthorizedOperations: true });
+    const request = { topics: [{ name: 'b' }], includeTopicAuthorizedOperations: true };
+    const ten = await broker.send(Metadata, 10, { ...request, includeClusterAuthorizedOperations: true });
     expect([ten.topics[0]?.topicAuthorizedOperations, ten.clusterAuthorizedOperations]).toEqual([
       TOPIC_OPERATIONS,
       CLUSTER_OPERATIONS,
     ]);
-    const eleven = await broker.send(Metadata, 11, asked);
-    expect(eleven.clusterAuthorizedOperations).toBe(NOT_ASKED);
+    const eleven = await broker.send(Metadata, 11, request);
+    expect(eleven.clusterAuthorizedOperations).toBe(NOT_REQUESTED);
   });
 });
 
 describe('DescribeCluster', () => {
   it.each(versionsOf(DescribeCluster))('v%i describes the cluster', async (version) => {
-    const answer = await broker.send(DescribeCluster, version, { includeClusterAuthorizedOperations: version > 0 });
-    expect(answer).toMatchObject({ errorCode: 0, controllerId: 1, endpointType: 1 });
-    expect(answer.clusterId).toBe(broker.broker.parts.metadata.image.clusterId);
-    expect(answer.brokers.map(({ brokerId, host, rack, isFenced }) => [brokerId, host, rack, isFenced])).toEqual([
+    const response = await broker.send(DescribeCluster, version, { includeClusterAuthorizedOperations: version > 0 });
+    expect(response).toMatchObject({ errorCode: 0, controllerId: 1, endpointType: 1 });
+    expect(response.clusterId).toBe(broker.broker.parts.metadata.image.clusterId);
+    expect(response.brokers.map(({ brokerId, host, rack, isFenced }) => [brokerId, host, rack, isFenced])).toEqual([
       [1, '127.0.0.1', 'north', false],
     ]);
-    expect(answer.clusterAuthorizedOperations).toBe(version > 0 ? CLUSTER_OPERATIONS : NOT_ASKED);
+    expect(response.clusterAuthorizedOperations).toBe(version > 0 ? CLUSTER_OPERATIONS : NOT_REQUESTED);
   });
 
   it.each([
@@ -153,8 +161,8 @@ describe('DescribeCluster', () => {
     [3, 'UNSUPPORTED_ENDPOINT_TYPE'],
     [0, 'UNSUPPORTED_ENDPOINT_TYPE'],
   ])('rejects endpoint type %i with %s', async (endpointType, code) => {
-    const answer = await broker.send(DescribeCluster, 1, { includeClusterAuthorizedOperations: false, endpointType });
-    expect([errorName(answer.errorCode), answer.brokers]).toEqual([code, []]);
+    const response = await broker.send(DescribeCluster, 1, { includeClusterAuthorizedOperations: false, endpointType });
+    expect([errorName(response.errorCode), response.brokers]).toEqual([code, []]);
   });
 });
 
@@ -166,12 +174,15 @@ describe('DescribeTopicPartitions', () => {
     ),
   );
 
-  type Wish = Partial<DescribeTopicPartitionsRequest>;
-  const page = async (names: readonly string[], wish: Wish = {}): Promise<readonly string[]> => {
-    const answer = await broker.send(DescribeTopicPartitions, 0, { topics: names.map((name) => ({ name })), ...wish });
-    const { nextCursor } = answer;
+  type PageOptions = Partial<DescribeTopicPartitionsRequest>;
+  const page = async (names: readonly string[], options: PageOptions = {}): Promise<readonly string[]> => {
+    const response = await broker.send(DescribeTopicPartitions, 0, {
+      topics: names.map((name) => ({ name })),
+      ...options,
+    });
+    const { nextCursor } = response;
     return [
-      ...answer.topics.map(
+      ...response.topics.map(
         ({ name, errorCode, partitions }) =>
           `${name} ${errorName(errorCode)} ${partitions.map((one) => one.partitionIndex).join()}`,
       ),
@@ -258,10 +269,10 @@ describe('ApiVersions', () => {
   const named = { clientSoftwareName: 'some-client', clientSoftwareVersion: '1.2.3' };
 
   it.each(versionsOf(ApiVersions))('v%i returns the supported APIs and the finalized features', async (version) => {
-    const answer = await broker.send(ApiVersions, version, named);
-    expect(answer.errorCode).toBe(0);
+    const response = await broker.send(ApiVersions, version, named);
+    expect(response.errorCode).toBe(0);
     const ranges = new Map(
-      answer.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, [minVersion, maxVersion]]),
+      response.apiKeys.map(({ apiKey, minVersion, maxVersion }) => [apiKey, [minVersion, maxVersion]]),
     );
     expect([ranges.get(0), ranges.get(1), ranges.get(3), ranges.get(11), ranges.get(18), ranges.get(22)]).toEqual([
       [0, 13],
@@ -271,15 +282,15 @@ describe('ApiVersions', () => {
       [0, 4],
       [0, 5],
     ]);
-    expect(answer.apiKeys.map(({ apiKey }) => apiKey)).toEqual(
+    expect(response.apiKeys.map(({ apiKey }) => apiKey)).toEqual(
       [...ranges.keys()].toSorted((left, right) => left - right),
     );
     const levels = [
       { name: 'metadata.version', maxVersionLevel: 30, minVersionLevel: 30 },
       { name: 'eligible.leader.replicas.version', maxVersionLevel: 1, minVersionLevel: 1 },
     ];
-    expect(answer.finalizedFeatures).toEqual(version < 3 ? [] : levels);
-    expect(answer.finalizedFeaturesEpoch >= 0n).toBe(version >= 3);
+    expect(response.finalizedFeatures).toEqual(version < 3 ? [] : levels);
+    expect(response.finalizedFeaturesEpoch >= 0n).toBe(version >= 3);
   });
 
   it('advertises and serves the same version range of each API as Apache Kafka', async () => {
@@ -299,7 +310,7 @@ describe('ApiVersions', () => {
     ['a', '1.'],
     ['a', 'x'.repeat(20_000)],
   ])('rejects the client software name and version %j %j', async (clientSoftwareName, clientSoftwareVersion) => {
-    const answer = await broker.send(ApiVersions, 3, { clientSoftwareName, clientSoftwareVersion });
-    expect([errorName(answer.errorCode), answer.apiKeys]).toEqual(['INVALID_REQUEST', []]);
+    const response = await broker.send(ApiVersions, 3, { clientSoftwareName, clientSoftwareVersion });
+    expect([errorName(response.errorCode), response.apiKeys]).toEqual(['INVALID_REQUEST', []]);
   });
 });

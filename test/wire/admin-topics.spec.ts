@@ -11,7 +11,7 @@ import {
 import { type TestBroker, startTestBroker } from '@trunkline/testing';
 import {
   NO_ID,
-  STRANGE_ID,
+  UNKNOWN_ID,
   codes,
   configsOf,
   create,
@@ -38,14 +38,14 @@ describe('CreateTopics', () => {
       topics: [topic(name, { numPartitions: 2, configs: [{ name: 'retention.ms', value: '5000' }] })],
       timeoutMs: 10_000,
     });
-    const [made] = topics;
-    expect([made?.name, made?.errorCode, made?.errorMessage]).toEqual([name, 0, null]);
-    expect([made?.numPartitions, made?.replicationFactor]).toEqual(version < 5 ? [-1, -1] : [2, 1]);
+    const [created] = topics;
+    expect([created?.name, created?.errorCode, created?.errorMessage]).toEqual([name, 0, null]);
+    expect([created?.numPartitions, created?.replicationFactor]).toEqual(version < 5 ? [-1, -1] : [2, 1]);
     const id = await idOf(broker, name);
-    expect(made?.topicId).toBe(version < 7 ? NO_ID : id);
+    expect(created?.topicId).toBe(version < 7 ? NO_ID : id);
     expect(id).not.toBe(NO_ID);
     expect(id.startsWith('-')).toBe(false);
-    const retention = made?.configs?.find((config) => config.name === 'retention.ms');
+    const retention = created?.configs?.find((config) => config.name === 'retention.ms');
     expect(retention).toEqual(
       version < 5
         ? undefined
@@ -77,7 +77,7 @@ describe('CreateTopics', () => {
 
   it('rejects invalid topics individually, in request order', async () => {
     await create(broker, [topic('taken'), topic('with.dot')]);
-    const answers = await create(broker, [
+    const responses = await create(broker, [
       topic('taken'),
       topic(''),
       topic('..'),
@@ -91,7 +91,7 @@ describe('CreateTopics', () => {
       topic('null', { configs: [{ name: 'segment.bytes', value: null }] }),
       topic('fine'),
     ]);
-    expect(answers).toEqual([
+    expect(responses).toEqual([
       'taken TOPIC_ALREADY_EXISTS',
       ' INVALID_TOPIC_EXCEPTION',
       '.. INVALID_TOPIC_EXCEPTION',
@@ -108,29 +108,29 @@ describe('CreateTopics', () => {
   });
 
   it('returns one result for a duplicate name', async () => {
-    const answers = await create(broker, [topic('twice'), topic('once'), topic('twice')]);
-    expect(answers).toEqual(['twice INVALID_REQUEST', 'once NONE']);
+    const responses = await create(broker, [topic('twice'), topic('once'), topic('twice')]);
+    expect(responses).toEqual(['twice INVALID_REQUEST', 'once NONE']);
     expect(await partitionsOf('twice')).toBe(0);
   });
 
   it('accepts valid replica assignments and rejects invalid ones', async () => {
-    const placed = (name: string, ...places: readonly (readonly [number, readonly number[]])[]) =>
+    const assigned = (name: string, ...assignments: readonly (readonly [number, readonly number[]])[]) =>
       topic(name, {
         numPartitions: -1,
         replicationFactor: -1,
-        assignments: places.map(([partitionIndex, brokerIds]) => ({ partitionIndex, brokerIds: [...brokerIds] })),
+        assignments: assignments.map(([partitionIndex, brokerIds]) => ({ partitionIndex, brokerIds: [...brokerIds] })),
       });
-    const answers = await create(broker, [
-      placed('p-good', [1, [1]], [0, [1]]),
-      { ...placed('p-count', [0, [1]]), numPartitions: 1 },
-      { ...placed('p-factor', [0, [1]]), replicationFactor: 1 },
-      placed('p-broker', [0, [9]]),
-      placed('p-broker-twice', [0, [1, 1]]),
-      placed('p-gap', [1, [1]]),
-      placed('p-empty', [0, []]),
-      placed('p-twice', [0, [1]], [0, [1]]),
+    const responses = await create(broker, [
+      assigned('p-good', [1, [1]], [0, [1]]),
+      { ...assigned('p-count', [0, [1]]), numPartitions: 1 },
+      { ...assigned('p-factor', [0, [1]]), replicationFactor: 1 },
+      assigned('p-broker', [0, [9]]),
+      assigned('p-broker-twice', [0, [1, 1]]),
+      assigned('p-gap', [1, [1]]),
+      assigned('p-empty', [0, []]),
+      assigned('p-twice', [0, [1]], [0, [1]]),
     ]);
-    expect(answers).toEqual([
+    expect(responses).toEqual([
       'p-good NONE',
       'p-count INVALID_REQUEST',
       'p-factor INVALID_REQUEST',
@@ -157,7 +157,7 @@ describe('CreateTopics', () => {
 
   it('accepts a request with a hundred topics and an empty request', async () => {
     const many = Array.from({ length: 100 }, (_, index) => topic(`many-${index}`));
-    expect((await create(broker, many)).filter((answer) => answer.endsWith(' NONE'))).toHaveLength(100);
+    expect((await create(broker, many)).filter((response) => response.endsWith(' NONE'))).toHaveLength(100);
     expect(await create(broker, [])).toEqual([]);
   });
 });
@@ -185,9 +185,9 @@ describe('DeleteTopics', () => {
     const { responses } = await broker.send(DeleteTopics, 6, {
       topics: [
         { name: null, topicId: byId },
-        { name: null, topicId: STRANGE_ID },
+        { name: null, topicId: UNKNOWN_ID },
         { name: null, topicId: NO_ID },
-        { name: 'by-id', topicId: STRANGE_ID },
+        { name: 'by-id', topicId: UNKNOWN_ID },
         { name: 'by-both', topicId: NO_ID },
         { name: null, topicId: byBoth },
       ],
@@ -195,9 +195,9 @@ describe('DeleteTopics', () => {
     });
     expect(responses.map(({ name, topicId, errorCode }) => [name, topicId, errorName(errorCode)])).toEqual([
       ['by-id', byId, 'NONE'],
-      [null, STRANGE_ID, 'UNKNOWN_TOPIC_ID'],
+      [null, UNKNOWN_ID, 'UNKNOWN_TOPIC_ID'],
       [null, NO_ID, 'INVALID_REQUEST'],
-      ['by-id', STRANGE_ID, 'INVALID_REQUEST'],
+      ['by-id', UNKNOWN_ID, 'INVALID_REQUEST'],
       ['by-both', byBoth, 'INVALID_REQUEST'],
     ]);
     expect(await partitionsOf('by-both')).toBe(1);
@@ -222,14 +222,14 @@ describe('DeleteTopics', () => {
     [3, 'TOPIC_DELETION_DISABLED'],
     [6, 'TOPIC_DELETION_DISABLED'],
   ])('v%i deletes nothing when delete.topic.enable is false: %s', async (version, code) => {
-    const stubborn = await startTestBroker({ config: { 'delete.topic.enable': 'false' } });
-    await create(stubborn, [topic('stays')]);
-    const { responses } = await stubborn.send(DeleteTopics, version, {
+    const noDelete = await startTestBroker({ config: { 'delete.topic.enable': 'false' } });
+    await create(noDelete, [topic('stays')]);
+    const { responses } = await noDelete.send(DeleteTopics, version, {
       ...(version < 6 ? { topicNames: ['stays'] } : { topics: [{ name: 'stays', topicId: NO_ID }] }),
       timeoutMs: 10_000,
     });
     expect(codes(responses)).toEqual([`stays ${code}`]);
-    await stubborn.stop();
+    await noDelete.stop();
   });
 });
 
@@ -256,32 +256,33 @@ describe('CreatePartitions', () => {
 
   it('returns a result for every topic and leaves rejected topics unchanged', async () => {
     await create(broker, [topic('g', { numPartitions: 2 }), topic('h')]);
-    const ask = async (
+    const addPartitions = async (
       validateOnly: boolean,
-      ...topics: readonly { name: string; count: number; places?: readonly number[] }[]
+      ...topics: readonly { name: string; count: number; assignments?: readonly number[] }[]
     ) => {
       const { results } = await broker.send(CreatePartitions, 3, {
-        topics: topics.map(({ name, count, places }) => ({
+        topics: topics.map(({ name, count, assignments }) => ({
           name,
           count,
-          assignments: places?.map((id) => ({ brokerIds: [id] })) ?? null,
+          assignments: assignments?.map((id) => ({ brokerIds: [id] })) ?? null,
         })),
         timeoutMs: 10_000,
         validateOnly,
       });
       return codes(results);
     };
-    expect(await ask(false, { name: 'g', count: 2 }, { name: 'h', count: 0 }, { name: 'nowhere', count: 2 })).toEqual([
-      'g INVALID_PARTITIONS',
-      'h INVALID_PARTITIONS',
-      'nowhere UNKNOWN_TOPIC_OR_PARTITION',
-    ]);
-    expect(await ask(false, { name: 'g', count: 3, places: [1, 1] }, { name: 'h', count: 2, places: [9] })).toEqual([
-      'g INVALID_REPLICA_ASSIGNMENT',
-      'h INVALID_REPLICA_ASSIGNMENT',
-    ]);
-    expect(await ask(false, { name: 'g', count: 3 }, { name: 'g', count: 4 })).toEqual(['g INVALID_REQUEST']);
-    expect(await ask(true, { name: 'g', count: 3 })).toEqual(['g NONE']);
+    expect(
+      await addPartitions(false, { name: 'g', count: 2 }, { name: 'h', count: 0 }, { name: 'nowhere', count: 2 }),
+    ).toEqual(['g INVALID_PARTITIONS', 'h INVALID_PARTITIONS', 'nowhere UNKNOWN_TOPIC_OR_PARTITION']);
+    expect(
+      await addPartitions(
+        false,
+        { name: 'g', count: 3, assignments: [1, 1] },
+        { name: 'h', count: 2, assignments: [9] },
+      ),
+    ).toEqual(['g INVALID_REPLICA_ASSIGNMENT', 'h INVALID_REPLICA_ASSIGNMENT']);
+    expect(await addPartitions(false, { name: 'g', count: 3 }, { name: 'g', count: 4 })).toEqual(['g INVALID_REQUEST']);
+    expect(await addPartitions(true, { name: 'g', count: 3 })).toEqual(['g NONE']);
     expect([await partitionsOf('g'), await partitionsOf('h')]).toEqual([2, 1]);
   });
 });

@@ -9,8 +9,8 @@ import { ApiVersions, Fetch, Metadata } from '@trunkline/protocol';
 import { RawClient, freePort, until } from '@trunkline/testing';
 
 const BIN = fileURLToPath(new URL('../../apps/broker/bin/trunkline-broker.js', import.meta.url));
-const STEP_MS_MAX = 30_000;
-jest.setTimeout(2 * STEP_MS_MAX);
+const STEP_TIMEOUT_MS = 30_000;
+jest.setTimeout(2 * STEP_TIMEOUT_MS);
 
 /** The broker program as a user starts it, with stdout and stderr captured separately. */
 class Program {
@@ -18,25 +18,25 @@ class Program {
   stderr = '';
   code: number | null | undefined;
   readonly child: ChildProcess;
-  readonly ended: Promise<number | null>;
+  readonly exited: Promise<number | null>;
 
   constructor(args: readonly string[], environment: Readonly<Record<string, string>> = {}) {
     const { NODE_OPTIONS: _ours, ...inherited } = process.env;
     this.child = spawn(process.execPath, [BIN, ...args], { env: { ...inherited, ...environment } });
     this.child.stdout!.on('data', (bytes: Buffer) => (this.stdout += bytes.toString()));
     this.child.stderr!.on('data', (bytes: Buffer) => (this.stderr += bytes.toString()));
-    this.ended = new Promise((resolve) => this.child.once('close', (code) => resolve((this.code = code))));
+    this.exited = new Promise((resolve) => this.child.once('close', (code) => resolve((this.code = code))));
   }
 
   async ready(): Promise<this> {
-    await until(`ready (${this.stderr})`, () => this.stdout.includes('\n') || this.code !== undefined, STEP_MS_MAX);
+    await until(`ready (${this.stderr})`, () => this.stdout.includes('\n') || this.code !== undefined, STEP_TIMEOUT_MS);
     if (this.code !== undefined) throw new Error(`exited with code ${this.code}: ${this.stderr}`);
     return this;
   }
 
   stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
     this.child.kill(signal);
-    return this.ended;
+    return this.exited;
   }
 }
 
@@ -52,20 +52,20 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-function start(more: readonly string[] = [], environment: Readonly<Record<string, string>> = {}): Program {
+function start(flags: readonly string[] = [], environment: Readonly<Record<string, string>> = {}): Program {
   const listeners = ['--listeners', `PLAINTEXT://127.0.0.1:${port}`, '--data-dir', dir, '--http', 'off'];
-  const program = new Program(['start', ...listeners, ...more], environment);
+  const program = new Program(['start', ...listeners, ...flags], environment);
   programs.push(program);
   return program;
 }
 
-const nobody = { clientSoftwareName: 'test', clientSoftwareVersion: '1' };
+const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' };
 
 describe('the broker program', () => {
   it('prints one line when it accepts connections, logs to stderr, and exits with code 0 on SIGTERM', async () => {
     const program = await start(['--log-level', 'debug']).ready();
     const client = await RawClient.connect(port);
-    expect((await client.send(ApiVersions, 3, nobody)).errorCode).toBe(0);
+    expect((await client.send(ApiVersions, 3, software)).errorCode).toBe(0);
     expect(await program.stop()).toBe(0);
     await client.closed;
     expect(program.stdout).toBe(`ready PLAINTEXT://127.0.0.1:${port}\n`);
@@ -76,8 +76,8 @@ describe('the broker program', () => {
     writeFileSync(join(dir, 'server.properties'), 'num.partitions=2\nnode.id=42\n');
     await start(['--config', join(dir, 'server.properties')], { TRUNKLINE_NUM_PARTITIONS: '3' }).ready();
     const client = await RawClient.connect(port);
-    const ask = { topics: [{ name: 'made' }], allowAutoTopicCreation: true };
-    const { brokers, topics } = await client.send(Metadata, 9, ask);
+    const request = { topics: [{ name: 'made' }], allowAutoTopicCreation: true };
+    const { brokers, topics } = await client.send(Metadata, 9, request);
     expect([brokers[0]?.nodeId, topics[0]?.partitions.length]).toEqual([42, 3]);
     client.close();
   });
@@ -87,8 +87,8 @@ describe('the broker program', () => {
     for (const signal of ['SIGTERM', 'SIGKILL', 'SIGTERM'] as const) {
       const program = await start().ready();
       const client = await RawClient.connect(port);
-      const ask = { topics: [{ name: 'kept' }], allowAutoTopicCreation: clusters.length === 0 };
-      const { clusterId, topics } = await client.send(Metadata, 9, ask);
+      const request = { topics: [{ name: 'kept' }], allowAutoTopicCreation: clusters.length === 0 };
+      const { clusterId, topics } = await client.send(Metadata, 9, request);
       expect(topics[0]?.errorCode).toBe(0);
       clusters.push(clusterId);
       await program.stop(signal);
@@ -103,15 +103,15 @@ describe('the broker program', () => {
     const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1000 }];
     const parked = client.send(Fetch, 11, { maxWaitMs: 60_000, minBytes: 1, topics: [{ topic: 'quiet', partitions }] });
     parked.catch(() => {});
-    const askedMs = performance.now();
+    const signalledMs = performance.now();
     expect(await program.stop('SIGINT')).toBe(0);
-    expect(performance.now() - askedMs).toBeLessThan(3000);
+    expect(performance.now() - signalledMs).toBeLessThan(3000);
   });
 });
 
 describe('a failed start exits with code 1 and an error message', () => {
-  const refused = async (program: Program): Promise<string> => {
-    expect(await program.ended).toBe(1);
+  const stderrOfFailure = async (program: Program): Promise<string> => {
+    expect(await program.exited).toBe(1);
     expect(program.stdout).toBe('');
     return program.stderr;
   };
@@ -119,9 +119,9 @@ describe('a failed start exits with code 1 and an error message', () => {
   it('when the port is in use', async () => {
     const other = createServer().listen(port, '127.0.0.1');
     await new Promise((resolve) => other.once('listening', resolve));
-    const told = await refused(start());
-    expect(told).toContain(`cannot listen on 127.0.0.1:${port}: the port is in use by another process`);
-    expect(told).toContain('--listeners');
+    const stderr = await stderrOfFailure(start());
+    expect(stderr).toContain(`cannot listen on 127.0.0.1:${port}: the port is in use by another process`);
+    expect(stderr).toContain('--listeners');
     other.close();
   });
 
@@ -129,30 +129,32 @@ describe('a failed start exits with code 1 and an error message', () => {
     await start().ready();
     const first = port;
     port = await freePort();
-    const told = await refused(start());
-    expect(told).toContain(`the data directory ${dir} cannot be used: another process uses it`);
+    const stderr = await stderrOfFailure(start());
+    expect(stderr).toContain(`the data directory ${dir} cannot be used: another process uses it`);
     const client = await RawClient.connect(first);
-    expect((await client.send(ApiVersions, 3, nobody)).errorCode).toBe(0);
+    expect((await client.send(ApiVersions, 3, software)).errorCode).toBe(0);
     client.close();
   });
 
   it('when the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '');
-    expect(await refused(start(['--data-dir', join(dir, 'file', 'below')]))).toContain('there is a file in the way');
-    expect(await refused(start(['--data-dir', '/proc/no/such']))).toContain(
+    expect(await stderrOfFailure(start(['--data-dir', join(dir, 'file', 'below')]))).toContain(
+      'there is a file in the way',
+    );
+    expect(await stderrOfFailure(start(['--data-dir', '/proc/no/such']))).toContain(
       'the data directory /proc/no/such cannot be',
     );
   });
 
   it('when a setting is invalid', async () => {
-    expect(await refused(start(['--set', 'num.partition=1']))).toContain('did you mean num.partitions?');
-    expect(await refused(start(['--set', 'flush=never']))).toContain('the command line: Invalid value never');
-    expect(await refused(start(['--sett', 'x=1']))).toContain("unknown option '--sett'");
+    expect(await stderrOfFailure(start(['--set', 'num.partition=1']))).toContain('did you mean num.partitions?');
+    expect(await stderrOfFailure(start(['--set', 'flush=never']))).toContain('the command line: Invalid value never');
+    expect(await stderrOfFailure(start(['--sett', 'x=1']))).toContain("unknown option '--sett'");
   });
 
   it('when the directory belongs to another node', async () => {
     await (await start().ready()).stop();
-    expect(await refused(start(['--set', 'node.id=7']))).toContain('node.id=1');
+    expect(await stderrOfFailure(start(['--set', 'node.id=7']))).toContain('node.id=1');
   });
 
   it('when a cluster node is given a different base port, and leaves the cluster plan unchanged', async () => {
@@ -160,7 +162,7 @@ describe('a failed start exits with code 1 and an error message', () => {
     writeFileSync(join(dir, 'cluster.json'), plan);
     const node = new Program(['cluster', 'start-node', '1', '--base-port', '30000', '--data-dir', dir]);
     programs.push(node);
-    expect(await refused(node)).toContain('has the ports from 20000 on');
+    expect(await stderrOfFailure(node)).toContain('has the ports from 20000 on');
     expect(readFileSync(join(dir, 'cluster.json'), 'utf8')).toBe(plan);
   });
 });
@@ -198,33 +200,36 @@ describe('the command line', () => {
     [['format', '--cluster-id', 'c', '--node-id', '1'], "required option '--data-dir"],
   ])('rejects %j', async (args, message) => {
     const program = run(args, { TRUNKLINE_DATA_DIR: '' });
-    expect([await program.ended, program.stderr]).toEqual([1, expect.stringContaining(message)]);
+    expect([await program.exited, program.stderr]).toEqual([1, expect.stringContaining(message)]);
   });
 
   it('uses TRUNKLINE_DATA_DIR for format and cluster', async () => {
     const environment = { TRUNKLINE_DATA_DIR: dir };
-    expect(await run(['format', '--cluster-id', 'c', '--node-id', '1'], environment).ended).toBe(0);
+    expect(await run(['format', '--cluster-id', 'c', '--node-id', '1'], environment).exited).toBe(0);
     expect(readFileSync(join(dir, 'meta.properties'), 'utf8')).toContain('cluster.id=c');
     const node = run(['cluster', 'start-node', '1'], environment);
-    await node.ended;
+    await node.exited;
     expect(node.stderr).toContain(`there is no cluster in ${dir};`);
   });
 
   it('does not save an invalid setting in the plan of a cluster', async () => {
     const cluster = run(['cluster', '--data-dir', dir, '--base-port', String(port), '--set', 'num.partition=1']);
-    expect([await cluster.ended, cluster.stderr]).toEqual([1, expect.stringContaining('did you mean num.partitions?')]);
+    expect([await cluster.exited, cluster.stderr]).toEqual([
+      1,
+      expect.stringContaining('did you mean num.partitions?'),
+    ]);
     expect(existsSync(join(dir, 'cluster.json'))).toBe(false);
   });
 
   it('prints the version of the package', async () => {
     const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
     const program = run(['--version']);
-    expect([await program.ended, program.stdout]).toEqual([0, `${version}\n`]);
+    expect([await program.exited, program.stdout]).toEqual([0, `${version}\n`]);
   });
 
   it('prints every setting as a table and as JSON', async () => {
     const [table, json] = [run(['settings']), run(['settings', '--json'])];
-    expect(await Promise.all([table.ended, json.ended])).toEqual([0, 0]);
+    expect(await Promise.all([table.exited, json.exited])).toEqual([0, 0]);
     expect(table.stdout).toMatch(/^num\.partitions +yes +1 /m);
     expect(table.stdout).toMatch(/^num\.io\.threads +no +8 /m);
     const rows = JSON.parse(json.stdout);
@@ -243,8 +248,8 @@ describe('health and metrics', () => {
     const http = await freePort();
     await start(['--http', `127.0.0.1:${http}`]).ready();
     const get = async (path: string): Promise<[number, string]> => {
-      const answer = await fetch(`http://127.0.0.1:${http}${path}`);
-      return [answer.status, await answer.text()];
+      const response = await fetch(`http://127.0.0.1:${http}${path}`);
+      return [response.status, await response.text()];
     };
     expect(await get('/health/live')).toEqual([200, '{"status":"live"}']);
     expect(await get('/health/ready')).toEqual([
@@ -252,7 +257,7 @@ describe('health and metrics', () => {
       `{"status":"ready","listeners":["PLAINTEXT://127.0.0.1:${port}"]}`,
     ]);
     const client = await RawClient.connect(port);
-    await client.send(ApiVersions, 3, nobody);
+    await client.send(ApiVersions, 3, software);
     const [, metrics] = await get('/metrics');
     expect(metrics).toContain('kafka_network_requestmetrics_requests_total{request="ApiVersions"} 1');
     expect(metrics).toContain('kafka_server_socket_server_metrics_connection_count 1');
@@ -264,7 +269,7 @@ describe('health and metrics', () => {
 
     port = await freePort();
     const second = start(['--data-dir', join(dir, 'other'), '--http', `127.0.0.1:${http}`]);
-    expect(await second.ended).toBe(1);
+    expect(await second.exited).toBe(1);
     expect([second.stdout, second.stderr]).toEqual(['', expect.stringContaining('choose another place with --http')]);
   });
 });

@@ -4,7 +4,7 @@ import { HANDLERS, NO_ANSWER, type RequestContext } from '@trunkline/broker';
 import { Fetch, Produce, errorName } from '@trunkline/protocol';
 import { type TestBroker, until } from '@trunkline/testing';
 import {
-  type FetchWish,
+  type FetchOptions,
   type TestTopic,
   batchOf,
   createTopic,
@@ -29,19 +29,16 @@ const topicOf = (configs: Record<string, string> = {}, partitions = 1) =>
   createTopic(broker, `fetch-${topics++}`, configs, partitions);
 
 describe('fetch', () => {
-  it.each([4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18])(
-    'v%i reads the produced records',
-    async (version) => {
-      const topic = await topicOf();
-      await produce(broker, topic, batchOf(['a', 'b']));
-      const answer = await fetch(broker, topic, { version });
-      expect(answer).toMatchObject({ error: 'NONE', values: ['a', 'b'], highWatermark: 2n, lastStableOffset: 2n });
-      expect(answer).toMatchObject({ logStartOffset: version >= 5 ? 0n : -1n, preferredReadReplica: -1 });
-      expect(answer.abortedTransactions).toBeNull();
-      const committed = await fetch(broker, topic, { version, isolationLevel: 1 });
-      expect(committed).toMatchObject({ values: ['a', 'b'], abortedTransactions: [] });
-    },
-  );
+  it.each([4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18])('v%i reads the produced records', async (version) => {
+    const topic = await topicOf();
+    await produce(broker, topic, batchOf(['a', 'b']));
+    const response = await fetch(broker, topic, { version });
+    expect(response).toMatchObject({ error: 'NONE', values: ['a', 'b'], highWatermark: 2n, lastStableOffset: 2n });
+    expect(response).toMatchObject({ logStartOffset: version >= 5 ? 0n : -1n, preferredReadReplica: -1 });
+    expect(response.abortedTransactions).toBeNull();
+    const committed = await fetch(broker, topic, { version, isolationLevel: 1 });
+    expect(committed).toMatchObject({ values: ['a', 'b'], abortedTransactions: [] });
+  });
 
   it('returns empty, non-null records for a partition without data', async () => {
     const { records } = await fetch(broker, await topicOf());
@@ -61,8 +58,8 @@ describe('fetch', () => {
   it('rejects offsets outside the log', async () => {
     const topic = await topicOf();
     for (const offset of [1, -1, 2n ** 62n, -(2n ** 62n)]) {
-      const told = await fetch(broker, topic, { offset });
-      expect(told).toMatchObject({ error: 'OFFSET_OUT_OF_RANGE', highWatermark: -1n, lastStableOffset: -1n });
+      const result = await fetch(broker, topic, { offset });
+      expect(result).toMatchObject({ error: 'OFFSET_OUT_OF_RANGE', highWatermark: -1n, lastStableOffset: -1n });
     }
   });
 
@@ -103,15 +100,15 @@ describe('fetch', () => {
   });
 
   it('rejects an unknown isolation level', async () => {
-    const told = await broker.send(Fetch, 12, fetchRequest([await topicOf()], { isolationLevel: 3 }));
-    expect(errorName(told.errorCode)).toBe('INVALID_REQUEST');
+    const result = await broker.send(Fetch, 12, fetchRequest([await topicOf()], { isolationLevel: 3 }));
+    expect(errorName(result.errorCode)).toBe('INVALID_REQUEST');
   });
 });
 
 describe('fetch size limits', () => {
   const large = (value: string) => batchOf([value.repeat(1000)]);
-  const lengths = async (asked: readonly TestTopic[], wish: FetchWish = {}) => {
-    const { responses } = await broker.send(Fetch, 12, fetchRequest(asked, wish));
+  const lengths = async (requested: readonly TestTopic[], options: FetchOptions = {}) => {
+    const { responses } = await broker.send(Fetch, 12, fetchRequest(requested, options));
     return responses.map(({ partitions }) => valuesIn(partitions[0]!.records).length);
   };
 
@@ -141,10 +138,10 @@ describe('a long-poll fetch', () => {
   it('completes when an append provides enough bytes', async () => {
     const topic = await topicOf();
     const reader = broker.connect();
-    const waits = fetch(reader, topic, { maxWaitMs: 60_000 });
+    const pending = fetch(reader, topic, { maxWaitMs: 60_000 });
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
-    expect(await waits).toMatchObject({ values: ['news'], highWatermark: 1n });
+    expect(await pending).toMatchObject({ values: ['news'], highWatermark: 1n });
     expect(broker.broker.parts.delayed.waiting).toBe(0);
     reader.close();
   });
@@ -153,16 +150,16 @@ describe('a long-poll fetch', () => {
     const [first, second] = [await topicOf(), await topicOf()];
     const size = batchOf(['x']).byteLength;
     const reader = broker.connect();
-    let answered = false;
-    const wish = { maxWaitMs: 60_000, minBytes: size * 3 };
-    const waits = reader.send(Fetch, 12, fetchRequest([first, second], wish)).finally(() => (answered = true));
+    let responded = false;
+    const options = { maxWaitMs: 60_000, minBytes: size * 3 };
+    const pending = reader.send(Fetch, 12, fetchRequest([first, second], options)).finally(() => (responded = true));
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, first, batchOf(['x']));
     await produce(broker, second, batchOf(['y']));
-    await new Promise((turn) => setImmediate(turn));
-    expect(answered).toBe(false);
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(responded).toBe(false);
     await produce(broker, second, batchOf(['z']));
-    const { responses } = await waits;
+    const { responses } = await pending;
     expect(responses.map(({ partitions }) => valuesIn(partitions[0]!.records))).toEqual([['x'], ['y', 'z']]);
     reader.close();
   });
@@ -193,19 +190,19 @@ describe('a long-poll fetch', () => {
   it.each([12, 13])('v%i completes when its topic is deleted', async (version) => {
     const topic = await topicOf();
     const reader = broker.connect();
-    const waits = fetch(reader, topic, { version, maxWaitMs: 60_000 });
+    const pending = fetch(reader, topic, { version, maxWaitMs: 60_000 });
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await deleteTopic(broker, topic);
-    expect((await waits).error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    expect((await pending).error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     reader.close();
   });
 
   it('is discarded when its connection closes', async () => {
     const reader = broker.connect();
-    const waits = fetch(reader, await topicOf(), { maxWaitMs: 60_000 }).catch(() => 'ended');
+    const pending = fetch(reader, await topicOf(), { maxWaitMs: 60_000 }).catch(() => 'ended');
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     reader.close();
-    expect(await waits).toBe('ended');
+    expect(await pending).toBe('ended');
     await until('no fetch is waiting', () => broker.broker.parts.delayed.waiting === 0);
   });
 
@@ -214,10 +211,10 @@ describe('a long-poll fetch', () => {
     const reader = broker.connect();
     const order: string[] = [];
     const parked = fetch(reader, topic, { maxWaitMs: 60_000 }).then(() => order.push('fetch'));
-    const behind = produce(reader, await topicOf(), batchOf(['x'])).then(() => order.push('produce'));
+    const later = produce(reader, await topicOf(), batchOf(['x'])).then(() => order.push('produce'));
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
-    await Promise.all([parked, behind]);
+    await Promise.all([parked, later]);
     expect(order).toEqual(['fetch', 'produce']);
     reader.close();
   });
@@ -226,10 +223,10 @@ describe('a long-poll fetch', () => {
     const stopping = await startDataBroker();
     const topic = await createTopic(stopping, 'last');
     const reader = stopping.connect();
-    const waits = fetch(reader, topic, { maxWaitMs: 60_000 });
+    const pending = fetch(reader, topic, { maxWaitMs: 60_000 });
     await until('the fetch is waiting', () => stopping.broker.parts.delayed.waiting === 1);
     const stopped = stopping.stop();
-    expect(await waits).toMatchObject({ error: 'NONE', values: [] });
+    expect(await pending).toMatchObject({ error: 'NONE', values: [] });
     await stopped;
   });
 });
@@ -253,27 +250,27 @@ describe('the produce-to-fetch path with flush=os', () => {
     'responds to the producer and %i consumers within the event-loop tick of the append',
     async (readers) => {
       const topic = await topicOf();
-      const asked = { ...fetchRequest([topic], { maxWaitMs: 60_000 }), sessionId: 0, sessionEpoch: -1 };
-      const wish = { ...asked.topics[0]!.partitions[0]!, currentLeaderEpoch: -1, lastFetchedEpoch: -1 };
-      const fetchAsked = {
-        ...asked,
+      const requested = { ...fetchRequest([topic], { maxWaitMs: 60_000 }), sessionId: 0, sessionEpoch: -1 };
+      const options = { ...requested.topics[0]!.partitions[0]!, currentLeaderEpoch: -1, lastFetchedEpoch: -1 };
+      const fetchBody = {
+        ...requested,
         replicaId: -1,
-        topics: [{ topic: topic.name, topicId: 'AAAAAAAAAAAAAAAAAAAAAA', partitions: [wish] }],
+        topics: [{ topic: topic.name, topicId: 'AAAAAAAAAAAAAAAAAAAAAA', partitions: [options] }],
       };
-      const parked = Array.from({ length: readers }, (_each, at) => handle(Fetch.key, fetchAsked, 12, 1000 + at));
+      const parked = Array.from({ length: readers }, (_each, at) => handle(Fetch.key, fetchBody, 12, 1000 + at));
       expect(broker.broker.parts.delayed.waiting).toBe(readers);
-      let answered = 0;
-      for (const each of parked) void Promise.resolve(each).then(() => (answered += 1));
-      const produceAsked = produceRequest(topic, batchOf(['now']));
-      const topicData = produceAsked.topicData.map((each) => ({ ...each, topicId: 'AAAAAAAAAAAAAAAAAAAAAA' }));
-      await new Promise((turn) => setImmediate(turn));
-      const ack = handle(Produce.key, { ...produceAsked, topicData }, 9, 1);
+      let responded = 0;
+      for (const each of parked) void Promise.resolve(each).then(() => (responded += 1));
+      const produceBody = produceRequest(topic, batchOf(['now']));
+      const topicData = produceBody.topicData.map((each) => ({ ...each, topicId: 'AAAAAAAAAAAAAAAAAAAAAA' }));
+      await new Promise((resolve) => setImmediate(resolve));
+      const ack = handle(Produce.key, { ...produceBody, topicData }, 9, 1);
       expect(ack).not.toBe(NO_ANSWER);
-      void Promise.resolve(ack).then(() => (answered += 1));
-      let turned = false;
-      setImmediate(() => (turned = true));
-      while (answered < readers + 1 && !turned) await Promise.resolve();
-      expect([turned, answered]).toEqual([false, readers + 1]);
+      void Promise.resolve(ack).then(() => (responded += 1));
+      let tickEnded = false;
+      setImmediate(() => (tickEnded = true));
+      while (responded < readers + 1 && !tickEnded) await Promise.resolve();
+      expect([tickEnded, responded]).toEqual([false, readers + 1]);
     },
   );
 });

@@ -27,16 +27,17 @@ export async function createTopic(
   configs: Readonly<Record<string, string>> = {},
   partitionCount = 1,
 ): Promise<TestTopic> {
-  const wanted = {
+  const topic = {
     name,
     partitionCount,
     replicationFactor: -1,
     assignments: [],
     configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
   };
-  const [made] = await broker.parts.metadata.submit((controller) => controller.createTopics([wanted]));
-  if (made?.topicId === undefined) throw made?.error ?? new ApiError('UNKNOWN_SERVER_ERROR', 'the topic was not created');
-  return { name, id: made.topicId };
+  const [created] = await broker.parts.metadata.submit((controller) => controller.createTopics([topic]));
+  if (created?.topicId === undefined)
+    throw created?.error ?? new ApiError('UNKNOWN_SERVER_ERROR', 'the topic was not created');
+  return { name, id: created.topicId };
 }
 
 export async function deleteTopic({ broker }: TestBroker, { id }: TestTopic): Promise<void> {
@@ -51,7 +52,7 @@ export function batchOf(values: readonly (string | NewRecord)[], options: Partia
   return buildBatch(records, { crc32c, codecs: compression, ...options });
 }
 
-export interface ProduceWish {
+export interface ProduceOptions {
   readonly version?: number;
   readonly acks?: number;
   readonly timeoutMs?: number;
@@ -60,21 +61,26 @@ export interface ProduceWish {
 }
 
 /** Produces to one partition and resolves with that partition's response, including the name of its error. */
-export async function produce(at: Sender, topic: TestTopic, records: Uint8Array | null, wish: ProduceWish = {}) {
-  const version = wish.version ?? 9;
-  const answer = await at.send(Produce, version, produceRequest(topic, records, wish));
-  const [only] = answer.responses[0]!.partitionResponses;
+export async function produce(
+  sender: Sender,
+  topic: TestTopic,
+  records: Uint8Array | null,
+  options: ProduceOptions = {},
+) {
+  const version = options.version ?? 9;
+  const response = await sender.send(Produce, version, produceRequest(topic, records, options));
+  const [only] = response.responses[0]!.partitionResponses;
   return { ...only!, error: errorName(only!.errorCode) };
 }
 
-export function produceRequest({ name, id }: TestTopic, records: Uint8Array | null, wish: ProduceWish = {}) {
-  const partitionData = [{ index: wish.partition ?? 0, records }];
-  const topicData = [(wish.version ?? 9) >= 13 ? { topicId: id, partitionData } : { name, partitionData }];
-  const { transactionalId = null, acks = -1, timeoutMs = 5000 } = wish;
+export function produceRequest({ name, id }: TestTopic, records: Uint8Array | null, options: ProduceOptions = {}) {
+  const partitionData = [{ index: options.partition ?? 0, records }];
+  const topicData = [(options.version ?? 9) >= 13 ? { topicId: id, partitionData } : { name, partitionData }];
+  const { transactionalId = null, acks = -1, timeoutMs = 5000 } = options;
   return { transactionalId, acks, timeoutMs, topicData };
 }
 
-export interface FetchWish {
+export interface FetchOptions {
   readonly version?: number;
   readonly offset?: number | bigint;
   readonly partition?: number;
@@ -89,21 +95,21 @@ export interface FetchWish {
   readonly sessionEpoch?: number;
 }
 
-export function fetchRequest(topics: readonly TestTopic[], wish: FetchWish = {}) {
-  const version = wish.version ?? 12;
+export function fetchRequest(topics: readonly TestTopic[], options: FetchOptions = {}) {
+  const version = options.version ?? 12;
   const partition = {
-    partition: wish.partition ?? 0,
-    fetchOffset: BigInt(wish.offset ?? 0),
-    partitionMaxBytes: wish.partitionMaxBytes ?? 1_048_576,
-    ...(wish.currentLeaderEpoch === undefined ? {} : { currentLeaderEpoch: wish.currentLeaderEpoch }),
-    ...(wish.lastFetchedEpoch === undefined ? {} : { lastFetchedEpoch: wish.lastFetchedEpoch }),
+    partition: options.partition ?? 0,
+    fetchOffset: BigInt(options.offset ?? 0),
+    partitionMaxBytes: options.partitionMaxBytes ?? 1_048_576,
+    ...(options.currentLeaderEpoch === undefined ? {} : { currentLeaderEpoch: options.currentLeaderEpoch }),
+    ...(options.lastFetchedEpoch === undefined ? {} : { lastFetchedEpoch: options.lastFetchedEpoch }),
   };
   return {
-    maxWaitMs: wish.maxWaitMs ?? 0,
-    minBytes: wish.minBytes ?? 1,
-    maxBytes: wish.maxBytes ?? 2 ** 31 - 1,
-    isolationLevel: wish.isolationLevel ?? 0,
-    ...(version < 7 ? {} : { sessionId: wish.sessionId ?? 0, sessionEpoch: wish.sessionEpoch ?? -1 }),
+    maxWaitMs: options.maxWaitMs ?? 0,
+    minBytes: options.minBytes ?? 1,
+    maxBytes: options.maxBytes ?? 2 ** 31 - 1,
+    isolationLevel: options.isolationLevel ?? 0,
+    ...(version < 7 ? {} : { sessionId: options.sessionId ?? 0, sessionEpoch: options.sessionEpoch ?? -1 }),
     topics: topics.map(({ name, id }) =>
       version >= 13 ? { topicId: id, partitions: [partition] } : { topic: name, partitions: [partition] },
     ),
@@ -115,10 +121,10 @@ export function fetchRequest(topics: readonly TestTopic[], wish: FetchWish = {})
  * Fetches one partition and resolves with that partition's response, including its error name and its values as
  * strings.
  */
-export async function fetch(at: Sender, topic: TestTopic, wish: FetchWish = {}) {
-  const answer = await at.send(Fetch, wish.version ?? 12, fetchRequest([topic], wish));
-  const only = answer.responses[0]?.partitions[0];
-  if (only === undefined) throw new Error(`the response has no partition: ${errorName(answer.errorCode)}`);
+export async function fetch(sender: Sender, topic: TestTopic, options: FetchOptions = {}) {
+  const response = await sender.send(Fetch, options.version ?? 12, fetchRequest([topic], options));
+  const only = response.responses[0]?.partitions[0];
+  if (only === undefined) throw new Error(`the response has no partition: ${errorName(response.errorCode)}`);
   return { ...only, error: errorName(only.errorCode), values: valuesIn(only.records) };
 }
 

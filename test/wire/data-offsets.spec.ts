@@ -18,9 +18,9 @@ const at = (timestampMs: number) => ({ value: utf8(`at ${timestampMs}`), timesta
 async function list(topic: TestTopic, timestamp: bigint, version = 9, more: object = {}, common: object = {}) {
   const partitions = [{ partitionIndex: 0, timestamp, ...more }];
   const body = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic.name, partitions }], ...common };
-  const { topics: told } = await broker.send(ListOffsets, version, body);
-  const [{ errorCode, offset, timestamp: found, leaderEpoch }] = told[0]!.partitions as [
-    (typeof told)[0]['partitions'][0],
+  const { topics: results } = await broker.send(ListOffsets, version, body);
+  const [{ errorCode, offset, timestamp: found, leaderEpoch }] = results[0]!.partitions as [
+    (typeof results)[0]['partitions'][0],
   ];
   return errorCode === 0 ? { offset, timestamp: found, leaderEpoch } : errorName(errorCode);
 }
@@ -33,12 +33,15 @@ describe('list-offsets', () => {
     await produce(broker, topic, batchOf([at(5000), at(4000)]));
   });
 
-  it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])('v%i finds the earliest offset, the latest offset and an offset by timestamp', async (version) => {
-    const leaderEpoch = version >= 4 ? 0 : -1;
-    expect(await list(topic, -1n, version)).toEqual({ offset: 5n, timestamp: -1n, leaderEpoch });
-    expect(await list(topic, -2n, version)).toEqual({ offset: 0n, timestamp: -1n, leaderEpoch });
-    expect(await list(topic, 1500n, version)).toEqual({ offset: 1n, timestamp: 3000n, leaderEpoch });
-  });
+  it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])(
+    'v%i finds the earliest offset, the latest offset and an offset by timestamp',
+    async (version) => {
+      const leaderEpoch = version >= 4 ? 0 : -1;
+      expect(await list(topic, -1n, version)).toEqual({ offset: 5n, timestamp: -1n, leaderEpoch });
+      expect(await list(topic, -2n, version)).toEqual({ offset: 0n, timestamp: -1n, leaderEpoch });
+      expect(await list(topic, 1500n, version)).toEqual({ offset: 1n, timestamp: 3000n, leaderEpoch });
+    },
+  );
 
   it('finds the first record at or after a timestamp, including inside compressed batches', async () => {
     const found = async (timestamp: bigint) => Object.values(await list(topic, timestamp)).slice(0, 2);
@@ -67,8 +70,8 @@ describe('list-offsets', () => {
     expect(await list(topic, -1n, 9, { partitionIndex: 3 })).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     const twice = [0, 0].map((partitionIndex) => ({ partitionIndex, timestamp: -1n }));
     const body = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic.name, partitions: twice }] };
-    const { topics: told } = await broker.send(ListOffsets, 9, body);
-    expect(told[0]!.partitions.map(({ errorCode }) => errorName(errorCode))).toEqual(['INVALID_REQUEST']);
+    const { topics: results } = await broker.send(ListOffsets, 9, body);
+    expect(results[0]!.partitions.map(({ errorCode }) => errorName(errorCode))).toEqual(['INVALID_REQUEST']);
   });
 });
 
@@ -76,28 +79,30 @@ describe('offset-for-leader-epoch', () => {
   it.each([2, 3, 4])('v%i returns the end offset of an epoch', async (version) => {
     const topic = await topicOf();
     await produce(broker, topic, batchOf(['a', 'b']));
-    const asked = [
+    const requested = [
       { partition: 0, leaderEpoch: 0 },
       { partition: 0, leaderEpoch: 3 },
       { partition: 0, leaderEpoch: 0, currentLeaderEpoch: 4 },
       { partition: 9, leaderEpoch: 0 },
     ];
-    const body = { topics: [{ topic: topic.name, partitions: asked }] };
-    const { topics: told } = await broker.send(OffsetForLeaderEpoch, version, body);
-    expect(told[0]!.partitions.map((each) => [errorName(each.errorCode), each.leaderEpoch, each.endOffset])).toEqual([
-      ['NONE', 0, 2n],
-      ['NONE', -1, -1n],
-      ['UNKNOWN_LEADER_EPOCH', -1, -1n],
-      ['UNKNOWN_TOPIC_OR_PARTITION', -1, -1n],
-    ]);
+    const body = { topics: [{ topic: topic.name, partitions: requested }] };
+    const { topics: results } = await broker.send(OffsetForLeaderEpoch, version, body);
+    expect(results[0]!.partitions.map((each) => [errorName(each.errorCode), each.leaderEpoch, each.endOffset])).toEqual(
+      [
+        ['NONE', 0, 2n],
+        ['NONE', -1, -1n],
+        ['UNKNOWN_LEADER_EPOCH', -1, -1n],
+        ['UNKNOWN_TOPIC_OR_PARTITION', -1, -1n],
+      ],
+    );
   });
 });
 
 describe('delete-records', () => {
   const remove = async (topic: TestTopic, offset: bigint, version = 2) => {
     const body = { timeoutMs: 1000, topics: [{ name: topic.name, partitions: [{ partitionIndex: 0, offset }] }] };
-    const { topics: told } = await broker.send(DeleteRecords, version, body);
-    const [{ errorCode, lowWatermark }] = told[0]!.partitions as [(typeof told)[0]['partitions'][0]];
+    const { topics: results } = await broker.send(DeleteRecords, version, body);
+    const [{ errorCode, lowWatermark }] = results[0]!.partitions as [(typeof results)[0]['partitions'][0]];
     return errorCode === 0 ? lowWatermark : errorName(errorCode);
   };
 
@@ -130,11 +135,11 @@ describe('describe-log-dirs', () => {
     const topic = await topicOf({}, 2);
     const batch = batchOf(['a']);
     await produce(broker, topic, batch);
-    const asked = [
+    const requested = [
       { topic: topic.name, partitions: [1, 0, 9] },
       { topic: 'nowhere', partitions: [0] },
     ];
-    const { errorCode, results } = await broker.send(DescribeLogDirs, version, { topics: asked });
+    const { errorCode, results } = await broker.send(DescribeLogDirs, version, { topics: requested });
     const partition = { offsetLag: 0n, isFutureKey: false };
     expect([errorCode, results.length]).toEqual([0, 1]);
     expect(results[0]).toMatchObject({ errorCode: 0, logDir: broker.dataDir, isCordoned: false });

@@ -115,11 +115,11 @@ describe('produce', () => {
   it('identifies the invalid records from v8', async () => {
     const topic = await topicOf({ 'cleanup.policy': 'compact' });
     const records = batchOf([{ key: utf8('k'), value: utf8('good') }, 'no key', 'no key either']);
-    const told = await produce(broker, topic, records, { version: 8 });
-    expect(told.error).toBe('INVALID_RECORD');
-    expect(told.recordErrors.map(({ batchIndex }) => batchIndex)).toEqual([1, 2]);
-    expect(told.recordErrors[0]!.batchIndexErrorMessage).toContain('key');
-    expect(told.errorMessage).toContain('key');
+    const result = await produce(broker, topic, records, { version: 8 });
+    expect(result.error).toBe('INVALID_RECORD');
+    expect(result.recordErrors.map(({ batchIndex }) => batchIndex)).toEqual([1, 2]);
+    expect(result.recordErrors[0]!.batchIndexErrorMessage).toContain('key');
+    expect(result.errorMessage).toContain('key');
     expect(await produce(broker, topic, records, { version: 7 })).toMatchObject({
       error: 'INVALID_RECORD',
       recordErrors: [],
@@ -160,14 +160,14 @@ describe('produce before the batch is synced to disk', () => {
   it.each([1, -1])('with acks=%i gets no response and is not visible to consumers', async (acks) => {
     const topic = await topicOf({ 'trunkline.flush': 'group-commit' });
     disk.hold();
-    let answered = false;
-    const answer = produce(broker, topic, batchOf(['a']), { acks }).finally(() => (answered = true));
+    let responded = false;
+    const response = produce(broker, topic, batchOf(['a']), { acks }).finally(() => (responded = true));
     await until('the sync has started', () => disk.held > 0);
     const reader = broker.connect();
     expect(await fetch(reader, topic)).toMatchObject({ error: 'NONE', values: [], highWatermark: 0n });
-    expect(answered).toBe(false);
+    expect(responded).toBe(false);
     disk.release();
-    expect((await answer).error).toBe('NONE');
+    expect((await response).error).toBe('NONE');
     expect(await fetch(reader, topic)).toMatchObject({ values: ['a'], highWatermark: 1n });
     reader.close();
   });
@@ -177,16 +177,16 @@ describe('produce before the batch is synced to disk', () => {
     const client = broker.connect();
     disk.hold();
     const order: number[] = [];
-    const answers = [0, 1, 2, 3, 4].map(async (index) => {
-      const answer = await produce(client, topic, batchOf([`value ${index}`]));
+    const responses = [0, 1, 2, 3, 4].map(async (index) => {
+      const response = await produce(client, topic, batchOf([`value ${index}`]));
       order.push(index);
-      return answer;
+      return response;
     });
     const { log } = broker.broker.parts.replicas.partition(topic.name, 0)!;
     await until('all five batches are in the log while the first response is pending', () => log.endOffset === 5);
     expect([order, log.durableEnd]).toEqual([[], 0]);
     disk.release();
-    expect((await Promise.all(answers)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n, 3n, 4n]);
+    expect((await Promise.all(responses)).map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n, 3n, 4n]);
     expect(order).toEqual([0, 1, 2, 3, 4]);
     client.close();
   });
@@ -194,8 +194,8 @@ describe('produce before the batch is synced to disk', () => {
   it('times out when the sync takes too long, although the batch is in the log', async () => {
     const topic = await topicOf({ 'trunkline.flush': 'group-commit' });
     disk.hold();
-    const told = await produce(broker, topic, batchOf(['late']), { timeoutMs: 1 });
-    expect(told).toMatchObject({ error: 'REQUEST_TIMED_OUT', baseOffset: 0n });
+    const result = await produce(broker, topic, batchOf(['late']), { timeoutMs: 1 });
+    expect(result).toMatchObject({ error: 'REQUEST_TIMED_OUT', baseOffset: 0n });
     disk.release();
     await until('the batch is committed', async () => (await fetch(broker, topic)).values[0] === 'late');
   });

@@ -32,8 +32,8 @@ describe('init-producer-id', () => {
   it('never issues an id twice, across many blocks, concurrent requests and a restart', async () => {
     const seen = new Set<bigint>();
     const many = async (): Promise<void> => {
-      const given = await Promise.all(Array.from({ length: 1500 }, () => broker.broker.parts.producerIds.next()));
-      for (const id of given) seen.add(id);
+      const issued = await Promise.all(Array.from({ length: 1500 }, () => broker.broker.parts.producerIds.next()));
+      for (const id of issued) seen.add(id);
     };
     await many();
     await broker.restart();
@@ -42,9 +42,9 @@ describe('init-producer-id', () => {
   });
 
   it('rejects a producer id without an epoch, and an epoch without an id', async () => {
-    const refused = { error: 'INVALID_REQUEST', producerId: -1n, producerEpoch: -1 };
-    expect(await init(3, { producerId: 7n })).toEqual(refused);
-    expect(await init(3, { producerEpoch: 7 })).toEqual(refused);
+    const rejected = { error: 'INVALID_REQUEST', producerId: -1n, producerEpoch: -1 };
+    expect(await init(3, { producerId: 7n })).toEqual(rejected);
+    expect(await init(3, { producerEpoch: 7 })).toEqual(rejected);
   });
 
   it('validates a transactional request and reports that there is no coordinator', async () => {

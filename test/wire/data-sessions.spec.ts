@@ -44,17 +44,20 @@ class Session {
   }
 
   /** Fetches and returns the values or the error of each partition in the response. */
-  async fetch(asked: readonly TestTopic[], wish: { offset?: number; maxWaitMs?: number; forget?: TestTopic } = {}) {
+  async fetch(
+    requested: readonly TestTopic[],
+    options: { offset?: number; maxWaitMs?: number; forget?: TestTopic } = {},
+  ) {
     const { sessionId, sessionEpoch, version } = this;
-    const request = fetchRequest(asked, { version, sessionId, sessionEpoch, ...wish });
-    const { forget } = wish;
+    const request = fetchRequest(requested, { version, sessionId, sessionEpoch, ...options });
+    const { forget } = options;
     const topic = version >= 13 ? { topicId: forget?.id ?? ZERO_UUID } : { topic: forget?.name ?? '' };
     const forgottenTopicsData = forget === undefined ? [] : [{ ...topic, partitions: [0] }];
-    const answer = await this.client.send(Fetch, version, { ...request, forgottenTopicsData });
-    if (answer.errorCode !== 0) return errorName(answer.errorCode);
-    this.sessionId = answer.sessionId;
+    const response = await this.client.send(Fetch, version, { ...request, forgottenTopicsData });
+    if (response.errorCode !== 0) return errorName(response.errorCode);
+    this.sessionId = response.sessionId;
     this.sessionEpoch += 1;
-    return answer.responses.flatMap(({ partitions }) =>
+    return response.responses.flatMap(({ partitions }) =>
       partitions.map(({ errorCode, records }) => (errorCode === 0 ? valuesIn(records) : errorName(errorCode))),
     );
   }
@@ -81,10 +84,10 @@ describe.each([12, 13])('a fetch session in v%i', (version) => {
     const topic = await topicOf();
     const session = new Session(broker.connect(), version);
     await session.fetch([topic]);
-    const waits = session.fetch([], { maxWaitMs: 60_000 });
+    const pending = session.fetch([], { maxWaitMs: 60_000 });
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
-    expect(await waits).toEqual([['news']]);
+    expect(await pending).toEqual([['news']]);
     await session.end();
   });
 
@@ -92,15 +95,15 @@ describe.each([12, 13])('a fetch session in v%i', (version) => {
     const topic = await topicOf();
     const session = new Session(broker.connect(), version);
     await session.fetch([topic]);
-    const waits = session.fetch([], { maxWaitMs: 60_000 });
+    const pending = session.fetch([], { maxWaitMs: 60_000 });
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     await deleteTopic(broker, topic);
-    expect(await waits).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
+    expect(await pending).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
     const again = session.fetch([], { maxWaitMs: 50 });
     await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
     expect(await again).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
-    const anew = await createTopic(broker, topic.name);
-    await produce(broker, anew, batchOf(['other']));
+    const recreated = await createTopic(broker, topic.name);
+    await produce(broker, recreated, batchOf(['other']));
     expect(await session.fetch([])).toEqual([version >= 13 ? 'INCONSISTENT_TOPIC_ID' : ['other']]);
     await session.end();
   });

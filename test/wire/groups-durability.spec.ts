@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { DescribeGroups, ListGroups, errorName } from '@trunkline/protocol';
 import { GatedDisk, SimDisk, type TestBroker, until } from '@trunkline/testing';
 import { createTopic } from './data-fixture.js';
-import { commit, fetched, heartbeat, join, startGroupBroker, subscription, sync } from './groups-fixture.js';
+import { commit, fetchOffset, heartbeat, join, startGroupBroker, subscription, sync } from './groups-fixture.js';
 
 const OFFSETS_LOG = /__consumer_offsets-\d+\/.*\.log$/;
 
@@ -14,7 +14,7 @@ afterEach(async () => {
 
 async function isPending(promise: Promise<unknown>): Promise<boolean> {
   const pending = Symbol('pending');
-  for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let tick = 0; tick < 20; tick++) await new Promise((resolve) => setImmediate(resolve));
   return (await Promise.race([promise, Promise.resolve(pending)])) === pending;
 }
 
@@ -33,12 +33,12 @@ describe('the group coordinator', () => {
     const committing = commit(broker, { 't/0': 5 }, { memberId, generationId });
     await until('the offset is being written', () => disk.held === 1);
     const other = broker.connect();
-    expect(await fetched(other, 't/0')).toMatchObject({ offset: -1 });
+    expect(await fetchOffset(other, 't/0')).toMatchObject({ offset: -1 });
     expect(await heartbeat(other, { memberId, generationId })).toBe('NONE');
     expect(await isPending(committing)).toBe(true);
     disk.release();
     expect(await committing).toEqual(['NONE']);
-    expect(await fetched(other, 't/0')).toMatchObject({ offset: 5 });
+    expect(await fetchOffset(other, 't/0')).toMatchObject({ offset: 5 });
     other.close();
   });
 
@@ -48,15 +48,15 @@ describe('the group coordinator', () => {
     await createTopic(broker, 't', {}, 20);
     disk.hold('sync', OFFSETS_LOG);
     const connections = Array.from({ length: 20 }, () => broker!.connect());
-    const answers = connections.map((connection, at) =>
+    const responses = connections.map((connection, at) =>
       commit(connection, { [`t/${at}`]: at }, { group: `g${at % 7}` }),
     );
     await until('the first commit is being written', () => disk.held === 1);
-    expect(await isPending(Promise.race(answers))).toBe(true);
+    expect(await isPending(Promise.race(responses))).toBe(true);
     disk.step();
     await until('the other commits are being written', () => disk.held === 1);
     disk.step();
-    expect(await Promise.all(answers)).toEqual(Array.from({ length: 20 }, () => ['NONE']));
+    expect(await Promise.all(responses)).toEqual(Array.from({ length: 20 }, () => ['NONE']));
     expect(disk.held).toBe(0);
     disk.release();
     for (const connection of connections) connection.close();
@@ -79,11 +79,11 @@ describe('the group coordinator', () => {
     expect(await commit(broker, { 't/0': 2 }, { group: 'bad', memberId, generationId })).toEqual(['NOT_COORDINATOR']);
     expect((await parked).error).toBe('NOT_COORDINATOR');
     expect(await heartbeat(broker, { group: 'bad', memberId, generationId })).toBe('NOT_COORDINATOR');
-    expect(await fetched(broker, 't/0', 'bad')).toBe('NOT_COORDINATOR');
-    const well = ['a', 'b', 'c', 'd', 'e', 'f'].map((group) => commit(broker!, { 't/0': 3 }, { group }));
-    expect((await Promise.all(well)).flat()).toContain('NONE');
+    expect(await fetchOffset(broker, 't/0', 'bad')).toBe('NOT_COORDINATOR');
+    const healthy = ['a', 'b', 'c', 'd', 'e', 'f'].map((group) => commit(broker!, { 't/0': 3 }, { group }));
+    expect((await Promise.all(healthy)).flat()).toContain('NONE');
     await broker.restart();
-    expect(await fetched(broker, 't/0', 'bad')).toMatchObject({ offset: expect.any(Number) });
+    expect(await fetchOffset(broker, 't/0', 'bad')).toMatchObject({ offset: expect.any(Number) });
     expect(await heartbeat(broker, { group: 'bad', memberId, generationId })).toBe('NONE');
     waiting.close();
   });
@@ -102,7 +102,7 @@ describe('a broker restart', () => {
     await broker.restart();
     expect((await parked).error).toBe('NOT_COORDINATOR');
     expect(await heartbeat(broker, { memberId, generationId })).toBe('NONE');
-    expect(await fetched(broker, 't/0')).toEqual({ offset: 7, leaderEpoch: 0, metadata: 'seven' });
+    expect(await fetchOffset(broker, 't/0')).toEqual({ offset: 7, leaderEpoch: 0, metadata: 'seven' });
     expect(await commit(broker, { 't/0': 8 }, { memberId, generationId })).toEqual(['NONE']);
     const { groups } = await broker.send(DescribeGroups, 5, { groups: ['g'] });
     expect(groups[0]).toMatchObject({
@@ -137,14 +137,17 @@ describe('a broker restart', () => {
       return false;
     });
     await restarted;
-    expect(await fetched(broker, 't/0')).toBe('COORDINATOR_LOAD_IN_PROGRESS');
+    expect(await fetchOffset(broker, 't/0')).toBe('COORDINATOR_LOAD_IN_PROGRESS');
     expect(errorName((await broker.send(ListGroups, 3, {})).errorCode)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
     expect((await join(broker, { memberId })).error).toBe('COORDINATOR_LOAD_IN_PROGRESS');
     expect(await commit(broker, { 't/0': 1 }, { memberId, generationId })).toEqual(['COORDINATOR_LOAD_IN_PROGRESS']);
     expect(await heartbeat(broker, { memberId, generationId })).toBe('NONE');
     disk.release();
-    await until('the log is loaded', async () => (await fetched(broker!, 't/0')) !== 'COORDINATOR_LOAD_IN_PROGRESS');
-    expect(await fetched(broker, 't/0')).toMatchObject({ offset: 399 });
+    await until(
+      'the log is loaded',
+      async () => (await fetchOffset(broker!, 't/0')) !== 'COORDINATOR_LOAD_IN_PROGRESS',
+    );
+    expect(await fetchOffset(broker, 't/0')).toMatchObject({ offset: 399 });
     expect(await heartbeat(broker, { memberId, generationId })).toBe('NONE');
     expect(await heartbeat(broker, { memberId, generationId: 9 })).toBe('ILLEGAL_GENERATION');
   });

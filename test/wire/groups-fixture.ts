@@ -30,7 +30,7 @@ export function subscription(topics: readonly string[]): Uint8Array {
   return concatBytes([new Uint8Array(2), body]);
 }
 
-export interface JoinWish {
+export interface JoinOptions {
   readonly version?: number;
   readonly group?: string;
   readonly memberId?: string;
@@ -42,27 +42,27 @@ export interface JoinWish {
 }
 
 /** Sends one JoinGroup request and returns the response with its error name. */
-export async function join(at: Sender, wish: JoinWish = {}) {
-  const version = wish.version ?? 3;
-  const answer = await at.send(JoinGroup, version, {
-    groupId: wish.group ?? 'g',
-    sessionTimeoutMs: wish.sessionTimeoutMs ?? 10_000,
-    rebalanceTimeoutMs: wish.rebalanceTimeoutMs ?? 20_000,
-    memberId: wish.memberId ?? '',
-    ...(version >= 5 ? { groupInstanceId: wish.instanceId ?? null } : {}),
-    protocolType: wish.protocolType ?? 'consumer',
-    protocols: [...(wish.protocols ?? [{ name: 'range', metadata: subscription(['t']) }])],
+export async function join(sender: Sender, options: JoinOptions = {}) {
+  const version = options.version ?? 3;
+  const response = await sender.send(JoinGroup, version, {
+    groupId: options.group ?? 'g',
+    sessionTimeoutMs: options.sessionTimeoutMs ?? 10_000,
+    rebalanceTimeoutMs: options.rebalanceTimeoutMs ?? 20_000,
+    memberId: options.memberId ?? '',
+    ...(version >= 5 ? { groupInstanceId: options.instanceId ?? null } : {}),
+    protocolType: options.protocolType ?? 'consumer',
+    protocols: [...(options.protocols ?? [{ name: 'range', metadata: subscription(['t']) }])],
   });
-  return { ...answer, error: errorName(answer.errorCode) };
+  return { ...response, error: errorName(response.errorCode) };
 }
 
 /** Joins the group, obtaining a member id first if the version requires one. */
-export async function joinFully(at: Sender, wish: JoinWish = {}) {
-  const first = await join(at, wish);
-  return first.error === 'MEMBER_ID_REQUIRED' ? join(at, { ...wish, memberId: first.memberId }) : first;
+export async function joinFully(sender: Sender, options: JoinOptions = {}) {
+  const first = await join(sender, options);
+  return first.error === 'MEMBER_ID_REQUIRED' ? join(sender, { ...options, memberId: first.memberId }) : first;
 }
 
-export interface MemberWish {
+export interface MemberOptions {
   readonly version?: number;
   readonly group?: string;
   readonly generationId: number;
@@ -70,41 +70,41 @@ export interface MemberWish {
   readonly instanceId?: string | null;
 }
 
-export async function sync(at: Sender, wish: MemberWish, assignments: Readonly<Record<string, string>> = {}) {
-  const version = wish.version ?? 3;
-  const answer = await at.send(SyncGroup, version, {
-    groupId: wish.group ?? 'g',
-    generationId: wish.generationId,
-    memberId: wish.memberId,
-    ...(version >= 3 ? { groupInstanceId: wish.instanceId ?? null } : {}),
+export async function sync(sender: Sender, options: MemberOptions, assignments: Readonly<Record<string, string>> = {}) {
+  const version = options.version ?? 3;
+  const response = await sender.send(SyncGroup, version, {
+    groupId: options.group ?? 'g',
+    generationId: options.generationId,
+    memberId: options.memberId,
+    ...(version >= 3 ? { groupInstanceId: options.instanceId ?? null } : {}),
     ...(version >= 5 ? { protocolType: 'consumer', protocolName: 'range' } : {}),
     assignments: Object.entries(assignments).map(([memberId, text]) => ({ memberId, assignment: utf8(text) })),
   });
-  return { ...answer, error: errorName(answer.errorCode), text: new TextDecoder().decode(answer.assignment) };
+  return { ...response, error: errorName(response.errorCode), text: new TextDecoder().decode(response.assignment) };
 }
 
-export async function heartbeat(at: Sender, wish: MemberWish): Promise<string> {
-  const version = wish.version ?? 3;
-  const { errorCode } = await at.send(Heartbeat, version, {
-    groupId: wish.group ?? 'g',
-    generationId: wish.generationId,
-    memberId: wish.memberId,
-    ...(version >= 3 ? { groupInstanceId: wish.instanceId ?? null } : {}),
+export async function heartbeat(sender: Sender, options: MemberOptions): Promise<string> {
+  const version = options.version ?? 3;
+  const { errorCode } = await sender.send(Heartbeat, version, {
+    groupId: options.group ?? 'g',
+    generationId: options.generationId,
+    memberId: options.memberId,
+    ...(version >= 3 ? { groupInstanceId: options.instanceId ?? null } : {}),
   });
   return errorName(errorCode);
 }
 
-export async function leave(at: Sender, memberId: string, group = 'g', version = 2): Promise<string> {
+export async function leave(sender: Sender, memberId: string, group = 'g', version = 2): Promise<string> {
   const members = [{ memberId, groupInstanceId: null }];
-  const answer = await at.send(
+  const response = await sender.send(
     LeaveGroup,
     version,
     version < 3 ? { groupId: group, memberId } : { groupId: group, members },
   );
-  return errorName(answer.errorCode !== 0 ? answer.errorCode : (answer.members[0]?.errorCode ?? 0));
+  return errorName(response.errorCode !== 0 ? response.errorCode : (response.members[0]?.errorCode ?? 0));
 }
 
-export interface CommitWish {
+export interface CommitOptions {
   readonly version?: number;
   readonly group?: string;
   readonly generationId?: number;
@@ -116,37 +116,37 @@ export interface CommitWish {
 
 /** Commits one offset per partition (keyed as `t/0`) and returns the error names in the same order. */
 export async function commit(
-  at: Sender,
+  sender: Sender,
   offsets: Readonly<Record<string, number>>,
-  wish: CommitWish = {},
+  options: CommitOptions = {},
 ): Promise<string[]> {
-  const version = wish.version ?? 8;
-  const answer = await at.send(OffsetCommit, version, {
-    groupId: wish.group ?? 'g',
-    generationIdOrMemberEpoch: wish.generationId ?? -1,
-    memberId: wish.memberId ?? '',
-    ...(version <= 4 ? { retentionTimeMs: BigInt(wish.retentionMs ?? -1) } : {}),
-    topics: Object.entries(offsets).map(([place, offset]) => ({
-      name: place.split('/')[0]!,
+  const version = options.version ?? 8;
+  const response = await sender.send(OffsetCommit, version, {
+    groupId: options.group ?? 'g',
+    generationIdOrMemberEpoch: options.generationId ?? -1,
+    memberId: options.memberId ?? '',
+    ...(version <= 4 ? { retentionTimeMs: BigInt(options.retentionMs ?? -1) } : {}),
+    topics: Object.entries(offsets).map(([partition, offset]) => ({
+      name: partition.split('/')[0]!,
       partitions: [
         {
-          partitionIndex: Number(place.split('/')[1]),
+          partitionIndex: Number(partition.split('/')[1]),
           committedOffset: BigInt(offset),
-          ...(version >= 6 ? { committedLeaderEpoch: wish.leaderEpoch ?? -1 } : {}),
-          committedMetadata: wish.metadata === undefined ? '' : wish.metadata,
+          ...(version >= 6 ? { committedLeaderEpoch: options.leaderEpoch ?? -1 } : {}),
+          committedMetadata: options.metadata === undefined ? '' : options.metadata,
         },
       ],
     })),
   });
-  return answer.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorName(errorCode)));
+  return response.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorName(errorCode)));
 }
 
 /** Returns a group's committed offset for a partition using OffsetFetch v7, or the name of the group's error. */
-export async function fetched(at: Sender, place: string, group = 'g') {
-  const [name = '', index = '0'] = place.split('/');
+export async function fetchOffset(sender: Sender, partition: string, group = 'g') {
+  const [name = '', index = '0'] = partition.split('/');
   const topics = [{ name, partitionIndexes: [Number(index)] }];
-  const answer = await at.send(OffsetFetch, 7, { groupId: group, topics, requireStable: true });
-  if (answer.errorCode !== 0) return errorName(answer.errorCode);
-  const { committedOffset, committedLeaderEpoch, metadata } = answer.topics[0]!.partitions[0]!;
+  const response = await sender.send(OffsetFetch, 7, { groupId: group, topics, requireStable: true });
+  if (response.errorCode !== 0) return errorName(response.errorCode);
+  const { committedOffset, committedLeaderEpoch, metadata } = response.topics[0]!.partitions[0]!;
   return { offset: Number(committedOffset), leaderEpoch: committedLeaderEpoch, metadata };
 }

@@ -17,42 +17,42 @@ describe('JoinGroup', () => {
     const group = `join-${version}`;
     const first = await join(broker, { group, version });
     expect(first.error).toBe(version >= 4 ? 'MEMBER_ID_REQUIRED' : 'NONE');
-    const answer = version >= 4 ? await join(broker, { group, version, memberId: first.memberId }) : first;
-    expect(answer).toMatchObject({
+    const response = version >= 4 ? await join(broker, { group, version, memberId: first.memberId }) : first;
+    expect(response).toMatchObject({
       error: 'NONE',
       generationId: 1,
       protocolName: 'range',
       protocolType: version >= 7 ? 'consumer' : null,
-      leader: answer.memberId,
+      leader: response.memberId,
       skipAssignment: false,
-      members: [{ memberId: answer.memberId, groupInstanceId: null }],
+      members: [{ memberId: response.memberId, groupInstanceId: null }],
     });
-    expect(answer.members[0]!.metadata).toEqual(subscription(['t']));
-    expect(answer.memberId).toMatch(/^test-.{22}$/);
+    expect(response.members[0]!.metadata).toEqual(subscription(['t']));
+    expect(response.memberId).toMatch(/^test-.{22}$/);
   });
 
   it.each(versions(JoinGroup.versions))('v%d: an invalid request is rejected immediately', async (version) => {
     const none = version >= 7 ? null : '';
-    const refused = { generationId: -1, protocolName: none, leader: '', members: [] };
-    expect(await join(broker, { version, group: '' })).toMatchObject({ error: 'INVALID_GROUP_ID', ...refused });
+    const rejected = { generationId: -1, protocolName: none, leader: '', members: [] };
+    expect(await join(broker, { version, group: '' })).toMatchObject({ error: 'INVALID_GROUP_ID', ...rejected });
     for (const sessionTimeoutMs of [5_999, 1_800_001]) {
       expect(await join(broker, { version, sessionTimeoutMs })).toMatchObject({
         error: 'INVALID_SESSION_TIMEOUT',
-        ...refused,
+        ...rejected,
       });
     }
     expect(await join(broker, { version, memberId: 'nobody' })).toMatchObject({
       error: 'UNKNOWN_MEMBER_ID',
       memberId: 'nobody',
-      ...refused,
+      ...rejected,
     });
     expect(await join(broker, { version, protocols: [] })).toMatchObject({
       error: 'INCONSISTENT_GROUP_PROTOCOL',
-      ...refused,
+      ...rejected,
     });
     expect(await join(broker, { version, protocolType: '' })).toMatchObject({
       error: 'INCONSISTENT_GROUP_PROTOCOL',
-      ...refused,
+      ...rejected,
     });
   });
 
@@ -102,8 +102,8 @@ describe('JoinGroup', () => {
     expect(follower.members).toEqual([]);
     expect(again.members.map(({ memberId }) => memberId)).toEqual([leader.memberId, follower.memberId]);
     const waiting = sync(two, { group, version: 5, ...follower });
-    const shares = { [leader.memberId]: 'p0', [follower.memberId]: 'p1' };
-    expect(await sync(one, { group, version: 5, ...again }, shares)).toMatchObject({ error: 'NONE', text: 'p0' });
+    const assignments = { [leader.memberId]: 'p0', [follower.memberId]: 'p1' };
+    expect(await sync(one, { group, version: 5, ...again }, assignments)).toMatchObject({ error: 'NONE', text: 'p0' });
     expect(await waiting).toMatchObject({ error: 'NONE', text: 'p1', protocolType: 'consumer', protocolName: 'range' });
     one.close();
     two.close();
@@ -111,29 +111,29 @@ describe('JoinGroup', () => {
 
   it('carries metadata and assignments of hundreds of kilobytes', async () => {
     const metadata = new Uint8Array(400_000).fill(7);
-    const answer = await join(broker, { group: 'large', protocols: [{ name: 'range', metadata }] });
-    expect(answer.members[0]!.metadata).toEqual(metadata);
+    const response = await join(broker, { group: 'large', protocols: [{ name: 'range', metadata }] });
+    expect(response.members[0]!.metadata).toEqual(metadata);
     const text = 'a'.repeat(700_000);
-    expect((await sync(broker, { group: 'large', ...answer }, { [answer.memberId]: text })).text).toBe(text);
+    expect((await sync(broker, { group: 'large', ...response }, { [response.memberId]: text })).text).toBe(text);
     await broker.restart();
     const again = await until('the group is loaded', async () => {
-      const synced = await sync(broker, { group: 'large', ...answer });
+      const synced = await sync(broker, { group: 'large', ...response });
       return synced.error === 'COORDINATOR_LOAD_IN_PROGRESS' ? undefined : synced;
     });
     expect([again.error, again.text === text]).toEqual(['NONE', true]);
   });
 
   it('lets a static member rejoin without a rebalance and fences its previous member id', async () => {
-    const wish = { group: 'static', version: 9, instanceId: 'i1' };
-    const first = await join(broker, wish);
+    const options = { group: 'static', version: 9, instanceId: 'i1' };
+    const first = await join(broker, options);
     await sync(broker, { group: 'static', version: 5, ...first, instanceId: 'i1' }, { [first.memberId]: 'mine' });
-    const second = await join(broker, wish);
+    const second = await join(broker, options);
     expect(second).toMatchObject({ error: 'NONE', generationId: 1, skipAssignment: true, leader: second.memberId });
     expect(second.memberId).not.toBe(first.memberId);
     expect(await heartbeat(broker, { group: 'static', ...first, instanceId: 'i1' })).toBe('FENCED_INSTANCE_ID');
     const synced = await sync(broker, { group: 'static', version: 5, ...second, instanceId: 'i1' });
     expect(synced).toMatchObject({ error: 'NONE', text: 'mine' });
-    const older = await join(broker, { ...wish, version: 8 });
+    const older = await join(broker, { ...options, version: 8 });
     expect(older).toMatchObject({ error: 'NONE', skipAssignment: false, leader: second.memberId, members: [] });
   });
 });
@@ -142,29 +142,29 @@ describe('SyncGroup', () => {
   it.each(versions(SyncGroup.versions))('v%d: returns the assignment and rejects invalid requests', async (version) => {
     const group = `sync-${version}`;
     const { memberId, generationId } = await join(broker, { group });
-    const wish = { group, version, memberId, generationId };
-    expect((await sync(broker, { ...wish, group: '' })).error).toBe('INVALID_GROUP_ID');
-    expect((await sync(broker, { ...wish, group: 'nobody-s' })).error).toBe('UNKNOWN_MEMBER_ID');
-    expect((await sync(broker, { ...wish, memberId: 'nobody' })).error).toBe('UNKNOWN_MEMBER_ID');
-    expect((await sync(broker, { ...wish, generationId: 7 })).error).toBe('ILLEGAL_GENERATION');
-    expect(await sync(broker, wish, { [memberId]: 'all', stranger: 'none' })).toMatchObject({
+    const options = { group, version, memberId, generationId };
+    expect((await sync(broker, { ...options, group: '' })).error).toBe('INVALID_GROUP_ID');
+    expect((await sync(broker, { ...options, group: 'unknown' })).error).toBe('UNKNOWN_MEMBER_ID');
+    expect((await sync(broker, { ...options, memberId: 'nobody' })).error).toBe('UNKNOWN_MEMBER_ID');
+    expect((await sync(broker, { ...options, generationId: 7 })).error).toBe('ILLEGAL_GENERATION');
+    expect(await sync(broker, options, { [memberId]: 'all', stranger: 'none' })).toMatchObject({
       error: 'NONE',
       text: 'all',
     });
-    expect(await sync(broker, wish)).toMatchObject({ error: 'NONE', text: 'all' });
+    expect(await sync(broker, options)).toMatchObject({ error: 'NONE', text: 'all' });
   });
 
   it('v5 requires and validates the protocol type and name', async () => {
     const { memberId, generationId } = await join(broker, { group: 'typed' });
-    const ask = async (protocolType: string | null, protocolName: string | null): Promise<string> => {
-      const wish = { groupId: 'typed', generationId, memberId, groupInstanceId: null, assignments: [] };
-      return errorName((await broker.send(SyncGroup, 5, { ...wish, protocolType, protocolName })).errorCode);
+    const request = async (protocolType: string | null, protocolName: string | null): Promise<string> => {
+      const options = { groupId: 'typed', generationId, memberId, groupInstanceId: null, assignments: [] };
+      return errorName((await broker.send(SyncGroup, 5, { ...options, protocolType, protocolName })).errorCode);
     };
-    expect(await ask(null, 'range')).toBe('INCONSISTENT_GROUP_PROTOCOL');
-    expect(await ask('consumer', null)).toBe('INCONSISTENT_GROUP_PROTOCOL');
-    expect(await ask('connect', 'range')).toBe('INCONSISTENT_GROUP_PROTOCOL');
-    expect(await ask('consumer', 'sticky')).toBe('INCONSISTENT_GROUP_PROTOCOL');
-    expect(await ask('consumer', 'range')).toBe('NONE');
+    expect(await request(null, 'range')).toBe('INCONSISTENT_GROUP_PROTOCOL');
+    expect(await request('consumer', null)).toBe('INCONSISTENT_GROUP_PROTOCOL');
+    expect(await request('connect', 'range')).toBe('INCONSISTENT_GROUP_PROTOCOL');
+    expect(await request('consumer', 'sticky')).toBe('INCONSISTENT_GROUP_PROTOCOL');
+    expect(await request('consumer', 'range')).toBe('NONE');
   });
 });
 
@@ -172,13 +172,13 @@ describe('Heartbeat', () => {
   it.each(versions(Heartbeat.versions))('v%d: reports whether the membership is valid', async (version) => {
     const group = `beat-${version}`;
     const { memberId, generationId } = await join(broker, { group });
-    const wish = { group, version, memberId, generationId };
-    expect(await heartbeat(broker, wish)).toBe('NONE');
-    expect(await heartbeat(broker, { ...wish, generationId: 0 })).toBe('ILLEGAL_GENERATION');
-    expect(await heartbeat(broker, { ...wish, memberId: 'nobody' })).toBe('UNKNOWN_MEMBER_ID');
-    expect(await heartbeat(broker, { ...wish, group: 'nobody-s' })).toBe('UNKNOWN_MEMBER_ID');
-    expect(await heartbeat(broker, { ...wish, group: '' })).toBe('INVALID_GROUP_ID');
-    if (version >= 3) expect(await heartbeat(broker, { ...wish, instanceId: 'i' })).toBe('UNKNOWN_MEMBER_ID');
+    const options = { group, version, memberId, generationId };
+    expect(await heartbeat(broker, options)).toBe('NONE');
+    expect(await heartbeat(broker, { ...options, generationId: 0 })).toBe('ILLEGAL_GENERATION');
+    expect(await heartbeat(broker, { ...options, memberId: 'nobody' })).toBe('UNKNOWN_MEMBER_ID');
+    expect(await heartbeat(broker, { ...options, group: 'unknown' })).toBe('UNKNOWN_MEMBER_ID');
+    expect(await heartbeat(broker, { ...options, group: '' })).toBe('INVALID_GROUP_ID');
+    if (version >= 3) expect(await heartbeat(broker, { ...options, instanceId: 'i' })).toBe('UNKNOWN_MEMBER_ID');
   });
 });
 
@@ -187,7 +187,7 @@ describe('LeaveGroup', () => {
     const group = `leave-${version}`;
     const { memberId } = await join(broker, { group });
     expect(await leave(broker, 'nobody', group, version)).toBe('UNKNOWN_MEMBER_ID');
-    expect(await leave(broker, memberId, 'nobody-s', version)).toBe('UNKNOWN_MEMBER_ID');
+    expect(await leave(broker, memberId, 'unknown', version)).toBe('UNKNOWN_MEMBER_ID');
     expect(await leave(broker, memberId, '', version)).toBe('INVALID_GROUP_ID');
     expect(await leave(broker, memberId, group, version)).toBe('NONE');
     expect(await leave(broker, memberId, group, version)).toBe('UNKNOWN_MEMBER_ID');
@@ -196,14 +196,14 @@ describe('LeaveGroup', () => {
   it('v3 and later removes several members with a result for each, and static members by instance id', async () => {
     const group = 'leaving';
     const { memberId } = await join(broker, { group, version: 5, instanceId: 'i1' });
-    const ask = [
+    const request = [
       { memberId: 'nobody', groupInstanceId: null },
       { memberId: '', groupInstanceId: 'i2' },
       { memberId: 'other', groupInstanceId: 'i1' },
       { memberId: '', groupInstanceId: 'i1' },
       { memberId: '', groupInstanceId: null },
     ];
-    const { errorCode, members } = await broker.send(LeaveGroup, 4, { groupId: group, members: ask });
+    const { errorCode, members } = await broker.send(LeaveGroup, 4, { groupId: group, members: request });
     expect(errorCode).toBe(0);
     expect(members.map((member) => errorName(member.errorCode))).toEqual([
       'UNKNOWN_MEMBER_ID',
@@ -212,7 +212,7 @@ describe('LeaveGroup', () => {
       'NONE',
       'UNKNOWN_MEMBER_ID',
     ]);
-    expect(members.map(({ memberId: id, groupInstanceId }) => ({ memberId: id, groupInstanceId }))).toEqual(ask);
+    expect(members.map(({ memberId: id, groupInstanceId }) => ({ memberId: id, groupInstanceId }))).toEqual(request);
     expect(await heartbeat(broker, { group, generationId: 1, memberId })).toBe('UNKNOWN_MEMBER_ID');
     expect(await broker.send(LeaveGroup, 4, { groupId: group, members: [] })).toMatchObject({
       errorCode: 0,

@@ -1,16 +1,19 @@
 import type { TestBroker } from '@trunkline/testing';
 
 /** A response that takes longer than this counts as a hang. These requests wait only for the disk. */
-const ANSWER_MS_MAX = 8_000;
+const RESPONSE_TIMEOUT_MS = 8_000;
 
 /** Resolves with the response, or rejects if it does not arrive in time. */
-export async function answerWithin<T>(answer: Promise<T>): Promise<T> {
+export async function withTimeout<T>(response: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`the request hangs: no response within ${ANSWER_MS_MAX} ms`)), ANSWER_MS_MAX);
+  const timeout = new Promise<never>((_, reject) => {
+    timer = setTimeout(
+      () => reject(new Error(`the request hangs: no response within ${RESPONSE_TIMEOUT_MS} ms`)),
+      RESPONSE_TIMEOUT_MS,
+    );
   });
   try {
-    return await Promise.race([answer, late]);
+    return await Promise.race([response, timeout]);
   } finally {
     clearTimeout(timer);
   }

@@ -3,7 +3,7 @@ import { NodeNetwork } from '@trunkline/platform';
 import { DescribeGroups, OffsetDelete, errorName } from '@trunkline/protocol';
 import { RawClient, type TestBroker, until } from '@trunkline/testing';
 import { commit, heartbeat, join, joinFully, leave, startGroupBroker, subscription, sync } from './groups-fixture.js';
-import { answerWithin, portOf } from './hang-fixture.js';
+import { withTimeout, portOf } from './hang-fixture.js';
 
 // Apache Kafka never responds to some of these requests, so only our broker is tested.
 let broker: TestBroker;
@@ -46,12 +46,12 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
 
   it.each([0, 3, 4, 5, 9])('v%d: leads a group as its only member and rejoins it', async (version) => {
     const client = await connect();
-    const wish = { group: newGroup(), version, protocols: bad };
-    const first = await answerWithin(joinFully(client, wish));
+    const options = { group: newGroup(), version, protocols: bad };
+    const first = await withTimeout(joinFully(client, options));
     expect(first).toMatchObject({ error: 'NONE', generationId: 1, leader: first.memberId });
-    const again = await answerWithin(join(client, { ...wish, memberId: first.memberId }));
+    const again = await withTimeout(join(client, { ...options, memberId: first.memberId }));
     expect(again.error).toBe('NONE');
-    const synced = await answerWithin(sync(client, { ...again, group: wish.group }, { [again.memberId]: 'mine' }));
+    const synced = await withTimeout(sync(client, { ...again, group: options.group }, { [again.memberId]: 'mine' }));
     expect([synced.error, synced.text]).toEqual(['NONE', 'mine']);
   });
 
@@ -59,33 +59,36 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
     ['follows a valid leader', good, bad],
     ['leads a valid follower', bad, good],
     ['leads a follower with the same metadata', bad, bad],
-  ])('%s: both get responses and assignments, and one continues without the other', async (_what, leads, follows) => {
-    const [one, two] = [await connect(), await connect()];
-    const group = newGroup();
-    const first = await answerWithin(joinFully(one, { group, protocols: leads }));
-    const joining = joinFully(two, { group, protocols: follows });
-    await until('the leader sees the rebalance', async () => (await heartbeat(one, { group, ...first })) !== 'NONE');
-    const again = join(one, { group, protocols: leads, memberId: first.memberId });
-    const [leader, follower] = await answerWithin(Promise.all([again, joining]));
-    expect([leader.error, follower.error, leader.members.length]).toEqual(['NONE', 'NONE', 2]);
-    const parts = { [leader.memberId]: 'a', [follower.memberId]: 'b' };
-    const waiting = sync(two, { group, ...follower });
-    const synced = await answerWithin(Promise.all([sync(one, { group, ...leader }, parts), waiting]));
-    expect(synced.map(({ text }) => text)).toEqual(['a', 'b']);
-    expect(await answerWithin(heartbeat(two, { group, ...follower }))).toBe('NONE');
-    expect(await answerWithin(leave(one, leader.memberId, group))).toBe('NONE');
-    const alone = await answerWithin(join(two, { group, protocols: follows, memberId: follower.memberId }));
-    expect(alone).toMatchObject({ error: 'NONE', leader: follower.memberId });
-  });
+  ])(
+    '%s: both get responses and assignments, and one continues without the other',
+    async (_what, leaderProtocols, followerProtocols) => {
+      const [one, two] = [await connect(), await connect()];
+      const group = newGroup();
+      const first = await withTimeout(joinFully(one, { group, protocols: leaderProtocols }));
+      const joining = joinFully(two, { group, protocols: followerProtocols });
+      await until('the leader sees the rebalance', async () => (await heartbeat(one, { group, ...first })) !== 'NONE');
+      const again = join(one, { group, protocols: leaderProtocols, memberId: first.memberId });
+      const [leader, follower] = await withTimeout(Promise.all([again, joining]));
+      expect([leader.error, follower.error, leader.members.length]).toEqual(['NONE', 'NONE', 2]);
+      const assignments = { [leader.memberId]: 'a', [follower.memberId]: 'b' };
+      const waiting = sync(two, { group, ...follower });
+      const synced = await withTimeout(Promise.all([sync(one, { group, ...leader }, assignments), waiting]));
+      expect(synced.map(({ text }) => text)).toEqual(['a', 'b']);
+      expect(await withTimeout(heartbeat(two, { group, ...follower }))).toBe('NONE');
+      expect(await withTimeout(leave(one, leader.memberId, group))).toBe('NONE');
+      const alone = await withTimeout(join(two, { group, protocols: followerProtocols, memberId: follower.memberId }));
+      expect(alone).toMatchObject({ error: 'NONE', leader: follower.memberId });
+    },
+  );
 
   it('can alternate between valid and invalid metadata', async () => {
     const client = await connect();
     const group = newGroup();
-    const { memberId } = await answerWithin(joinFully(client, { group, protocols: good }));
+    const { memberId } = await withTimeout(joinFully(client, { group, protocols: good }));
     for (const protocols of [bad, good, bad]) {
-      const joined = await answerWithin(join(client, { group, protocols, memberId }));
+      const joined = await withTimeout(join(client, { group, protocols, memberId }));
       expect(joined.error).toBe('NONE');
-      const synced = await answerWithin(sync(client, { group, ...joined }, { [memberId]: 'mine' }));
+      const synced = await withTimeout(sync(client, { group, ...joined }, { [memberId]: 'mine' }));
       expect(synced.error).toBe('NONE');
     }
   });
@@ -98,32 +101,32 @@ describe.each(kinds)('a member whose metadata is %s', (kind) => {
       [bad, bad],
     ] as const) {
       const client = await connect();
-      const wish = { group, version: 9, instanceId: 'i1' };
-      const first = await answerWithin(join(client, { ...wish, protocols: before }));
-      await answerWithin(sync(client, { group, version: 5, ...first, instanceId: 'i1' }, { [first.memberId]: 'mine' }));
-      const second = await answerWithin(join(client, { ...wish, protocols: after }));
+      const options = { group, version: 9, instanceId: 'i1' };
+      const first = await withTimeout(join(client, { ...options, protocols: before }));
+      await withTimeout(sync(client, { group, version: 5, ...first, instanceId: 'i1' }, { [first.memberId]: 'mine' }));
+      const second = await withTimeout(join(client, { ...options, protocols: after }));
       expect(second.error).toBe('NONE');
       const member = { group, version: 5, ...second, instanceId: 'i1' };
-      expect((await answerWithin(sync(client, member, { [second.memberId]: 'mine' }))).error).toBe('NONE');
+      expect((await withTimeout(sync(client, member, { [second.memberId]: 'mine' }))).error).toBe('NONE');
     }
   });
 
   it('can be described, commit offsets and leave like any other member', async () => {
     const client = await connect();
     const group = newGroup();
-    const joined = await answerWithin(joinFully(client, { group, protocols: bad }));
+    const joined = await withTimeout(joinFully(client, { group, protocols: bad }));
     const member = { group, ...joined };
-    await answerWithin(sync(client, member, { [joined.memberId]: 'mine' }));
-    expect(await answerWithin(commit(client, { 't/0': 1 }, member))).toHaveLength(1);
-    const asked = { groups: [group], includeAuthorizedOperations: false };
-    const { groups: told } = await answerWithin(client.send(DescribeGroups, 5, asked));
-    expect(told[0]).toMatchObject({ errorCode: 0, groupState: 'Stable' });
+    await withTimeout(sync(client, member, { [joined.memberId]: 'mine' }));
+    expect(await withTimeout(commit(client, { 't/0': 1 }, member))).toHaveLength(1);
+    const request = { groups: [group], includeAuthorizedOperations: false };
+    const { groups: described } = await withTimeout(client.send(DescribeGroups, 5, request));
+    expect(described[0]).toMatchObject({ errorCode: 0, groupState: 'Stable' });
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0 }] }];
-    const deleted = await answerWithin(client.send(OffsetDelete, 0, { groupId: group, topics }));
+    const deleted = await withTimeout(client.send(OffsetDelete, 0, { groupId: group, topics }));
     expect(['NONE', 'GROUP_SUBSCRIBED_TO_TOPIC', 'UNKNOWN_TOPIC_OR_PARTITION']).toContain(
       errorName(deleted.topics[0]?.partitions[0]?.errorCode ?? deleted.errorCode),
     );
-    expect(await answerWithin(leave(client, joined.memberId, group))).toBe('NONE');
+    expect(await withTimeout(leave(client, joined.memberId, group))).toBe('NONE');
   });
 });
 
@@ -133,15 +136,15 @@ describe('groups whose members have unparsable metadata', () => {
     const joined = new Map<string, Awaited<ReturnType<typeof joinFully>>>();
     for (const kind of kinds) {
       const group = `again ${kind}`;
-      const member = await answerWithin(joinFully(client, { group, protocols: range(GARBAGE[kind]!) }));
-      await answerWithin(sync(client, { group, ...member }, { [member.memberId]: 'mine' }));
+      const member = await withTimeout(joinFully(client, { group, protocols: range(GARBAGE[kind]!) }));
+      await withTimeout(sync(client, { group, ...member }, { [member.memberId]: 'mine' }));
       joined.set(group, member);
     }
     await broker.restart();
     const after = await connect();
     for (const [group, member] of joined) {
       await until('the group is loaded', async () => (await heartbeat(after, { group, ...member })) === 'NONE');
-      const synced = await answerWithin(sync(after, { group, ...member }));
+      const synced = await withTimeout(sync(after, { group, ...member }));
       expect([synced.error, synced.text]).toEqual(['NONE', 'mine']);
     }
   });
@@ -150,8 +153,8 @@ describe('groups whose members have unparsable metadata', () => {
     const [one, two] = [await connect(), await connect()];
     const group = newGroup();
     const bad = range(GARBAGE['noise']!);
-    await answerWithin(joinFully(one, { group, protocols: bad, sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 2_000 }));
-    const alone = await answerWithin(joinFully(two, { group, protocols: bad, rebalanceTimeoutMs: 2_000 }));
+    await withTimeout(joinFully(one, { group, protocols: bad, sessionTimeoutMs: 6_000, rebalanceTimeoutMs: 2_000 }));
+    const alone = await withTimeout(joinFully(two, { group, protocols: bad, rebalanceTimeoutMs: 2_000 }));
     expect(alone).toMatchObject({ error: 'NONE', leader: alone.memberId });
   });
 });

@@ -3,7 +3,7 @@ import { NodeNetwork } from '@trunkline/platform';
 import { Produce, errorName } from '@trunkline/protocol';
 import { ConnectionEnded, RawClient, type TestBroker } from '@trunkline/testing';
 import { type TestTopic, batchOf, createTopic, startDataBroker } from './data-fixture.js';
-import { answerWithin, portOf } from './hang-fixture.js';
+import { withTimeout, portOf } from './hang-fixture.js';
 
 // Apache Kafka never responds to some of these requests, so only our broker is tested.
 let broker: TestBroker;
@@ -16,11 +16,11 @@ afterAll(() => broker.stop());
 
 const VALID = ['a', null, 'b', null] as const;
 
-async function produceTo(client: RawClient, version: number, acks: number, places: readonly (string | null)[]) {
-  const partitionData = places.map((text, index) => ({ index, records: text === null ? null : batchOf([text]) }));
+async function produceTo(client: RawClient, version: number, acks: number, values: readonly (string | null)[]) {
+  const partitionData = values.map((text, index) => ({ index, records: text === null ? null : batchOf([text]) }));
   const topicData = [version >= 13 ? { topicId: topic.id, partitionData } : { name: topic.name, partitionData }];
   const body = { transactionalId: null, acks, timeoutMs: 5_000, topicData };
-  const { responses } = await answerWithin(client.send(Produce, version, body));
+  const { responses } = await withTimeout(client.send(Produce, version, body));
   return responses[0]!.partitionResponses.map(({ index, errorCode, baseOffset }) => ({
     index,
     error: errorName(errorCode),
@@ -41,13 +41,13 @@ describe('a Produce request in which some partitions have null records', () => {
         [null],
         [null, 'z'],
       ];
-      for (const places of orders) {
-        const expected = places.map((text, index) =>
+      for (const values of orders) {
+        const expected = values.map((text, index) =>
           text === null
             ? { index, error: 'INVALID_RECORD', isAppended: false }
             : { index, error: 'NONE', isAppended: true },
         );
-        expect(await produceTo(client, version, acks, places)).toEqual(expected);
+        expect(await produceTo(client, version, acks, values)).toEqual(expected);
       }
       expect(await produceTo(client, version, acks, ['x', 'y'])).toMatchObject([{ error: 'NONE' }, { error: 'NONE' }]);
       client.close();
@@ -56,10 +56,10 @@ describe('a Produce request in which some partitions have null records', () => {
 
   it('gets its response in order when many requests are in flight', async () => {
     const client = await RawClient.connect(portOf(broker));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 40 }, (_, at) => produceTo(client, 9, at % 3 === 0 ? 1 : -1, at % 2 ? VALID : ['a', 'b'])),
     );
-    expect(answers.map((rows) => rows.length)).toEqual(answers.map((_, at) => (at % 2 ? 4 : 2)));
+    expect(responses.map((rows) => rows.length)).toEqual(responses.map((_, at) => (at % 2 ? 4 : 2)));
     client.close();
   });
 

@@ -51,9 +51,9 @@ describe('protocol vectors', () => {
     );
     const slowest = bodies.map(({ name, version, hex }) => {
       const bytes = new Uint8Array(Buffer.from(hex, 'hex'));
-      const begun = process.threadCpuUsage(); // Measure CPU time, because the machine may be busy.
+      const cpuBefore = process.threadCpuUsage(); // Measure CPU time, because the machine may be busy.
       expect(() => protocol.decodeBody(messages.get(name)!, version, bytes)).toThrow('MALFORMED');
-      const { user, system } = process.threadCpuUsage(begun);
+      const { user, system } = process.threadCpuUsage(cpuBefore);
       return (user + system) / 1e3;
     });
     slowest.sort((left, right) => left - right);

@@ -53,7 +53,7 @@ const skipReason = whyFileMissing(ALL);
 if (skipReason !== undefined) it.skip(`published record vectors beyond the golden ones (${skipReason})`, () => {});
 const vectors = lines.map((line): Vector => JSON.parse(line));
 const current = vectors.filter(({ batches }) => batches.every(({ magic }) => magic === 2));
-const old = vectors.filter(({ batches }) => batches.some(({ magic }) => magic < 2));
+const legacy = vectors.filter(({ batches }) => batches.some(({ magic }) => magic < 2));
 
 const bytesOf = (value: Bytes): Uint8Array | null => {
   if (value === null) return null;
@@ -69,13 +69,18 @@ describe('record batches as Kafka writes them', () => {
   it.each(current.map((vector) => [vector.name, vector] as const))('reads %s', (_name, { hex, batches }) => {
     const found = [...batchesIn(new Uint8Array(Buffer.from(hex, 'hex')))];
     expect(found.length).toBe(batches.length);
-    found.forEach((batch, at) => sees(batch, batches[at]!));
+    found.forEach((batch, at) => expectBatch(batch, batches[at]!));
   });
 
   it.each(current.map((vector) => [vector.name, vector] as const))('writes %s', (_name, { hex, batches }) => {
     for (const [at, batch] of [...batchesIn(new Uint8Array(Buffer.from(hex, 'hex')))].entries()) {
       const { records } = batches[at]!;
-      if (!batches[at]!.valid || records.length === 0 || batch.deleteHorizonMs !== undefined || isBeyond(records))
+      if (
+        !batches[at]!.valid ||
+        records.length === 0 ||
+        batch.deleteHorizonMs !== undefined ||
+        hasUnsafeIntegers(records)
+      )
         continue;
       const built = buildBatch(newRecords(batch, records), optionsOf(batch));
       if (!batch.isCompressed) expect(hexOf(built)).toBe(hexOf(batch.bytes));
@@ -96,7 +101,7 @@ describe('record batches as Kafka writes them', () => {
       decompressedBytesMax: 1e6,
       takesZstd: true,
     } as const;
-    for (const { hex } of old) {
+    for (const { hex } of legacy) {
       const bytes = new Uint8Array(Buffer.from(hex, 'hex'));
       expect(() => [...batchesIn(bytes)]).toThrow('CORRUPT_MESSAGE');
       expect(() => validateProduced(bytes, rules, { crc32c, compression, nowMs: 0 })).toThrow('INVALID_RECORD');
@@ -104,11 +109,11 @@ describe('record batches as Kafka writes them', () => {
   });
 });
 
-function sees(batch: RecordBatch, wanted: VectorBatch): void {
-  expect(batch.sizeBytes).toBe(wanted.sizeInBytes);
-  expect(batch.checksumHolds(crc32c)).toBe(wanted.valid);
-  if (!wanted.valid) return;
-  if (!Number.isSafeInteger(wanted['baseOffset'])) {
+function expectBatch(batch: RecordBatch, vector: VectorBatch): void {
+  expect(batch.sizeBytes).toBe(vector.sizeInBytes);
+  expect(batch.checksumHolds(crc32c)).toBe(vector.valid);
+  if (!vector.valid) return;
+  if (!Number.isSafeInteger(vector['baseOffset'])) {
     expect(Number.isSafeInteger(batch.baseOffset)).toBe(false); // The offset is rounded and detectably unsafe, so no log accepts it.
     return;
   }
@@ -132,17 +137,17 @@ function sees(batch: RecordBatch, wanted: VectorBatch): void {
     isControlBatch: batch.isControl,
     deleteHorizonMs: batch.deleteHorizonMs ?? null,
     recordCount: batch.recordCount,
-  }).toEqual(Object.fromEntries(HEADERS.map((name) => [name, wanted[name]])));
+  }).toEqual(Object.fromEntries(HEADERS.map((name) => [name, vector[name]])));
   const stored = batch.recordBytes(compression);
-  if (wanted.uncompressedRecordsHex !== undefined) expect(hexOf(stored)).toBe(wanted.uncompressedRecordsHex);
-  if (wanted.uncompressedRecordsLength !== undefined) {
+  if (vector.uncompressedRecordsHex !== undefined) expect(hexOf(stored)).toBe(vector.uncompressedRecordsHex);
+  if (vector.uncompressedRecordsLength !== undefined) {
     expect([stored.byteLength, crc32c(stored)]).toEqual([
-      wanted.uncompressedRecordsLength,
-      wanted.uncompressedRecordsCrc32c,
+      vector.uncompressedRecordsLength,
+      vector.uncompressedRecordsCrc32c,
     ]);
   }
-  expect([...batch.records(compression)].map(shown)).toEqual(wanted.records.map(expected));
-  for (const { controlType, coordinatorEpoch } of wanted.records) {
+  expect([...batch.records(compression)].map(shown)).toEqual(vector.records.map(expected));
+  for (const { controlType, coordinatorEpoch } of vector.records) {
     if (controlType !== undefined && controlTypeOf(batch) !== undefined) expect(controlTypeOf(batch)).toBe(controlType);
     if (coordinatorEpoch !== undefined) {
       expect(endTransactionMarkerOf(batch)).toEqual({ type: controlType, coordinatorEpoch });
@@ -196,7 +201,7 @@ function expected({ offset, timestamp, key, value, headers }: VectorRecord): unk
  * Whether an offset or timestamp exceeds the safe integer range. Such values are read rounded and cannot be written
  * back.
  */
-function isBeyond(records: readonly VectorRecord[]): boolean {
+function hasUnsafeIntegers(records: readonly VectorRecord[]): boolean {
   return records.some(({ offset, timestamp }) => !Number.isSafeInteger(offset) || !Number.isSafeInteger(timestamp));
 }
 

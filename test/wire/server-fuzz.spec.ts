@@ -12,7 +12,7 @@ import { batchOf } from './data-fixture.js';
 const SEED = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
 const RUNS = Number(process.env['RUNS'] ?? 1500);
 /** The fuzzer closes a connection whose request is still pending after this time. */
-const PATIENCE_MS = 20;
+const GIVE_UP_MS = 20;
 console.log(`fuzzing a listening broker with SEED=${SEED} (RUNS=${RUNS})`);
 
 interface Golden {
@@ -60,11 +60,12 @@ const body = fc.oneof(
 );
 
 function mutated(bytes: Uint8Array, { kind, at, byte }: { kind: string; at: number; byte: number }): Uint8Array {
-  const place = bytes.length === 0 ? 0 : at % bytes.length;
-  if (kind === 'cut') return bytes.slice(0, place);
-  if (kind === 'insert') return concatBytes([bytes.subarray(0, place), Uint8Array.of(byte), bytes.subarray(place)]);
+  const position = bytes.length === 0 ? 0 : at % bytes.length;
+  if (kind === 'cut') return bytes.slice(0, position);
+  if (kind === 'insert')
+    return concatBytes([bytes.subarray(0, position), Uint8Array.of(byte), bytes.subarray(position)]);
   const copy = bytes.slice();
-  if (place < copy.length) copy[place] = kind === 'set' ? byte : copy[place]! ^ byte;
+  if (position < copy.length) copy[position] = kind === 'set' ? byte : copy[position]! ^ byte;
   return copy;
 }
 
@@ -90,14 +91,14 @@ function framed(bytes: Uint8Array): Uint8Array {
 }
 
 /** Sends the bytes in one or two writes. Resolves when the broker responds or closes, or the request stays pending. */
-function throwAt(port: number, bytes: Uint8Array, cut: number): Promise<void> {
+function sendFuzz(port: number, bytes: Uint8Array, cut: number): Promise<void> {
   return new Promise((resolve) => {
     const socket: Socket = connect({ port, host: '127.0.0.1', noDelay: true });
-    const patience = setTimeout(() => socket.destroy(), PATIENCE_MS);
+    const timer = setTimeout(() => socket.destroy(), GIVE_UP_MS);
     socket.on('error', () => {});
     socket.on('data', () => socket.destroy());
     socket.on('close', () => {
-      clearTimeout(patience);
+      clearTimeout(timer);
       resolve();
     });
     socket.write(bytes.subarray(0, cut % (bytes.byteLength + 1)));
@@ -126,7 +127,7 @@ describe('a listening broker under fuzzing', () => {
   afterAll(() => broker.stop());
 
   /** One round of requests from a well-behaved client. Every response must arrive and be correct. */
-  async function witnessed(round: number): Promise<void> {
+  async function runWitnessRound(round: number): Promise<void> {
     const versions = await witness.send(ApiVersions, 3, { clientSoftwareName: 'w', clientSoftwareVersion: '1' });
     expect(versions.errorCode).toBe(0);
     const partitionData = [{ index: 0, records: batchOf([`${round}`]) }];
@@ -144,8 +145,8 @@ describe('a listening broker under fuzzing', () => {
     let round = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(fc.tuple(stream, fc.nat()), { minLength: 8, maxLength: 8 }), async (streams) => {
-        const thrown = streams.map(([bytes, cut]) => throwAt(port, bytes, cut));
-        await Promise.all([...thrown, witnessed(round++)]);
+        const sent = streams.map(([bytes, cut]) => sendFuzz(port, bytes, cut));
+        await Promise.all([...sent, runWitnessRound(round++)]);
         expect(errors).toEqual([]);
         expect(broker.defects).toEqual([]);
       }),
@@ -156,12 +157,12 @@ describe('a listening broker under fuzzing', () => {
     const handled = [...metrics.apis.values()].reduce((sum, { requests }) => sum + requests, 0) - 2 * round;
     console.log(`${handled} requests reached a handler`);
     expect(broker.broker.requestMemoryBytes()).toBe(0);
-    await witnessed(round);
+    await runWitnessRound(round);
   }, 120_000);
 
   it('keeps working while many clients send partial requests, huge sizes or nothing', async () => {
     const [half] = [concatBytes(encodeRequest(Metadata, 1, { correlationId: 1, clientId: 'half' }, { topics: [] }))];
-    const crowd = await Promise.all(
+    const idleClients = await Promise.all(
       Array.from({ length: 300 }, async (_, at) => {
         const client = await RawClient.connect(port);
         if (at % 3 === 0) client.sendBytes(half.subarray(0, half.byteLength - 1));
@@ -172,7 +173,7 @@ describe('a listening broker under fuzzing', () => {
     await until('all clients are connected', () => broker.broker.metrics.connectionsOpen === 301);
     const versions = await witness.send(ApiVersions, 3, { clientSoftwareName: 'w', clientSoftwareVersion: '1' });
     expect(versions.errorCode).toBe(0);
-    for (const client of crowd) client.close();
+    for (const client of idleClients) client.close();
     await until('all clients are disconnected', () => broker.broker.metrics.connectionsOpen === 1);
     expect(broker.broker.requestMemoryBytes()).toBe(0);
   });

@@ -1,16 +1,16 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Admin } from '@trunkline/client';
 import { until } from '@trunkline/testing';
-import { describeAdmin } from './admin-kit.js';
-import { codeOf } from './client-kit.js';
+import { describeAdmin } from './admin-fixture.js';
+import { codeOf } from './client-fixture.js';
 import { kafkaBrokers, kafkaBrokersWith } from './brokers.js';
-import { GroupWorld, shared } from './groups-kit.js';
-import { ShareWorld, take } from './share-kit.js';
+import { GroupFixture, waitUntilAssigned } from './groups-fixture.js';
+import { ShareFixture, take } from './share-fixture.js';
 
-describeAdmin('group offsets', (world) => {
+describeAdmin('group offsets', (fixture) => {
   it('sets offsets for a group that does not exist yet', async () => {
-    const { groups } = world().admin;
-    const [topic, group] = [await world().topic({ partitions: 2 }), world().name('group')];
+    const { groups } = fixture().admin;
+    const [topic, group] = [await fixture().topic({ partitions: 2 }), fixture().name('group')];
     const set = await groups.alterOffsets(group, [
       { topic, partition: 0, offset: 5, metadata: 'half' },
       { topic, partition: 1, offset: 7, leaderEpoch: 0 },
@@ -23,8 +23,8 @@ describeAdmin('group offsets', (world) => {
   });
 
   it('rejects the offset of an unknown topic and sets the others', async () => {
-    const { groups } = world().admin;
-    const [topic, group] = [await world().topic({ partitions: 1 }), world().name('group')];
+    const { groups } = fixture().admin;
+    const [topic, group] = [await fixture().topic({ partitions: 1 }), fixture().name('group')];
     const set = await groups.alterOffsets(group, [
       { topic, partition: 0, offset: 5 },
       { topic: 'admin-no-such-topic', partition: 0, offset: 5 },
@@ -35,28 +35,28 @@ describeAdmin('group offsets', (world) => {
   });
 
   it('rejects an offset whose metadata is too large', async () => {
-    const [topic, group] = [await world().topic({ partitions: 1 }), world().name('group')];
+    const [topic, group] = [await fixture().topic({ partitions: 1 }), fixture().name('group')];
     const offset = { topic, partition: 0, offset: 5, metadata: 'x'.repeat(5_000) };
-    const set = await world().admin.groups.alterOffsets(group, [offset]);
+    const set = await fixture().admin.groups.alterOffsets(group, [offset]);
     expect(set.get({ topic, partition: 0 })?.error?.code).toBe('OFFSET_METADATA_TOO_LARGE');
   });
 
   it('rejects a negative offset', async () => {
-    const call = world().admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: -1 }]);
+    const call = fixture().admin.groups.alterOffsets('g', [{ topic: 't', partition: 0, offset: -1 }]);
     expect(await codeOf(call)).toBe('MISUSE');
   });
 
   it('returns undefined for a partition without a committed offset', async () => {
-    const [topic, group] = [await world().topic({ partitions: 1 }), world().name('group')];
+    const [topic, group] = [await fixture().topic({ partitions: 1 }), fixture().name('group')];
     const key = { topic, partition: 0 };
-    const listed = await world().admin.groups.listOffsets([{ groupId: group, partitions: [key] }]);
+    const listed = await fixture().admin.groups.listOffsets([{ groupId: group, partitions: [key] }]);
     expect(listed.value(group).get(key)).toEqual({ ok: true, value: undefined });
   });
 
   it('lists the offsets of many groups in one call', async () => {
-    const { groups } = world().admin;
-    const topic = await world().topic({ partitions: 1 });
-    const names = Array.from({ length: 12 }, () => world().name('group'));
+    const { groups } = fixture().admin;
+    const topic = await fixture().topic({ partitions: 1 });
+    const names = Array.from({ length: 12 }, () => fixture().name('group'));
     for (const name of names) (await groups.alterOffsets(name, [{ topic, partition: 0, offset: 3 }])).check();
     const listed = await groups.listOffsets(names.map((groupId) => ({ groupId })));
     expect(listed.values().map((offsets) => offsets.value({ topic, partition: 0 })?.offset)).toEqual(
@@ -66,8 +66,8 @@ describeAdmin('group offsets', (world) => {
   });
 
   it('deletes the offsets of individual partitions', async () => {
-    const { groups } = world().admin;
-    const [topic, group] = [await world().topic({ partitions: 2 }), world().name('group')];
+    const { groups } = fixture().admin;
+    const [topic, group] = [await fixture().topic({ partitions: 2 }), fixture().name('group')];
     const [first, second] = [
       { topic, partition: 0 },
       { topic, partition: 1 },
@@ -86,27 +86,27 @@ describeAdmin('group offsets', (world) => {
 
   it('rejects deleting the offsets of an unknown group', async () => {
     const key = { topic: 'admin-no-such-topic', partition: 0 };
-    const deleted = await world().admin.groups.deleteOffsets('admin-no-such-group', [key]);
+    const deleted = await fixture().admin.groups.deleteOffsets('admin-no-such-group', [key]);
     expect(deleted.get(key)?.error?.code).toBe('GROUP_ID_NOT_FOUND');
   });
 });
 
 for (const tested of kafkaBrokers()) {
   describe(`groups on ${tested.name}`, () => {
-    let groups: GroupWorld;
+    let groups: GroupFixture;
     let admin: Admin;
     let topic: string;
     const group = `admin-members-${process.pid}-${Date.now()}`;
 
     beforeAll(async () => {
-      groups = await GroupWorld.start(tested);
+      groups = await GroupFixture.start(tested);
       admin = new Admin(groups.client.cluster, { timeoutMs: 15_000 });
       topic = await groups.topic(4, `${group}-topic`);
-      const [lone, fixed] = [
+      const [dynamicMember, staticMember] = [
         groups.member({ groupId: group, topics: [topic] }),
         groups.member({ groupId: group, topics: [topic], instanceId: 'fixed' }),
       ];
-      await shared([lone, fixed], { [topic]: 4 });
+      await waitUntilAssigned([dynamicMember, staticMember], { [topic]: 4 });
     });
     afterAll(async () => {
       await admin?.close();
@@ -203,8 +203,8 @@ for (const tested of kafkaBrokers()) {
 
     it('removes all members in one call', async () => {
       const own = `${group}-all`;
-      const probe = groups.member({ groupId: own, topics: [topic] });
-      await shared([probe], { [topic]: 4 });
+      const member = groups.member({ groupId: own, topics: [topic] });
+      await waitUntilAssigned([member], { [topic]: 4 });
       const removed = await admin.groups.removeAllMembers(own);
       expect(removed.size).toBe(1);
       removed.check();
@@ -212,15 +212,15 @@ for (const tested of kafkaBrokers()) {
   });
 }
 
-for (const newer of kafkaBrokersWith('shareGroups'))
-  describe(`consumer, share and streams groups on ${newer.name}`, () => {
-    let groups: GroupWorld;
-    let share: ShareWorld;
+for (const broker of kafkaBrokersWith('shareGroups'))
+  describe(`consumer, share and streams groups on ${broker.name}`, () => {
+    let groups: GroupFixture;
+    let share: ShareFixture;
     let admin: Admin;
 
     beforeAll(async () => {
-      groups = await GroupWorld.start(newer);
-      share = new ShareWorld(groups);
+      groups = await GroupFixture.start(broker);
+      share = new ShareFixture(groups);
       admin = new Admin(groups.client.cluster, { timeoutMs: 15_000 });
     });
     afterAll(async () => {
@@ -231,8 +231,8 @@ for (const newer of kafkaBrokersWith('shareGroups'))
 
     it('describes a consumer group with its epochs and assignments', async () => {
       const [topic, group] = [await groups.topic(2), groups.name('admin')];
-      const probe = groups.member({ groupId: group, topics: [topic], protocol: 'consumer' });
-      await shared([probe], { [topic]: 2 });
+      const member = groups.member({ groupId: group, topics: [topic], protocol: 'consumer' });
+      await waitUntilAssigned([member], { [topic]: 2 });
       const described = (await admin.groups.describe([group])).value(group);
       expect(described).toMatchObject({ type: 'consumer', state: 'Stable', assignor: 'uniform' });
       expect(described.members).toEqual([
@@ -246,7 +246,9 @@ for (const newer of kafkaBrokersWith('shareGroups'))
 
     it('does not describe a consumer group as a share group', async () => {
       const [topic, group] = [await groups.topic(1), groups.name('admin')];
-      await shared([groups.member({ groupId: group, topics: [topic], protocol: 'consumer' })], { [topic]: 1 });
+      await waitUntilAssigned([groups.member({ groupId: group, topics: [topic], protocol: 'consumer' })], {
+        [topic]: 1,
+      });
       expect((await admin.groups.describeShare([group])).get(group)?.error?.code).toBe('GROUP_ID_NOT_FOUND');
     });
 
@@ -280,11 +282,11 @@ for (const newer of kafkaBrokersWith('shareGroups'))
       await share.produce(topic, ['a', 'b', 'c']);
       const key = { topic, partition: 0 };
       (await admin.shareGroups.alterOffsets(group, [{ ...key, startOffset: 1 }])).check();
-      const told = async () =>
+      const describeOffsets = async () =>
         (await admin.shareGroups.describeOffsets([{ groupId: group, partitions: [key] }])).value(group);
-      expect((await told()).value(key).startOffset).toBe(1);
+      expect((await describeOffsets()).value(key).startOffset).toBe(1);
       (await admin.shareGroups.deleteOffsets(group, [topic])).check();
-      expect((await told()).value(key).startOffset).toBeUndefined();
+      expect((await describeOffsets()).value(key).startOffset).toBeUndefined();
       await admin.groups.delete([group]);
     });
 

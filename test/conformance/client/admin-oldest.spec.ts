@@ -1,21 +1,21 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Admin, type AskOptions, type BodyOf, type Cluster, KafkaClient, type Target } from '@trunkline/client';
+import { Admin, type RequestOptions, type BodyOf, type Cluster, KafkaClient, type Target } from '@trunkline/client';
 import { type AnyApi, advertisedVersions } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
-import { usable } from './admin-kit.js';
-import { type RunningBroker, itSinceFour, kafkaBrokers, nodePorts } from './brokers.js';
+import { waitUntilUsable } from './admin-fixture.js';
+import { type RunningBroker, itSinceKafka4, kafkaBrokers, nodePorts } from './brokers.js';
 
 /** Wraps a cluster so that each request uses the oldest version that both the brokers and the caller accept. */
 function inOldestVersions(cluster: Cluster): Cluster {
-  const ask = <A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options: AskOptions = {}) => {
+  const ask = <A extends AnyApi>(target: Target, api: A, body: BodyOf<A>, options: RequestOptions = {}) => {
     const versionMax = Math.max(options.versionMin ?? 0, advertisedVersions(api)?.[0] ?? 0);
     return cluster.ask(target, api, body, { ...options, versionMax });
   };
   return new Proxy(cluster, {
-    get: (whole, name) => {
+    get: (original, name) => {
       if (name === 'ask') return ask;
-      const member: unknown = Reflect.get(whole, name, whole);
-      return typeof member === 'function' ? (member.bind(whole) as unknown) : member;
+      const member: unknown = Reflect.get(original, name, original);
+      return typeof member === 'function' ? (member.bind(original) as unknown) : member;
     },
   });
 }
@@ -33,7 +33,7 @@ for (const tested of kafkaBrokers()) {
       client = new KafkaClient({ bootstrap: running.bootstrap }, nodePorts());
       admin = new Admin(inOldestVersions(client.cluster), { timeoutMs: 15_000 });
       (await admin.topics.create([{ name: topic, partitions: 2 }])).check();
-      await usable(admin, topic);
+      await waitUntilUsable(admin, topic);
     });
     afterAll(async () => {
       (await admin.topics.delete([topic])).check();
@@ -106,7 +106,7 @@ for (const tested of kafkaBrokers()) {
         expect((await admin.transactions.list()).some(({ transactionalId }) => transactionalId === topic)).toBe(true);
       });
 
-      itSinceFour(tested, 'uses a newer version when the request needs one', async () => {
+      itSinceKafka4(tested, 'uses a newer version when the request needs one', async () => {
         expect(await admin.transactions.list({ idPattern: 'admin-no-such.*' })).toEqual([]);
         const { topicId } = (await client.admin().topics.describe([topic])).value(topic);
         expect((await admin.topics.describeById([topicId!])).value(topicId!).name).toBe(topic);
@@ -116,8 +116,8 @@ for (const tested of kafkaBrokers()) {
         const entity = { user: topic };
         (await admin.clientQuotas.alter([{ entity, set: { consumer_byte_rate: 5 } }])).check();
         (await admin.clientQuotas.alter([{ entity, remove: ['consumer_byte_rate'] }])).check();
-        const refused = await admin.cluster.updateFeatures([{ feature: 'no.such.version', level: 1 }]);
-        expect(refused.get('no.such.version')?.ok).toBe(false);
+        const results = await admin.cluster.updateFeatures([{ feature: 'no.such.version', level: 1 }]);
+        expect(results.get('no.such.version')?.ok).toBe(false);
       });
     }
   });

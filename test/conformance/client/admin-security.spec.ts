@@ -1,50 +1,50 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type AclBinding, type Admin, KafkaClient, type QuotaEntity } from '@trunkline/client';
 import { freePort, startApacheKafka } from '@trunkline/testing';
-import { AdminWorld, describeAdmin, eventually } from './admin-kit.js';
-import { codeOf } from './client-kit.js';
+import { AdminFixture, describeAdmin, eventually } from './admin-fixture.js';
+import { codeOf } from './client-fixture.js';
 import { freePortPair, kafkaBrokersWith, nodePorts } from './brokers.js';
 
 const apache = kafkaBrokersWith('transactions');
 
 describeAdmin(
   'credentials',
-  (world) => {
-    const of = async (user: string) => {
-      const outcome = (await world().admin.scram.describe([user])).get(user);
+  (fixture) => {
+    const credentialsOf = async (user: string) => {
+      const outcome = (await fixture().admin.scram.describe([user])).get(user);
       return outcome?.ok === true ? outcome.value : outcome?.error.code;
     };
 
     it('sets, describes and removes a credential', async () => {
-      const { scram } = world().admin;
-      const user = world().name('user');
+      const { scram } = fixture().admin;
+      const user = fixture().name('user');
       (await scram.alter({ set: [{ user, mechanism: 'SCRAM-SHA-256', password: 'hush', iterations: 8_192 }] })).check();
-      await eventually(() => of(user), [{ mechanism: 'SCRAM-SHA-256' as const, iterations: 8_192 }]);
+      await eventually(() => credentialsOf(user), [{ mechanism: 'SCRAM-SHA-256' as const, iterations: 8_192 }]);
       (await scram.alter({ remove: [{ user, mechanism: 'SCRAM-SHA-256' }] })).check();
-      await eventually(() => of(user), 'RESOURCE_NOT_FOUND' as const);
+      await eventually(() => credentialsOf(user), 'RESOURCE_NOT_FOUND' as const);
     });
 
     it('sets the credentials of many users in one call', async () => {
-      const { scram } = world().admin;
-      const users = [world().name('user'), world().name('user')];
+      const { scram } = fixture().admin;
+      const users = [fixture().name('user'), fixture().name('user')];
       const set = users.map((user) => ({ user, mechanism: 'SCRAM-SHA-512' as const, password: 'hush' }));
       (await scram.alter({ set })).check();
       for (const user of users)
-        await eventually(() => of(user), [{ mechanism: 'SCRAM-SHA-512' as const, iterations: 4_096 }]);
+        await eventually(() => credentialsOf(user), [{ mechanism: 'SCRAM-SHA-512' as const, iterations: 4_096 }]);
       (await scram.alter({ remove: set })).check();
     });
 
     it('describes all users when none is named', async () => {
-      const user = world().name('user');
-      const { scram } = world().admin;
+      const user = fixture().name('user');
+      const { scram } = fixture().admin;
       (await scram.alter({ set: [{ user, mechanism: 'SCRAM-SHA-256', password: 'hush' }] })).check();
       await eventually(async () => (await scram.describe()).get(user)?.ok, true);
       (await scram.alter({ remove: [{ user, mechanism: 'SCRAM-SHA-256' }] })).check();
     });
 
     it('rejects removing the credential of an unknown user and sets the others', async () => {
-      const { scram } = world().admin;
-      const user = world().name('user');
+      const { scram } = fixture().admin;
+      const user = fixture().name('user');
       const altered = await scram.alter({
         set: [{ user, mechanism: 'SCRAM-SHA-256', password: 'hush' }],
         remove: [{ user: 'admin-no-such-user', mechanism: 'SCRAM-SHA-256' }],
@@ -55,8 +55,8 @@ describeAdmin(
     });
 
     it('rejects two changes for the same user in one call', async () => {
-      const user = world().name('user');
-      const altered = await world().admin.scram.alter({
+      const user = fixture().name('user');
+      const altered = await fixture().admin.scram.alter({
         set: [
           { user, mechanism: 'SCRAM-SHA-256', password: 'hush' },
           { user, mechanism: 'SCRAM-SHA-512', password: 'hush' },
@@ -66,7 +66,7 @@ describeAdmin(
     });
 
     it('rejects too few iterations and an empty password', async () => {
-      const { scram } = world().admin;
+      const { scram } = fixture().admin;
       const weak = { user: 'u', mechanism: 'SCRAM-SHA-256' as const, password: 'hush', iterations: 1_000 };
       expect(await codeOf(scram.alter({ set: [weak] }))).toBe('MISUSE');
       expect(await codeOf(scram.alter({ set: [{ ...weak, iterations: 4_096, password: '' }] }))).toBe('MISUSE');
@@ -74,8 +74,8 @@ describeAdmin(
 
     it('rejects setting a credential when the client has no hash functions', async () => {
       const { hashes: _hashes, ...without } = nodePorts();
-      const client = new KafkaClient({ bootstrap: world().running.bootstrap }, without);
-      const admin = world().another({}, client);
+      const client = new KafkaClient({ bootstrap: fixture().running.bootstrap }, without);
+      const admin = fixture().newAdmin({}, client);
       const set = [{ user: 'u', mechanism: 'SCRAM-SHA-256' as const, password: 'hush' }];
       expect(await codeOf(admin.scram.alter({ set }))).toBe('MISUSE');
       await admin.close();
@@ -87,52 +87,52 @@ describeAdmin(
 
 describeAdmin(
   'quotas',
-  (world) => {
-    const entity = (): QuotaEntity => ({ user: world().name('user'), 'client-id': 'mail' });
+  (fixture) => {
+    const entity = (): QuotaEntity => ({ user: fixture().name('user'), 'client-id': 'mail' });
 
     it('sets, describes and removes quotas', async () => {
-      const { clientQuotas } = world().admin;
-      const whom = entity();
-      const told = async () =>
-        (await clientQuotas.describe(whom)).flatMap(({ values }) => [...values].flat().map(String).toSorted());
+      const { clientQuotas } = fixture().admin;
+      const target = entity();
+      const describeAll = async () =>
+        (await clientQuotas.describe(target)).flatMap(({ values }) => [...values].flat().map(String).toSorted());
       (
-        await clientQuotas.alter([{ entity: whom, set: { producer_byte_rate: 1_000, request_percentage: 12.5 } }])
+        await clientQuotas.alter([{ entity: target, set: { producer_byte_rate: 1_000, request_percentage: 12.5 } }])
       ).check();
-      await eventually(told, ['1000', '12.5', 'producer_byte_rate', 'request_percentage']);
-      expect((await clientQuotas.describe(whom))[0]?.entity).toEqual(whom);
-      (await clientQuotas.alter([{ entity: whom, remove: ['producer_byte_rate', 'request_percentage'] }])).check();
-      await eventually(told, []);
+      await eventually(describeAll, ['1000', '12.5', 'producer_byte_rate', 'request_percentage']);
+      expect((await clientQuotas.describe(target))[0]?.entity).toEqual(target);
+      (await clientQuotas.alter([{ entity: target, remove: ['producer_byte_rate', 'request_percentage'] }])).check();
+      await eventually(describeAll, []);
     });
 
     it('distinguishes the default entity of a type from a named one', async () => {
-      const { clientQuotas } = world().admin;
-      const whom = { user: world().name('user'), 'client-id': null };
-      (await clientQuotas.alter([{ entity: whom, set: { consumer_byte_rate: 5 } }])).check();
-      await eventually(async () => (await clientQuotas.describe({ ...whom })).length, 1);
-      expect(await clientQuotas.describe({ ...whom, 'client-id': 'mail' })).toEqual([]);
-      expect((await clientQuotas.describe({ user: whom.user, 'client-id': { any: true } })).length).toBe(1);
-      (await clientQuotas.alter([{ entity: whom, remove: ['consumer_byte_rate'] }])).check();
+      const { clientQuotas } = fixture().admin;
+      const target = { user: fixture().name('user'), 'client-id': null };
+      (await clientQuotas.alter([{ entity: target, set: { consumer_byte_rate: 5 } }])).check();
+      await eventually(async () => (await clientQuotas.describe({ ...target })).length, 1);
+      expect(await clientQuotas.describe({ ...target, 'client-id': 'mail' })).toEqual([]);
+      expect((await clientQuotas.describe({ user: target.user, 'client-id': { any: true } })).length).toBe(1);
+      (await clientQuotas.alter([{ entity: target, remove: ['consumer_byte_rate'] }])).check();
     });
 
     it('matches entities exactly with the strict option', async () => {
-      const { clientQuotas } = world().admin;
-      const whom = entity();
-      (await clientQuotas.alter([{ entity: whom, set: { consumer_byte_rate: 5 } }])).check();
-      const filter = { user: whom['user']! };
+      const { clientQuotas } = fixture().admin;
+      const target = entity();
+      (await clientQuotas.alter([{ entity: target, set: { consumer_byte_rate: 5 } }])).check();
+      const filter = { user: target['user']! };
       await eventually(async () => (await clientQuotas.describe(filter)).length, 1);
       expect(await clientQuotas.describe(filter, { strict: true })).toEqual([]);
-      (await clientQuotas.alter([{ entity: whom, remove: ['consumer_byte_rate'] }])).check();
+      (await clientQuotas.alter([{ entity: target, remove: ['consumer_byte_rate'] }])).check();
     });
 
     it('changes nothing with validateOnly', async () => {
-      const { clientQuotas } = world().admin;
-      const whom = entity();
-      (await clientQuotas.alter([{ entity: whom, set: { consumer_byte_rate: 5 } }], { validateOnly: true })).check();
-      expect(await clientQuotas.describe(whom)).toEqual([]);
+      const { clientQuotas } = fixture().admin;
+      const target = entity();
+      (await clientQuotas.alter([{ entity: target, set: { consumer_byte_rate: 5 } }], { validateOnly: true })).check();
+      expect(await clientQuotas.describe(target)).toEqual([]);
     });
 
     it('rejects an unknown quota and sets the others', async () => {
-      const { clientQuotas } = world().admin;
+      const { clientQuotas } = fixture().admin;
       const [good, bad] = [entity(), entity()];
       const altered = await clientQuotas.alter([
         { entity: good, set: { consumer_byte_rate: 5 } },
@@ -144,20 +144,20 @@ describeAdmin(
     });
 
     it('rejects ACL calls when the broker has no authorizer', async () => {
-      const { acls } = world().admin;
+      const { acls } = fixture().admin;
       expect(await codeOf(acls.describe())).toBe('SECURITY_DISABLED');
       const outcomes = await acls.create([binding('nobody')]);
       expect(outcomes.failures[0]?.[1].code).toBe('SECURITY_DISABLED');
     });
 
     it('rejects a delegation token request from an unauthenticated client', async () => {
-      expect(await codeOf(world().admin.delegationTokens.create())).toBe('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED');
+      expect(await codeOf(fixture().admin.delegationTokens.create())).toBe('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED');
     });
   },
   apache,
 );
 
-function binding(user: string, over: Partial<AclBinding> = {}): AclBinding {
+function binding(user: string, overrides: Partial<AclBinding> = {}): AclBinding {
   return {
     resourceType: 'topic',
     resourceName: 'orders',
@@ -166,7 +166,7 @@ function binding(user: string, over: Partial<AclBinding> = {}): AclBinding {
     host: '*',
     operation: 'read',
     permission: 'allow',
-    ...over,
+    ...overrides,
   };
 }
 
@@ -174,7 +174,7 @@ const JAAS = 'org.apache.kafka.common.security.plain.PlainLoginModule required';
 
 for (const tested of apache)
   describe(`${tested.name} with SASL and an authorizer`, () => {
-    let world: AdminWorld;
+    let fixture: AdminFixture;
     let admin: Admin;
     let alice: Admin;
 
@@ -199,11 +199,11 @@ for (const tested of apache)
           'delegation.token.secret.key': 'a secret of this test',
         },
       });
-      world = new AdminWorld(running, tested);
-      admin = world.admin;
+      fixture = new AdminFixture(running, tested);
+      admin = fixture.admin;
       alice = adminOf('alice', 'secret');
     });
-    afterAll(() => world?.close());
+    afterAll(() => fixture?.close());
 
     const clients: KafkaClient[] = [];
     afterAll(async () => {
@@ -216,20 +216,20 @@ for (const tested of apache)
         : ({ mechanism: 'PLAIN', username, password } as const);
       const client = new KafkaClient({ bootstrap: saslBootstrap, sasl }, nodePorts());
       clients.push(client);
-      return world.another({}, client);
+      return fixture.newAdmin({}, client);
     }
 
     it('creates, describes and deletes ACLs', async () => {
       const [read, write] = [binding('u1'), binding('u1', { operation: 'write', patternType: 'prefixed' })];
       (await admin.acls.create([read, write])).check();
-      const told = async () => (await admin.acls.describe({ principal: 'User:u1' })).length;
-      await eventually(told, 2);
+      const describeAll = async () => (await admin.acls.describe({ principal: 'User:u1' })).length;
+      await eventually(describeAll, 2);
       expect(await admin.acls.describe({ principal: 'User:u1', operation: 'read' })).toEqual([read]);
       const filter = { principal: 'User:u1' };
       const deleted = (await admin.acls.delete([filter])).value(filter);
       expect(deleted.size).toBe(2);
       expect(deleted.get(write)?.ok).toBe(true);
-      await eventually(told, 0);
+      await eventually(describeAll, 0);
     });
 
     it('describes the ACLs that match a resource name, whatever their pattern type', async () => {
@@ -265,10 +265,10 @@ for (const tested of apache)
 
     it('reports an authorization error for each item that the user may not access', async () => {
       const bob = adminOf('bob', 'hush');
-      const name = world.name('bob');
+      const name = fixture.name('bob');
       expect((await bob.topics.create([{ name }])).get(name)?.error?.code).toMatch(/AUTHORIZATION_FAILED/);
       expect(await codeOf(bob.acls.describe())).toBe('CLUSTER_AUTHORIZATION_FAILED');
-      const topic = await world.topic({ partitions: 1 });
+      const topic = await fixture.topic({ partitions: 1 });
       expect((await bob.topics.describe([topic])).get(topic)?.error?.code).toBe('TOPIC_AUTHORIZATION_FAILED');
       const found = await bob.offsets.list([{ topic, partition: 0, at: 'latest' }]);
       expect(found.get({ topic, partition: 0 })?.error?.code).toBe('TOPIC_AUTHORIZATION_FAILED');
@@ -277,7 +277,7 @@ for (const tested of apache)
 
     it('grants access once an ACL allows it', async () => {
       const bob = adminOf('bob', 'hush');
-      const topic = await world.topic({ partitions: 1 });
+      const topic = await fixture.topic({ partitions: 1 });
       (await admin.acls.create([binding('bob', { resourceName: topic, operation: 'describe' })])).check();
       await eventually(async () => (await bob.topics.describe([topic])).get(topic)?.ok, true);
       await admin.acls.delete([{ principal: 'User:bob' }]);

@@ -22,7 +22,7 @@ export interface BrokerFeatures {
 }
 
 /** A broker that can be killed and then restarted at the same address with its data. */
-export interface MortalBroker extends RunningBroker {
+export interface RestartableBroker extends RunningBroker {
   kill(): Promise<void>;
   start(): Promise<void>;
 }
@@ -33,25 +33,25 @@ export interface TestedBroker {
   /** `config` applies to our broker only. Apache Kafka may be shared between spec files and keeps its own config. */
   start(config?: Readonly<Record<string, string>>): Promise<RunningBroker>;
   /** Starts a broker that no other spec file uses. */
-  startMortal(): Promise<MortalBroker>;
+  startRestartable(): Promise<RestartableBroker>;
 }
 
 /**
  * Kafka 3.9, selected by `TRUNKLINE_KAFKA_VERSION`, has KIP-848 groups and share groups only as previews, which are not
  * tested.
  */
-const isBeforeFour = Number.parseInt(apacheKafkaVersion(), 10) < 4;
+const isBeforeKafka4 = Number.parseInt(apacheKafkaVersion(), 10) < 4;
 
 /** Why this run cannot start Apache Kafka, or undefined if it can. */
-export const ownKafkaLeftOut = whyLeftOut('Apache Kafka', apacheKafkaVersion());
+export const ownKafkaSkipReason = whyLeftOut('Apache Kafka', apacheKafkaVersion());
 /** Why this run skips all tests against Apache Kafka, or undefined if it runs them. */
-export const apacheKafkaLeftOut = process.env['TRUNKLINE_TEST_KAFKA'] === undefined ? ownKafkaLeftOut : undefined;
+export const apacheKafkaSkipReason = process.env['TRUNKLINE_TEST_KAFKA'] === undefined ? ownKafkaSkipReason : undefined;
 
 const previewOnly = `Apache Kafka ${apacheKafkaVersion()} lacks this feature or has it only as a preview`;
 
 /** Declares a test for a feature of Apache Kafka 4, such as transaction version 2 or a newer admin request version. */
-export function itSinceFour({ name: broker }: TestedBroker, name: string, behaves: () => Promise<void>): void {
-  itUnless(isBeforeFour && broker === 'Apache Kafka' ? previewOnly : undefined, name, behaves);
+export function itSinceKafka4({ name: broker }: TestedBroker, name: string, body: () => Promise<void>): void {
+  itUnless(isBeforeKafka4 && broker === 'Apache Kafka' ? previewOnly : undefined, name, body);
 }
 
 /**
@@ -66,21 +66,22 @@ const LAST_PORT = FIRST_PORT + PORTS - 2;
 /**
  * The brokers that the client is tested against: ours, in this process over TCP, and Apache Kafka. Apache Kafka is the
  * server that `TRUNKLINE_TEST_KAFKA` (host:port) names, or else one that the spec starts. It is skipped if it is not
- * installed and the run allows that ({@link apacheKafkaLeftOut}).
+ * installed and the run allows that ({@link apacheKafkaSkipReason}).
  */
 export function kafkaBrokers(): readonly TestedBroker[] {
-  return apacheKafkaLeftOut === undefined ? [trunkline, apacheKafka] : [trunkline];
+  return apacheKafkaSkipReason === undefined ? [trunkline, apacheKafka] : [trunkline];
 }
 
 /** The brokers that have a feature. If none has it, the file reports one skipped test with the reason. */
 export function kafkaBrokersWith(feature: keyof BrokerFeatures): readonly TestedBroker[] {
   const brokers = kafkaBrokers().filter(({ has }) => has[feature]);
-  if (brokers.length === 0) it.skip(`needs a broker with ${feature}: ${apacheKafkaLeftOut ?? previewOnly}`, () => {});
+  if (brokers.length === 0)
+    it.skip(`needs a broker with ${feature}: ${apacheKafkaSkipReason ?? previewOnly}`, () => {});
   return brokers;
 }
 
 /** The Node.js implementations of the client's ports. */
-export function nodePorts(over: Partial<ClientPorts> = {}): ClientPorts {
+export function nodePorts(overrides: Partial<ClientPorts> = {}): ClientPorts {
   return {
     network: new NodeNetwork(),
     clock: nodeClock,
@@ -89,7 +90,7 @@ export function nodePorts(over: Partial<ClientPorts> = {}): ClientPorts {
     compression,
     hashes: nodeScramHashes,
     logger: silentLogger,
-    ...over,
+    ...overrides,
   };
 }
 
@@ -103,7 +104,7 @@ export const trunkline: TestedBroker = {
     const { host, port } = test.broker.addresses[0]!.advertised;
     return { bootstrap: `${host}:${port}`, close: () => test.stop() };
   },
-  startMortal: async () => {
+  startRestartable: async () => {
     const bootstrap = `127.0.0.1:${await freePortPair()}`;
     const config = { ...OUR_SETTINGS, listeners: `PLAINTEXT://${bootstrap}` };
     const test = await startTestBroker({ network: new NodeNetwork(), config });
@@ -113,13 +114,13 @@ export const trunkline: TestedBroker = {
 
 export const apacheKafka: TestedBroker = {
   name: 'Apache Kafka',
-  has: { transactions: true, consumerGroups: !isBeforeFour, shareGroups: !isBeforeFour },
+  has: { transactions: true, consumerGroups: !isBeforeKafka4, shareGroups: !isBeforeKafka4 },
   start: async () => {
-    const given = process.env['TRUNKLINE_TEST_KAFKA'];
-    if (given !== undefined) return { bootstrap: given, close: async () => {} };
+    const bootstrap = process.env['TRUNKLINE_TEST_KAFKA'];
+    if (bootstrap !== undefined) return { bootstrap: bootstrap, close: async () => {} };
     return await startApacheKafka({ port: await freePortPair() });
   },
-  startMortal: async () => await startApacheKafka({ port: await freePortPair() }),
+  startRestartable: async () => await startApacheKafka({ port: await freePortPair() }),
 };
 
 /** Returns a free port whose successor, used for the controller, is also free. */

@@ -5,15 +5,22 @@ import type { Network } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
 import { ListGroups, Metadata } from '@trunkline/protocol';
 import { describeUnless } from '@trunkline/testing';
-import { type MortalBroker, type TestedBroker, apacheKafka, nodePorts, ownKafkaLeftOut, trunkline } from './brokers.js';
-import { codeOf } from './client-kit.js';
+import {
+  type RestartableBroker,
+  type TestedBroker,
+  apacheKafka,
+  nodePorts,
+  ownKafkaSkipReason,
+  trunkline,
+} from './brokers.js';
+import { codeOf } from './client-fixture.js';
 
 /** A TCP proxy between the client and the broker. A test can drop or alter the bytes that the broker sends. */
-class Wire {
+class TcpProxy {
   readonly #sockets = new Set<Socket>();
   #server: Server | undefined;
   /** Receives the bytes from the broker, together with the client's socket. */
-  behaves: (bytes: Buffer, client: Socket) => void = (bytes, client) => void client.write(bytes);
+  onBrokerData: (bytes: Buffer, client: Socket) => void = (bytes, client) => void client.write(bytes);
 
   async start(bootstrap: string): Promise<void> {
     const [host = '', port = ''] = bootstrap.split(':');
@@ -32,7 +39,7 @@ class Wire {
         });
       }
       client.on('data', (bytes) => void broker.write(bytes));
-      broker.on('data', (bytes) => this.behaves(bytes, client));
+      broker.on('data', (bytes) => this.onBrokerData(bytes, client));
     });
     const server = this.#server;
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -58,89 +65,89 @@ class Wire {
 }
 
 describeFailures(trunkline);
-describeFailures(apacheKafka, ownKafkaLeftOut);
+describeFailures(apacheKafka, ownKafkaSkipReason);
 
-function describeFailures(tested: TestedBroker, leftOut?: string): void {
-  describeUnless(leftOut, `a client with a failing connection to ${tested.name}`, () => {
-    let broker: MortalBroker;
-    let wire: Wire;
+function describeFailures(tested: TestedBroker, skipReason?: string): void {
+  describeUnless(skipReason, `a client with a failing connection to ${tested.name}`, () => {
+    let broker: RestartableBroker;
+    let proxy: TcpProxy;
     let client: KafkaClient;
     const metadata = { topics: [], allowAutoTopicCreation: false };
-    const anyone = { kind: 'anyone' } as const;
+    const anyBroker = { kind: 'anyone' } as const;
 
     beforeAll(async () => {
-      broker = await tested.startMortal();
+      broker = await tested.startRestartable();
     });
 
     afterEach(async () => {
       await client.close();
-      wire.close();
+      proxy.close();
     });
 
     afterAll(() => broker.close());
 
     async function connectClient(requestTimeoutMs = 30_000): Promise<void> {
-      wire = new Wire();
-      await wire.start(broker.bootstrap);
+      proxy = new TcpProxy();
+      await proxy.start(broker.bootstrap);
       const options = { bootstrap: broker.bootstrap, requestTimeoutMs };
-      client = new KafkaClient(options, nodePorts({ network: wire.network }));
+      client = new KafkaClient(options, nodePorts({ network: proxy.network }));
       await client.connect();
     }
 
     it('fails with DISCONNECTED when the connection is cut in the middle of a frame, then recovers', async () => {
       await connectClient();
-      wire.behaves = (bytes, socket) => void socket.write(bytes.subarray(0, 6), () => socket.destroy());
-      expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('DISCONNECTED');
-      wire.behaves = (bytes, socket) => void socket.write(bytes);
-      expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('no error');
+      proxy.onBrokerData = (bytes, socket) => void socket.write(bytes.subarray(0, 6), () => socket.destroy());
+      expect(await codeOf(client.cluster.ask(anyBroker, Metadata, metadata))).toBe('DISCONNECTED');
+      proxy.onBrokerData = (bytes, socket) => void socket.write(bytes);
+      expect(await codeOf(client.cluster.ask(anyBroker, Metadata, metadata))).toBe('no error');
     });
 
     it('reads a response that arrives byte by byte', async () => {
       await connectClient();
-      wire.behaves = (bytes, socket) => {
+      proxy.onBrokerData = (bytes, socket) => {
         for (const byte of bytes) socket.write(Buffer.of(byte));
       };
-      const { body } = await client.cluster.ask(anyone, Metadata, metadata);
+      const { body } = await client.cluster.ask(anyBroker, Metadata, metadata);
       expect(body.brokers).toHaveLength(1);
     });
 
     it('abandons a connection that drops responses and opens a new one', async () => {
       await connectClient();
-      wire.behaves = () => {};
+      proxy.onBrokerData = () => {};
       const [nodeId = -1] = client.cluster.image.brokers.keys();
       const target = { kind: 'node', nodeId } as const;
       expect(await codeOf(client.cluster.ask(target, Metadata, metadata, { timeoutMs: 300 }))).toBe('TIMED_OUT');
-      wire.behaves = (bytes, socket) => void socket.write(bytes);
+      proxy.onBrokerData = (bytes, socket) => void socket.write(bytes);
       expect(await codeOf(client.cluster.ask(target, Metadata, metadata))).toBe('no error');
     });
 
     it('closes a connection with corrupted bytes and reports PROTOCOL_VIOLATION', async () => {
       await connectClient();
-      wire.behaves = (bytes, socket) => {
+      proxy.onBrokerData = (bytes, socket) => {
         bytes[7] = 0xee; // The last byte of the correlation id.
         socket.write(bytes);
       };
-      expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('PROTOCOL_VIOLATION');
-      wire.behaves = (bytes, socket) => void socket.write(bytes);
-      expect(await codeOf(client.cluster.ask(anyone, Metadata, metadata))).toBe('no error');
+      expect(await codeOf(client.cluster.ask(anyBroker, Metadata, metadata))).toBe('PROTOCOL_VIOLATION');
+      proxy.onBrokerData = (bytes, socket) => void socket.write(bytes);
+      expect(await codeOf(client.cluster.ask(anyBroker, Metadata, metadata))).toBe('no error');
     });
 
     it('waits for a killed broker to restart', async () => {
       await connectClient();
       const [nodeId = -1] = client.cluster.image.brokers.keys();
       await broker.kill();
-      const asking = client.cluster.askAgain({ kind: 'node', nodeId }, ListGroups, {}, { timeoutMs: 60_000 });
+      const pending = client.cluster.askAgain({ kind: 'node', nodeId }, ListGroups, {}, { timeoutMs: 60_000 });
       await broker.start();
-      expect((await asking).nodeId).toBe(nodeId);
+      expect((await pending).nodeId).toBe(nodeId);
     });
 
     it('finds the coordinator again after the broker was killed', async () => {
       await connectClient(90_000); // The request timeout also bounds the lookup, which must outlast a full restart.
       const found = await client.cluster.coordinator('group', 'cluster-failures');
       await broker.kill();
-      const asking = client.cluster.coordinator('group', 'cluster-failures-2');
+      const pending = client.cluster.coordinator('group', 'cluster-failures-2');
       await broker.start();
-      expect(await asking).toBe(found);
+      expect(await pending).toBe(found);
     });
   });
 }

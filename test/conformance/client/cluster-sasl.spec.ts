@@ -2,14 +2,14 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient, type SaslOptions } from '@trunkline/client';
 import { Metadata } from '@trunkline/protocol';
 import { type ApacheKafka, describeUnless, startApacheKafka } from '@trunkline/testing';
-import { freePortPair, nodePorts, ownKafkaLeftOut } from './brokers.js';
+import { freePortPair, nodePorts, ownKafkaSkipReason } from './brokers.js';
 
 const SESSION_MS = 3_000;
 /** The token is an unsecured JWS (RFC 7515), which Kafka's development validator accepts. */
 const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');
-const oauthToken = (livesMs: number): string => {
+const oauthToken = (lifetimeMs: number): string => {
   const nowS = Date.now() / 1_000;
-  return `${encoded({ alg: 'none' })}.${encoded({ sub: 'dave', iat: nowS, exp: nowS + livesMs / 1_000 })}.`;
+  return `${encoded({ alg: 'none' })}.${encoded({ sub: 'dave', iat: nowS, exp: nowS + lifetimeMs / 1_000 })}.`;
 };
 
 const CREDENTIALS: Readonly<Record<string, SaslOptions>> = {
@@ -20,7 +20,7 @@ const CREDENTIALS: Readonly<Record<string, SaslOptions>> = {
 };
 
 // Our broker does not support SASL, so these tests run only against an Apache Kafka that they start.
-describeUnless(ownKafkaLeftOut, 'SASL with Apache Kafka', () => {
+describeUnless(ownKafkaSkipReason, 'SASL with Apache Kafka', () => {
   let kafka: ApacheKafka;
   const clients: KafkaClient[] = [];
 
@@ -33,9 +33,9 @@ describeUnless(ownKafkaLeftOut, 'SASL with Apache Kafka', () => {
     await kafka.close();
   });
 
-  function clientOf(sasl: SaslOptions | undefined, over: object = {}): KafkaClient {
+  function clientOf(sasl: SaslOptions | undefined, overrides: object = {}): KafkaClient {
     const client = new KafkaClient(
-      { bootstrap: kafka.bootstrap, requestTimeoutMs: 5_000, ...(sasl !== undefined && { sasl }), ...over },
+      { bootstrap: kafka.bootstrap, requestTimeoutMs: 5_000, ...(sasl !== undefined && { sasl }), ...overrides },
       nodePorts(),
     );
     clients.push(client);
@@ -50,15 +50,15 @@ describeUnless(ownKafkaLeftOut, 'SASL with Apache Kafka', () => {
     });
 
     it(`re-authenticates with ${mechanism} across several sessions on one connection`, async () => {
-      const ends: string[] = [];
+      const disconnects: string[] = [];
       const connected: string[] = [];
-      let renewing: () => void = () => {};
+      let onRenewal: () => void = () => {};
       const observer = {
         requestSent: (api: string) => {
-          if (api === 'SaslHandshake') renewing();
+          if (api === 'SaslHandshake') onRenewal();
         },
-        connected: (_: number, lane: string) => void connected.push(lane),
-        disconnected: (_: number, __: string, reason: Error) => void ends.push(reason.message),
+        connected: (_: number, connectionName: string) => void connected.push(connectionName),
+        disconnected: (_: number, __: string, reason: Error) => void disconnects.push(reason.message),
       };
       const client = clientOf(sasl, { observer });
       await client.connect();
@@ -70,7 +70,7 @@ describeUnless(ownKafkaLeftOut, 'SASL with Apache Kafka', () => {
           const expiry = client.cluster.after(SESSION_MS, () =>
             reject(new Error('the session was not renewed in time')),
           );
-          renewing = () => {
+          onRenewal = () => {
             expiry.cancel();
             resolve();
           };
@@ -78,7 +78,7 @@ describeUnless(ownKafkaLeftOut, 'SASL with Apache Kafka', () => {
         const { body } = await client.cluster.ask({ kind: 'anyone' }, Metadata, { topics: [] });
         expect(body.brokers).toHaveLength(1);
       }
-      expect(ends).toEqual([]);
+      expect(disconnects).toEqual([]);
       expect(connected).toEqual(['control']);
     });
   }

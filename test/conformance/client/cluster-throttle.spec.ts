@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
 import { describeUnless, until } from '@trunkline/testing';
-import { type RunningBroker, apacheKafka, apacheKafkaLeftOut, nodePorts } from './brokers.js';
+import { type RunningBroker, apacheKafka, apacheKafkaSkipReason, nodePorts } from './brokers.js';
 
 const TOPIC = `cluster-throttle-${Date.now()}`;
 const CLIENT_ID = `${TOPIC}-client`;
 const RATE = 'producer_byte_rate';
 
 /** Our broker has no quotas and never throttles a client. */
-describeUnless(apacheKafkaLeftOut, 'a client that exceeds its quota on Apache Kafka', () => {
+describeUnless(apacheKafkaSkipReason, 'a client that exceeds its quota on Apache Kafka', () => {
   let running: RunningBroker;
   let admin: KafkaClient;
 
@@ -35,20 +35,23 @@ describeUnless(apacheKafkaLeftOut, 'a client that exceeds its quota on Apache Ka
     await setQuota(20_000);
     // The controller responds before the broker has the quota, and bytes sent until then are not counted.
     const { clientQuotas } = admin.admin();
-    await until('the quota is visible', async () => (await clientQuotas.describe({ 'client-id': CLIENT_ID })).length > 0);
+    await until(
+      'the quota is visible',
+      async () => (await clientQuotas.describe({ 'client-id': CLIENT_ID })).length > 0,
+    );
     const { clock } = nodePorts();
-    let freeAtMs = 0;
+    let throttledUntilMs = 0;
     let throttles = 0;
-    const tooSoonMs: number[] = [];
+    const earlyByMs: number[] = [];
     const observer = {
       throttled: (api: string, _: number, throttleTimeMs: number) => {
         if (api !== 'Produce') return;
         throttles += 1;
-        freeAtMs = Math.max(freeAtMs, clock.monotonicMs() + throttleTimeMs);
+        throttledUntilMs = Math.max(throttledUntilMs, clock.monotonicMs() + throttleTimeMs);
       },
       requestSent: (api: string) => {
-        const soonMs = freeAtMs - clock.monotonicMs();
-        if (api === 'Produce' && soonMs > 0) tooSoonMs.push(soonMs);
+        const remainingMs = throttledUntilMs - clock.monotonicMs();
+        if (api === 'Produce' && remainingMs > 0) earlyByMs.push(remainingMs);
       },
     };
     const client = new KafkaClient({ bootstrap: running.bootstrap, clientId: CLIENT_ID, observer }, nodePorts());
@@ -61,7 +64,7 @@ describeUnless(apacheKafkaLeftOut, 'a client that exceeds its quota on Apache Ka
       }
       expect(offsets).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
       expect(throttles).toBeGreaterThan(0);
-      expect(tooSoonMs.filter((soonMs) => soonMs > 2)).toEqual([]);
+      expect(earlyByMs.filter((remainingMs) => remainingMs > 2)).toEqual([]);
     } finally {
       await client.close();
     }

@@ -2,12 +2,12 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
 import { TlsNetwork, type TlsOptions } from '@trunkline/platform';
 import { type SecureApacheKafka, describeUnless, startSecureApacheKafka } from '@trunkline/testing';
-import { freePortPair, nodePorts, ownKafkaLeftOut } from './brokers.js';
+import { freePortPair, nodePorts, ownKafkaSkipReason } from './brokers.js';
 
 const USER = { username: 'alice', password: 'secret' };
 
 // Our broker does not support TLS, so these tests run only against an Apache Kafka that they start.
-describeUnless(ownKafkaLeftOut, 'TLS and SASL with Apache Kafka', () => {
+describeUnless(ownKafkaSkipReason, 'TLS and SASL with Apache Kafka', () => {
   let kafka: SecureApacheKafka;
   let client: KafkaClient;
   beforeAll(async () => {

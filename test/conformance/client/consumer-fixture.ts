@@ -8,27 +8,27 @@ import {
 } from '@trunkline/client';
 import { DeleteRecords } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
-import { ClientWorld, type LentBroker } from './client-kit.js';
+import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 /** A client for a running broker, with its own topics and fetchers, for the fetcher and consumer specs. */
-export class ConsumerBench extends ClientWorld {
-  #heard: Heard[] = [];
+export class ConsumerFixture extends ClientFixture {
+  #sinks: RecordingSink[] = [];
 
-  constructor(running: LentBroker) {
+  constructor(running: BorrowedBroker) {
     super(running, 'consumer');
   }
 
   /** Creates a fetcher with a sink that records what it delivers. */
-  hear(options: FetcherOptions = {}, cluster?: Cluster): Heard {
-    const heard = new Heard(this, options, cluster);
-    this.#heard.push(heard);
-    return heard;
+  startFetcher(options: FetcherOptions = {}, cluster?: Cluster): RecordingSink {
+    const sink = new RecordingSink(this, options, cluster);
+    this.#sinks.push(sink);
+    return sink;
   }
 
   /** Stops the fetchers of a test. */
-  hush(): void {
-    for (const { fetcher } of this.#heard) fetcher.stop();
-    this.#heard = [];
+  stopFetchers(): void {
+    for (const { fetcher } of this.#sinks) fetcher.stop();
+    this.#sinks = [];
   }
 
   /** Advances the log start offset, as retention would. */
@@ -40,13 +40,13 @@ export class ConsumerBench extends ClientWorld {
   }
 
   override async close(): Promise<void> {
-    this.hush();
+    this.stopFetchers();
     await super.close();
   }
 }
 
 /** A sink that records everything a fetcher delivers. */
-export class Heard implements FetchSink {
+export class RecordingSink implements FetchSink {
   readonly values: string[] = [];
   readonly offsets: number[] = [];
   readonly fetched: FetchedPartition[] = [];
@@ -54,9 +54,9 @@ export class Heard implements FetchSink {
   readonly moves: string[] = [];
   readonly fetcher: Fetcher;
   /** Whether delivered records are drained immediately. */
-  drains = true;
+  autoDrain = true;
 
-  constructor(bench: ConsumerBench, options: FetcherOptions = {}, cluster: Cluster = bench.client.cluster) {
+  constructor(fixture: ConsumerFixture, options: FetcherOptions = {}, cluster: Cluster = fixture.client.cluster) {
     this.fetcher = new Fetcher(cluster, options, this);
   }
 
@@ -68,7 +68,7 @@ export class Heard implements FetchSink {
         this.values.push(new TextDecoder().decode(value ?? new Uint8Array(0)));
       }
     }
-    if (this.drains) this.fetcher.drained(fetched.topic, fetched.partition, fetched.sizeBytes);
+    if (this.autoDrain) this.fetcher.drained(fetched.topic, fetched.partition, fetched.sizeBytes);
   }
 
   failed(_topic: string, _partition: number, error: KafkaError): void {
@@ -79,7 +79,7 @@ export class Heard implements FetchSink {
     this.moves.push(`${topic}/${partition} from ${from} to ${to}: ${reason}`);
   }
 
-  async has(count: number): Promise<void> {
+  async waitForValues(count: number): Promise<void> {
     await until(`${count} values have arrived (${this.values.length} so far)`, () => this.values.length >= count);
   }
 }

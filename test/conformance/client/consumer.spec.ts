@@ -8,18 +8,18 @@ import {
 } from '@trunkline/client';
 import { until } from '@trunkline/testing';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
-import { ConsumerBench } from './consumer-fixture.js';
+import { ConsumerFixture } from './consumer-fixture.js';
 
 for (const tested of kafkaBrokers()) describeConsumer(tested);
 
 const text = ({ value }: FetchedRecord): string => new TextDecoder().decode(value ?? new Uint8Array(0));
 
 function describeConsumer(tested: TestedBroker): void {
-  let bench: ConsumerBench;
+  let fixture: ConsumerFixture;
   let open: Consumer[] = [];
   let groups = 0;
   const consume = (options: ConsumerOptions = {}): Consumer => {
-    const consumer = new Consumer(bench.client.cluster, { reset: 'earliest', ...options });
+    const consumer = new Consumer(fixture.client.cluster, { reset: 'earliest', ...options });
     open.push(consumer);
     return consumer;
   };
@@ -32,19 +32,19 @@ function describeConsumer(tested: TestedBroker): void {
   };
 
   beforeAll(async () => {
-    bench = await ConsumerBench.start(tested);
+    fixture = await ConsumerFixture.start(tested);
   });
   afterEach(async () => {
     await Promise.all(open.map((consumer) => consumer.close(5_000)));
     open = [];
   });
-  afterAll(() => bench?.close());
+  afterAll(() => fixture?.close());
 
   describe(`a consumer with ${tested.name}`, () => {
     it('polls the records of its partitions', async () => {
-      const topic = await bench.topic(2);
-      await bench.say(topic, 0, ['a', 'b']);
-      await bench.say(topic, 1, ['c']);
+      const topic = await fixture.topic(2);
+      await fixture.writeValues(topic, 0, ['a', 'b']);
+      await fixture.writeValues(topic, 1, ['c']);
       const consumer = consume();
       await consumer.assign([
         { topic, partition: 0 },
@@ -55,7 +55,7 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('returns no records when none arrive before the timeout', async () => {
-      const topic = await bench.topic();
+      const topic = await fixture.topic();
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       expect(await consumer.poll(50)).toEqual([]);
@@ -63,8 +63,8 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('returns at most maxPollRecords records', async () => {
-      const topic = await bench.topic();
-      await bench.say(topic, 0, ['a', 'b', 'c']);
+      const topic = await fixture.topic();
+      await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
       const consumer = consume({ maxPollRecords: 2 });
       await consumer.assign([{ topic, partition: 0 }]);
       expect((await consumer.poll(10_000)).map(text)).toEqual(['a', 'b']);
@@ -73,9 +73,9 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('serves its partitions round-robin', async () => {
-      const topic = await bench.topic(2);
-      await bench.say(topic, 0, ['a', 'b', 'c', 'd']);
-      await bench.say(topic, 1, ['e', 'f', 'g', 'h']);
+      const topic = await fixture.topic(2);
+      await fixture.writeValues(topic, 0, ['a', 'b', 'c', 'd']);
+      await fixture.writeValues(topic, 1, ['e', 'f', 'g', 'h']);
       const consumer = consume({ maxPollRecords: 2 });
       await consumer.assign([0, 1].map((partition) => ({ topic, partition })));
       await until('both partitions are fetched', () => consumer.lag(topic, 0) === 4 && consumer.lag(topic, 1) === 4);
@@ -85,8 +85,8 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('starts at the given offset, at either end of the log, or according to the reset policy', async () => {
-      const topic = await bench.topic(4);
-      for (let partition = 0; partition < 4; partition++) await bench.say(topic, partition, ['a', 'b']);
+      const topic = await fixture.topic(4);
+      for (let partition = 0; partition < 4; partition++) await fixture.writeValues(topic, partition, ['a', 'b']);
       const consumer = consume({ reset: 'latest' });
       await consumer.assign([
         { topic, partition: 0, offset: 1 },
@@ -98,15 +98,15 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('rejects an assignment that has neither an offset nor a reset policy', async () => {
-      const topic = await bench.topic();
+      const topic = await fixture.topic();
       const consumer = consume({ reset: 'none' });
       await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('there is no position to begin at');
       expect(consumer.assignment).toEqual([]);
     });
 
     it('iterates record by record until it is closed', async () => {
-      const topic = await bench.topic();
-      await bench.say(topic, 0, ['a', 'b', 'c']);
+      const topic = await fixture.topic();
+      await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       const values: string[] = [];
@@ -118,8 +118,8 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('resumes after the last record when a loop exits early', async () => {
-      const topic = await bench.topic();
-      await bench.say(topic, 0, ['a', 'b']);
+      const topic = await fixture.topic();
+      await fixture.writeValues(topic, 0, ['a', 'b']);
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       for await (const _record of consumer) break;
@@ -127,10 +127,10 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('seeks to an offset, to either end of the log and to a timestamp', async () => {
-      const topic = await bench.topic();
+      const topic = await fixture.topic();
       const baseMs = Date.now() - 60_000;
       for (const [index, value] of ['a', 'b', 'c'].entries())
-        await bench.say(topic, 0, [value], baseMs + index * 1_000);
+        await fixture.writeValues(topic, 0, [value], baseMs + index * 1_000);
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       await read(consumer, 3);
@@ -147,9 +147,9 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('returns no records from a paused partition', async () => {
-      const topic = await bench.topic(2);
-      await bench.say(topic, 0, ['a']);
-      await bench.say(topic, 1, ['b']);
+      const topic = await fixture.topic(2);
+      await fixture.writeValues(topic, 0, ['a']);
+      await fixture.writeValues(topic, 1, ['b']);
       const consumer = consume();
       await consumer.assign([0, 1].map((partition) => ({ topic, partition })));
       await until('both partitions are fetched', () => consumer.lag(topic, 0) === 1 && consumer.lag(topic, 1) === 1);
@@ -161,8 +161,8 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('reports its lag', async () => {
-      const topic = await bench.topic();
-      await bench.say(topic, 0, ['a', 'b', 'c']);
+      const topic = await fixture.topic();
+      await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
       const consumer = consume({ maxPollRecords: 1 });
       await consumer.assign([{ topic, partition: 0 }]);
       expect(consumer.lag(topic, 0)).toBeUndefined();
@@ -171,8 +171,8 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('throws once for a partition that cannot be read, and reads the others', async () => {
-      const topic = await bench.topic(2);
-      await bench.say(topic, 1, ['b']);
+      const topic = await fixture.topic(2);
+      await fixture.writeValues(topic, 1, ['b']);
       const consumer = consume({ reset: 'none' });
       await consumer.assign([
         { topic, partition: 0, offset: 50 },
@@ -191,14 +191,14 @@ function describeConsumer(tested: TestedBroker): void {
       expect(errors[0]).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE', partition: 0, position: 50, logEndOffset: 0 });
       expect(await consumer.poll(50)).toEqual([]);
       consumer.seek(topic, 0, 0);
-      await bench.say(topic, 0, ['a']);
+      await fixture.writeValues(topic, 0, ['a']);
       expect(await read(consumer, 1)).toEqual(['a']);
     });
 
     it('keeps the positions of retained partitions when its assignment changes', async () => {
-      const topic = await bench.topic(2);
-      await bench.say(topic, 0, ['a', 'b']);
-      await bench.say(topic, 1, ['c']);
+      const topic = await fixture.topic(2);
+      await fixture.writeValues(topic, 0, ['a', 'b']);
+      await fixture.writeValues(topic, 1, ['c']);
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       await read(consumer, 2);
@@ -211,7 +211,7 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('resolves a pending poll when it is closed', async () => {
-      const topic = await bench.topic();
+      const topic = await fixture.topic();
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       const waiting = consumer.poll(60_000);
@@ -221,7 +221,7 @@ function describeConsumer(tested: TestedBroker): void {
     });
 
     it('rejects a second concurrent poll', async () => {
-      const topic = await bench.topic();
+      const topic = await fixture.topic();
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       const waiting = consumer.poll(1_000);
@@ -245,17 +245,17 @@ function describeConsumer(tested: TestedBroker): void {
       };
 
       it('reads the partitions that the group assigns to it', async () => {
-        const topic = await bench.topic(2);
-        await bench.say(topic, 0, ['a']);
-        await bench.say(topic, 1, ['b']);
+        const topic = await fixture.topic(2);
+        await fixture.writeValues(topic, 0, ['a']);
+        await fixture.writeValues(topic, 1, ['b']);
         const consumer = await join(groupId(), topic);
         expect((await read(consumer, 2)).toSorted()).toEqual(['a', 'b']);
         expect(consumer.assignment).toHaveLength(2);
       });
 
       it("resumes at the group's committed offset", async () => {
-        const topic = await bench.topic();
-        await bench.say(topic, 0, ['a', 'b', 'c']);
+        const topic = await fixture.topic();
+        await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
         const group = groupId();
         const first = await join(group, topic, { autoCommitIntervalMs: 0, maxPollRecords: 2 });
         await read(first, 2);
@@ -266,8 +266,8 @@ function describeConsumer(tested: TestedBroker): void {
       });
 
       it('commits explicit offsets', async () => {
-        const topic = await bench.topic();
-        await bench.say(topic, 0, ['a', 'b', 'c']);
+        const topic = await fixture.topic();
+        await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
         const group = groupId();
         const first = await join(group, topic, { autoCommitIntervalMs: 0 });
         await read(first, 3);
@@ -278,8 +278,8 @@ function describeConsumer(tested: TestedBroker): void {
       });
 
       it('does not commit when auto-commit is off', async () => {
-        const topic = await bench.topic();
-        await bench.say(topic, 0, ['a']);
+        const topic = await fixture.topic();
+        await fixture.writeValues(topic, 0, ['a']);
         const group = groupId();
         const first = await join(group, topic, { autoCommitIntervalMs: 0 });
         await read(first, 1);
@@ -289,8 +289,8 @@ function describeConsumer(tested: TestedBroker): void {
       });
 
       it('commits the processed records when it is closed', async () => {
-        const topic = await bench.topic();
-        await bench.say(topic, 0, ['a', 'b']);
+        const topic = await fixture.topic();
+        await fixture.writeValues(topic, 0, ['a', 'b']);
         const group = groupId();
         const first = await join(group, topic, { maxPollRecords: 1 });
         await read(first, 1);
@@ -300,8 +300,8 @@ function describeConsumer(tested: TestedBroker): void {
       });
 
       it('periodically commits only the processed records', async () => {
-        const topic = await bench.topic();
-        await bench.say(topic, 0, ['a', 'b', 'c']);
+        const topic = await fixture.topic();
+        await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
         const group = groupId();
         const consumer = await join(group, topic, { autoCommitIntervalMs: 1, maxPollRecords: 1 });
         await read(consumer, 1);
@@ -312,7 +312,7 @@ function describeConsumer(tested: TestedBroker): void {
       });
 
       it('shares partitions with a second consumer without losing or repeating a record', async () => {
-        const topic = await bench.topic(4);
+        const topic = await fixture.topic(4);
         const group = groupId();
         const first = await join(group, topic, { autoCommitIntervalMs: 0 });
         const values: string[] = [];
@@ -323,43 +323,46 @@ function describeConsumer(tested: TestedBroker): void {
           }
         };
         const runs = [run(first)];
-        for (let index = 0; index < 20; index++) await bench.say(topic, index % 4, [`${index}`]);
+        for (let index = 0; index < 20; index++) await fixture.writeValues(topic, index % 4, [`${index}`]);
         await until('the first consumer has read the records', () => values.length >= 20);
         const second = await join(group, topic, { autoCommitIntervalMs: 0 });
         runs.push(run(second));
-        await until('each consumer has two partitions', () => second.assignment.length === 2 && first.assignment.length === 2);
-        for (let index = 20; index < 40; index++) await bench.say(topic, index % 4, [`${index}`]);
+        await until(
+          'each consumer has two partitions',
+          () => second.assignment.length === 2 && first.assignment.length === 2,
+        );
+        for (let index = 20; index < 40; index++) await fixture.writeValues(topic, index % 4, [`${index}`]);
         await until('all records are read', () => new Set(values).size === 40);
         await Promise.all([first.close(), second.close(), ...runs]);
         expect(values).toHaveLength(40);
       });
 
       it('reports assigned and revoked partitions, and allows a commit during revocation', async () => {
-        const topic = await bench.topic(2);
-        await bench.say(topic, 0, ['a']);
+        const topic = await fixture.topic(2);
+        await fixture.writeValues(topic, 0, ['a']);
         const group = groupId();
-        const told: string[] = [];
+        const events: string[] = [];
         const first: Consumer = await join(
           group,
           topic,
           { autoCommitIntervalMs: 0 },
           {
-            onAssigned: (given) => void told.push(`assigned ${given.length}`),
-            onRevoked: async (taken) => {
-              told.push(`revoked ${taken.length}`);
+            onAssigned: (assigned) => void events.push(`assigned ${assigned.length}`),
+            onRevoked: async (revoked) => {
+              events.push(`revoked ${revoked.length}`);
               await first.commit();
             },
           },
         );
         await read(first, 1);
         await first.close();
-        expect(told).toEqual(['assigned 2', 'revoked 2']);
+        expect(events).toEqual(['assigned 2', 'revoked 2']);
         expect(await committed(group, topic)).toBe(1);
       });
 
       it('starts at the offset that its listener seeks to', async () => {
-        const topic = await bench.topic();
-        await bench.say(topic, 0, ['a', 'b', 'c']);
+        const topic = await fixture.topic();
+        await fixture.writeValues(topic, 0, ['a', 'b', 'c']);
         const consumer = consume();
         await consumer.subscribe(
           { groupId: groupId(), topics: [topic], protocol },
@@ -369,7 +372,7 @@ function describeConsumer(tested: TestedBroker): void {
       });
 
       it('rejects a manual assignment', async () => {
-        const topic = await bench.topic();
+        const topic = await fixture.topic();
         const consumer = await join(groupId(), topic);
         await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('assigned by the group');
       });
@@ -378,7 +381,7 @@ function describeConsumer(tested: TestedBroker): void {
       async function committed(group: string, topic: string): Promise<number | undefined> {
         const { GroupMember } = await import('@trunkline/client');
         const idle = { onAssigned: () => {}, onRevoked: () => {}, onLost: () => {} };
-        const other = new GroupMember(bench.client.cluster, { groupId: group, topics: [`${topic}-none`] }, idle);
+        const other = new GroupMember(fixture.client.cluster, { groupId: group, topics: [`${topic}-none`] }, idle);
         const [found] = await other.committed([{ topic, partition: 0 }]);
         await other.close(1_000);
         return found?.offset;

@@ -17,24 +17,24 @@ export class FaultyNetwork implements Network {
   }
 
   async connect(address: Address, timeoutMs: number): Promise<Link> {
-    return new FaultyLink(await this.inner.connect(address, timeoutMs), () => this.#fate());
+    return new FaultyLink(await this.inner.connect(address, timeoutMs), () => this.#nextFault());
   }
 
-  #fate(): Fate {
+  #nextFault(): Fault {
     if (!this.random.chance(this.cutPercent)) return 'none';
     this.cuts += 1;
     return (['request lost', 'request truncated', 'response lost'] as const)[this.random.below(3)]!;
   }
 }
 
-type Fate = 'none' | 'request lost' | 'request truncated' | 'response lost';
+type Fault = 'none' | 'request lost' | 'request truncated' | 'response lost';
 
 class FaultyLink implements Link {
-  #isDeaf = false;
+  #dropsResponses = false;
 
   constructor(
     private readonly inner: Link,
-    private readonly fate: () => Fate,
+    private readonly nextFault: () => Fault,
   ) {}
 
   get remote(): string {
@@ -48,7 +48,7 @@ class FaultyLink implements Link {
   open(events: LinkEvents): void {
     this.inner.open({
       data: (bytes) => {
-        if (this.#isDeaf) this.inner.destroy();
+        if (this.#dropsResponses) this.inner.destroy();
         else events.data(bytes);
       },
       drained: () => events.drained(),
@@ -57,14 +57,14 @@ class FaultyLink implements Link {
   }
 
   write(chunks: readonly Uint8Array[]): void {
-    const fate = this.fate();
-    if (fate === 'none') return this.inner.write(chunks);
-    if (fate === 'response lost') {
-      this.#isDeaf = true;
+    const nextFault = this.nextFault();
+    if (nextFault === 'none') return this.inner.write(chunks);
+    if (nextFault === 'response lost') {
+      this.#dropsResponses = true;
       return this.inner.write(chunks);
     }
     const [first] = chunks;
-    if (fate === 'request truncated' && first !== undefined) {
+    if (nextFault === 'request truncated' && first !== undefined) {
       this.inner.write([first.subarray(0, Math.ceil(first.byteLength / 2))]);
       this.inner.end();
     } else this.inner.destroy();

@@ -1,24 +1,24 @@
-import type { Answered, BodyOf, Cluster, SendOptions } from '@trunkline/client';
+import type { ResponseCallback, BodyOf, Cluster, SendOptions } from '@trunkline/client';
 import { type AnyApi, type Encodable, Fetch } from '@trunkline/protocol';
 
 /** A Fetch request as it was sent. */
-export interface SeenFetch {
-  readonly lane: string;
+export interface RecordedFetch {
+  readonly connectionName: string;
   readonly sessionId: number;
   readonly sessionEpoch: number;
-  readonly asked: number;
+  readonly requested: number;
   readonly forgotten: number;
 }
 
 /** Wraps a cluster to record its Fetch requests. `versionMax` caps the version of every request passed to `send`. */
-export function spyOnFetches(cluster: Cluster, versionMax?: number): { cluster: Cluster; seen: SeenFetch[] } {
-  const seen: SeenFetch[] = [];
+export function spyOnFetches(cluster: Cluster, versionMax?: number): { cluster: Cluster; seen: RecordedFetch[] } {
+  const seen: RecordedFetch[] = [];
   const send = <A extends AnyApi>(
     nodeId: number,
     api: A,
     body: BodyOf<A>,
     options: SendOptions,
-    answered: Answered<A>,
+    onResponse: ResponseCallback<A>,
   ): void => {
     if (api.key === Fetch.key && typeof body !== 'function') {
       const {
@@ -27,12 +27,12 @@ export function spyOnFetches(cluster: Cluster, versionMax?: number): { cluster: 
         topics,
         forgottenTopicsData = [],
       } = body as Encodable<typeof Fetch.request>;
-      const asked = topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+      const requested = topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
       const forgotten = forgottenTopicsData.reduce((sum, { partitions }) => sum + partitions.length, 0);
-      seen.push({ lane: options.lane ?? '', sessionId, sessionEpoch, asked, forgotten });
+      seen.push({ connectionName: options.lane ?? '', sessionId, sessionEpoch, requested, forgotten });
     }
     const limited = versionMax === undefined ? options : { ...options, versionMax };
-    cluster.send(nodeId, api, body, limited, answered);
+    cluster.send(nodeId, api, body, limited, onResponse);
   };
   const spied = new Proxy(cluster, {
     get: (target, name) => {

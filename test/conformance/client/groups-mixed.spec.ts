@@ -11,7 +11,7 @@ import {
 } from '@trunkline/client';
 import { apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
-import { GroupWorld, type Probe } from './groups-kit.js';
+import { GroupFixture, type RecordingMember } from './groups-fixture.js';
 
 const JAVA_STRATEGIES: readonly (readonly [string, Assignor])[] = [
   ['RangeAssignor', rangeAssignor],
@@ -25,11 +25,11 @@ from confluent_kafka import Consumer
 bootstrap, topic, group, strategy = sys.argv[1:]
 consumer = Consumer({'bootstrap.servers': bootstrap, 'group.id': group, 'heartbeat.interval.ms': 300,
                      'partition.assignment.strategy': strategy})
-def told(name):
+def report(name):
     return lambda _, partitions: print(json.dumps({'name': name, 'partitions':
         [{'topic': p.topic, 'partition': p.partition} for p in partitions]}), flush=True)
-consumer.subscribe([topic], on_assign=told('partitions_assigned'), on_revoke=told('partitions_revoked'),
-                   on_lost=told('partitions_revoked'))
+consumer.subscribe([topic], on_assign=report('partitions_assigned'), on_revoke=report('partitions_revoked'),
+                   on_lost=report('partitions_revoked'))
 running = True
 def stop(*_):
     global running
@@ -44,20 +44,20 @@ consumer.close()
  * A group member from another client library. It runs in its own process and prints its assigned and revoked
  * partitions.
  */
-class Foreign {
+class ForeignMember {
   readonly owned = new Set<string>();
   readonly #child: ChildProcess;
-  readonly #ended: Promise<unknown>;
+  readonly #done: Promise<unknown>;
 
   constructor(command: string, args: readonly string[]) {
     const { NODE_OPTIONS: _ours, ...env } = process.env;
     this.#child = spawn(command, args, { stdio: ['ignore', 'pipe', 'ignore'], env });
-    this.#ended = new Promise((resolve) => this.#child.once('close', resolve));
-    createInterface({ input: this.#child.stdout! }).on('line', (line) => this.#heard(line));
+    this.#done = new Promise((resolve) => this.#child.once('close', resolve));
+    createInterface({ input: this.#child.stdout! }).on('line', (line) => this.#sinks(line));
   }
 
-  static java(bootstrap: string, topic: string, group: string, strategy: string): Foreign {
-    return new Foreign('java', [
+  static java(bootstrap: string, topic: string, group: string, strategy: string): ForeignMember {
+    return new ForeignMember('java', [
       '-Xmx64m',
       '-XX:TieredStopAtLevel=1',
       '-cp',
@@ -74,19 +74,19 @@ class Foreign {
     ]);
   }
 
-  static librdkafka(bootstrap: string, topic: string, group: string, strategy: string): Foreign {
-    return new Foreign('/usr/bin/python3', ['-c', LIBRDKAFKA, bootstrap, topic, group, strategy]);
+  static librdkafka(bootstrap: string, topic: string, group: string, strategy: string): ForeignMember {
+    return new ForeignMember('/usr/bin/python3', ['-c', LIBRDKAFKA, bootstrap, topic, group, strategy]);
   }
 
   async close(): Promise<void> {
     this.#child.kill('SIGTERM');
-    const late = setTimeout(() => this.#child.kill('SIGKILL'), 20_000);
-    await this.#ended;
-    clearTimeout(late);
+    const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), 20_000);
+    await this.#done;
+    clearTimeout(killTimer);
     this.owned.clear();
   }
 
-  #heard(line: string): void {
+  #sinks(line: string): void {
     if (!line.startsWith('{')) return;
     const { name, partitions = [] } = JSON.parse(line) as {
       readonly name: string;
@@ -99,18 +99,18 @@ class Foreign {
   }
 }
 
-type Owner = Probe | Foreign;
+type Owner = RecordingMember | ForeignMember;
 
 /** Waits until each member owns a partition and every partition has exactly one owner. */
-async function sharedBy(owners: readonly Owner[], topic: string, count: number): Promise<void> {
-  const wanted = Array.from({ length: count }, (_, partition) => `${topic}/${partition}`)
+async function waitUntilSharedBy(owners: readonly Owner[], topic: string, count: number): Promise<void> {
+  const expected = Array.from({ length: count }, (_, partition) => `${topic}/${partition}`)
     .toSorted()
     .join();
   await until(
     'every partition has exactly one owner',
     () => {
       const all = owners.flatMap(({ owned }) => [...owned]).toSorted();
-      if (all.join() === wanted && owners.every(({ owned }) => owned.size > 0)) return true;
+      if (all.join() === expected && owners.every(({ owned }) => owned.size > 0)) return true;
       throw new Error(owners.map(({ owned }) => [...owned].join(' ')).join(' | '));
     },
     60_000,
@@ -121,31 +121,34 @@ for (const tested of kafkaBrokers()) describeMixed(tested);
 
 function describeMixed(tested: TestedBroker): void {
   describe(`groups with members from other clients on ${tested.name}`, () => {
-    let world: GroupWorld;
+    let fixture: GroupFixture;
     beforeAll(async () => {
-      world = await GroupWorld.start(tested);
+      fixture = await GroupFixture.start(tested);
     });
-    afterAll(() => world?.close());
+    afterAll(() => fixture?.close());
 
     /** Our member leads first. Then the other client leads and reads our subscriptions. Then our member leads again. */
-    async function takeTurns(assignor: Assignor, join: (topic: string, group: string) => Foreign): Promise<void> {
-      const topic = await world.topic(6);
-      const groupId = world.name(`mixed-${assignor.name}`);
+    async function rotateLeaders(
+      assignor: Assignor,
+      join: (topic: string, group: string) => ForeignMember,
+    ): Promise<void> {
+      const topic = await fixture.topic(6);
+      const groupId = fixture.name(`mixed-${assignor.name}`);
       const options = { groupId, topics: [topic], heartbeatMs: 300, assignors: [assignor] };
-      const first = world.member(options);
+      const first = fixture.member(options);
       await first.member.ready;
       const foreign = join(topic, groupId);
       try {
-        await sharedBy([first, foreign], topic, 6);
-        const second = world.member(options);
-        await sharedBy([first, foreign, second], topic, 6);
+        await waitUntilSharedBy([first, foreign], topic, 6);
+        const second = fixture.member(options);
+        await waitUntilSharedBy([first, foreign, second], topic, 6);
         await first.member.close();
-        await sharedBy([foreign, second], topic, 6);
-        const third = world.member(options);
-        await sharedBy([foreign, second, third], topic, 6);
+        await waitUntilSharedBy([foreign, second], topic, 6);
+        const third = fixture.member(options);
+        await waitUntilSharedBy([foreign, second, third], topic, 6);
         await foreign.close();
-        await sharedBy([second, third], topic, 6);
-        expect(second.member.trouble).toBeUndefined();
+        await waitUntilSharedBy([second, third], topic, 6);
+        expect(second.member.lastError).toBeUndefined();
         await Promise.all([second.member.close(), third.member.close()]);
       } finally {
         await foreign.close();
@@ -153,13 +156,20 @@ function describeMixed(tested: TestedBroker): void {
     }
 
     for (const [strategy, assignor] of JAVA_STRATEGIES)
-      itUnless(whyLeftOut(`shares partitions with a Java consumer using ${strategy}, whichever member leads`, '4'), `shares by ${strategy} with a Java consumer, whoever leads`, () =>
-        takeTurns(assignor, (topic, group) => Foreign.java(world.bootstrap, topic, group, strategy)),
+      itUnless(
+        whyLeftOut('Apache Kafka', '4'),
+        `shares partitions with a Java consumer using ${strategy}, whichever member leads`,
+        () => rotateLeaders(assignor, (topic, group) => ForeignMember.java(fixture.bootstrap, topic, group, strategy)),
       );
 
     for (const assignor of [rangeAssignor, roundRobinAssignor, cooperativeStickyAssignor])
-      itUnless(whyLeftOut('python3-confluent-kafka'), `shares partitions with librdkafka using ${assignor.name}, whichever member leads`, () =>
-        takeTurns(assignor, (topic, group) => Foreign.librdkafka(world.bootstrap, topic, group, assignor.name)),
+      itUnless(
+        whyLeftOut('python3-confluent-kafka'),
+        `shares partitions with librdkafka using ${assignor.name}, whichever member leads`,
+        () =>
+          rotateLeaders(assignor, (topic, group) =>
+            ForeignMember.librdkafka(fixture.bootstrap, topic, group, assignor.name),
+          ),
       );
   });
 }

@@ -5,11 +5,11 @@ import { Admin, cooperativeStickyAssignor, rangeAssignor, roundRobinAssignor } f
 import { QUICK_JAVA, apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
 import { CLIENTS, ConsumerProcess } from '../../wire/clients/client-process.js';
 import { kafkaBrokers } from './brokers.js';
-import { GroupWorld } from './groups-kit.js';
+import { GroupFixture } from './groups-fixture.js';
 
 const PARTITIONS = 6;
 const others = CLIENTS.filter(({ name }) => name !== 'kafkajs');
-const LIMIT_MS = 40_000;
+const TIMEOUT_MS = 40_000;
 
 /** The Java console consumer as a group member. It offers the range and cooperative-sticky assignors. */
 class JavaMember {
@@ -38,22 +38,22 @@ class JavaMember {
 
 for (const tested of kafkaBrokers()) {
   describe(`a group with members from other clients on ${tested.name}`, () => {
-    let world: GroupWorld;
+    let fixture: GroupFixture;
     let admin: Admin;
 
     beforeAll(async () => {
-      world = await GroupWorld.start(tested);
-      admin = new Admin(world.client.cluster);
+      fixture = await GroupFixture.start(tested);
+      admin = new Admin(fixture.client.cluster);
     });
     afterAll(async () => {
       await admin.close();
-      await world.close();
+      await fixture.close();
     });
 
     /**
      * Waits until the group has `members` members, each owns a partition, and every partition has exactly one owner.
      */
-    async function isShared(groupId: string, members: number): Promise<void> {
+    async function waitUntilShared(groupId: string, members: number): Promise<void> {
       await until(
         `${members} members share ${groupId}`,
         async () => {
@@ -65,41 +65,49 @@ for (const tested of kafkaBrokers()) {
             owned.every(({ length }) => length > 0) && all.length === PARTITIONS && new Set(all).size === PARTITIONS
           );
         },
-        LIMIT_MS,
+        TIMEOUT_MS,
       );
     }
 
     for (const other of others) {
-      itUnless(other.leftOut, `shares with ${other.name}, which joins later, and regains every partition when it leaves`, async () => {
-        const [topic, groupId] = [await world.topic(PARTITIONS), world.name('mixed')];
-        const assignors = [rangeAssignor, roundRobinAssignor];
-        const ours = world.member({
-          groupId,
-          topics: [topic],
-          assignors,
-          rebalanceTimeoutMs: 10_000,
-          heartbeatMs: 300,
-        });
-        await isShared(groupId, 1);
-        const theirs = new ConsumerProcess(other, world.bootstrap, topic, groupId);
-        await isShared(groupId, 2);
-        await theirs.stop();
-        await until('our member owns every partition', () => ours.names.length === PARTITIONS, LIMIT_MS);
-        await ours.member.close();
-      });
+      itUnless(
+        other.skipReason,
+        `shares with ${other.name}, which joins later, and regains every partition when it leaves`,
+        async () => {
+          const [topic, groupId] = [await fixture.topic(PARTITIONS), fixture.name('mixed')];
+          const assignors = [rangeAssignor, roundRobinAssignor];
+          const ours = fixture.member({
+            groupId,
+            topics: [topic],
+            assignors,
+            rebalanceTimeoutMs: 10_000,
+            heartbeatMs: 300,
+          });
+          await waitUntilShared(groupId, 1);
+          const theirs = new ConsumerProcess(other, fixture.bootstrap, topic, groupId);
+          await waitUntilShared(groupId, 2);
+          await theirs.stop();
+          await until('our member owns every partition', () => ours.names.length === PARTITIONS, TIMEOUT_MS);
+          await ours.member.close();
+        },
+      );
 
-      itUnless(other.leftOut, `shares with ${other.name}, which joined first, and hands every partition back on leaving`, async () => {
-        const [topic, groupId] = [await world.topic(PARTITIONS), world.name('mixed')];
-        const theirs = new ConsumerProcess(other, world.bootstrap, topic, groupId);
-        await isShared(groupId, 1);
-        const assignors = [rangeAssignor, roundRobinAssignor];
-        const ours = world.member({ groupId, topics: [topic], assignors, heartbeatMs: 300 });
-        await isShared(groupId, 2);
-        await until('our member has half of the partitions', () => ours.names.length === PARTITIONS / 2);
-        await ours.member.close();
-        await isShared(groupId, 1);
-        await theirs.stop();
-      });
+      itUnless(
+        other.skipReason,
+        `shares with ${other.name}, which joined first, and hands every partition back on leaving`,
+        async () => {
+          const [topic, groupId] = [await fixture.topic(PARTITIONS), fixture.name('mixed')];
+          const theirs = new ConsumerProcess(other, fixture.bootstrap, topic, groupId);
+          await waitUntilShared(groupId, 1);
+          const assignors = [rangeAssignor, roundRobinAssignor];
+          const ours = fixture.member({ groupId, topics: [topic], assignors, heartbeatMs: 300 });
+          await waitUntilShared(groupId, 2);
+          await until('our member has half of the partitions', () => ours.names.length === PARTITIONS / 2);
+          await ours.member.close();
+          await waitUntilShared(groupId, 1);
+          await theirs.stop();
+        },
+      );
     }
 
     itUnless(
@@ -107,14 +115,14 @@ for (const tested of kafkaBrokers()) {
       "shares with Apache Kafka's Java client using range and cooperative-sticky",
       async () => {
         for (const assignor of [rangeAssignor, cooperativeStickyAssignor]) {
-          const [topic, groupId] = [await world.topic(PARTITIONS), world.name('mixed')];
-          const ours = world.member({ groupId, topics: [topic], assignors: [assignor], heartbeatMs: 300 });
-          await isShared(groupId, 1);
-          const theirs = new JavaMember(world.bootstrap, topic, groupId);
-          await isShared(groupId, 2);
+          const [topic, groupId] = [await fixture.topic(PARTITIONS), fixture.name('mixed')];
+          const ours = fixture.member({ groupId, topics: [topic], assignors: [assignor], heartbeatMs: 300 });
+          await waitUntilShared(groupId, 1);
+          const theirs = new JavaMember(fixture.bootstrap, topic, groupId);
+          await waitUntilShared(groupId, 2);
           await until('our member has half of the partitions', () => ours.names.length === PARTITIONS / 2);
           await theirs.stop();
-          await until('our member owns every partition', () => ours.names.length === PARTITIONS, LIMIT_MS);
+          await until('our member owns every partition', () => ours.names.length === PARTITIONS, TIMEOUT_MS);
           await ours.member.close();
         }
       },

@@ -28,7 +28,7 @@ export const CODECS: readonly Codec[] = ['none', 'gzip', 'snappy', 'lz4', 'zstd'
 export interface Peer {
   readonly name: string;
   /** Why this run skips the client. */
-  readonly leftOut?: string | undefined;
+  readonly skipReason?: string | undefined;
   readonly codecs: readonly Codec[];
   /** What the client can write. Some tools do not accept per-record headers, timestamps or nulls. */
   readonly writes: { readonly headers: boolean; readonly timestamps: boolean; readonly nulls: boolean };
@@ -37,7 +37,7 @@ export interface Peer {
 }
 
 const ALL = { headers: true, timestamps: true, nulls: true };
-const LIMIT_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 
 const text = (bytes: Buffer | string | null | undefined): string | null =>
   bytes === null || bytes === undefined ? null : String(bytes);
@@ -67,7 +67,7 @@ const kafkaJs: Peer = {
     await consumer.subscribe({ topic, fromBeginning: true });
     const read: ReadRecord[] = [];
     const all = new Promise<void>((resolve) => {
-      const late = setTimeout(resolve, LIMIT_MS);
+      const timer = setTimeout(resolve, TIMEOUT_MS);
       void consumer.run({
         eachMessage: async ({ partition, message }) => {
           const headers = Object.entries(message.headers ?? {}).map(([name, value]) => [name, String(value)]);
@@ -79,7 +79,7 @@ const kafkaJs: Peer = {
             timestampMs: Number(message.timestamp),
           });
           if (read.length < count) return;
-          clearTimeout(late);
+          clearTimeout(timer);
           resolve();
         },
       });
@@ -120,7 +120,7 @@ const platformatic: Peer = {
       maxWaitTime: 200,
     });
     const read: ReadRecord[] = [];
-    const late = setTimeout(() => void stream.close(), LIMIT_MS);
+    const timer = setTimeout(() => void stream.close(), TIMEOUT_MS);
     for await (const { key, value, headers, partition, timestamp } of stream) {
       const pairs = [...headers].map(([name, of]) => [String(name), String(of)]);
       read.push({
@@ -132,7 +132,7 @@ const platformatic: Peer = {
       });
       if (read.length === count) break;
     }
-    clearTimeout(late);
+    clearTimeout(timer);
     await consumer.close(true);
     return read;
   },
@@ -148,7 +148,7 @@ interface KcatLine {
 
 const kcat: Peer = {
   name: 'kcat (librdkafka)',
-  leftOut: whyLeftOut('kcat'),
+  skipReason: whyLeftOut('kcat'),
   codecs: CODECS,
   writes: { headers: false, timestamps: false, nulls: false },
   write: async (bootstrap, topic, records, codec) => {
@@ -188,7 +188,7 @@ const properties = (flag: string, values: Readonly<Record<string, string>>): str
 /** Apache Kafka's Java producer and consumer, run through their console tools. */
 const javaTools: Peer = {
   name: "Apache Kafka's Java client",
-  leftOut: whyLeftOut('Apache Kafka', '4'),
+  skipReason: whyLeftOut('Apache Kafka', '4'),
   codecs: CODECS,
   writes: { headers: true, timestamps: false, nulls: true },
   write: async (bootstrap, topic, records, codec) => {
@@ -229,7 +229,7 @@ const javaTools: Peer = {
       '--max-messages',
       String(count),
     ];
-    const limits = ['--timeout-ms', String(LIMIT_MS)];
+    const limits = ['--timeout-ms', String(TIMEOUT_MS)];
     const printed = await java('org.apache.kafka.tools.consumer.ConsoleConsumer', [
       ...args,
       ...limits,

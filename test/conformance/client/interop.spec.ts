@@ -3,10 +3,10 @@ import { Consumer } from '@trunkline/client';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { partitionOfKey } from '@trunkline/protocol';
 import { itUnless } from '@trunkline/testing';
-import { type AdminWorld, describeAdmin } from './admin-kit.js';
+import { type AdminFixture, describeAdmin } from './admin-fixture.js';
 import { type Codec, CODECS, PEERS, type Peer, type ReadRecord, type TextRecord } from './interop-peers.js';
 
-const BEGIN_MS = Date.now() - 60_000;
+const START_MS = Date.now() - 60_000;
 const LONG = 'lorem ipsum '.repeat(500);
 
 /**
@@ -14,25 +14,25 @@ const LONG = 'lorem ipsum '.repeat(500);
  * value.
  */
 const RECORDS: readonly TextRecord[] = [
-  { key: 'k1', value: 'plain', headers: { trace: 'abc', lang: 'en' }, timestampMs: BEGIN_MS },
-  { key: 'schlüssel-⚙', value: 'größe ✓', headers: {}, timestampMs: BEGIN_MS + 5 },
-  { key: 'gone', value: null, headers: { why: 'deleted' }, timestampMs: BEGIN_MS + 10 },
-  { key: null, value: 'no key', headers: {}, timestampMs: BEGIN_MS + 3 },
-  { key: 'empty', value: '', headers: {}, timestampMs: BEGIN_MS + 11 },
-  { key: 'long', value: LONG, headers: {}, timestampMs: BEGIN_MS + 12 },
+  { key: 'k1', value: 'plain', headers: { trace: 'abc', lang: 'en' }, timestampMs: START_MS },
+  { key: 'schlüssel-⚙', value: 'größe ✓', headers: {}, timestampMs: START_MS + 5 },
+  { key: 'gone', value: null, headers: { why: 'deleted' }, timestampMs: START_MS + 10 },
+  { key: null, value: 'no key', headers: {}, timestampMs: START_MS + 3 },
+  { key: 'empty', value: '', headers: {}, timestampMs: START_MS + 11 },
+  { key: 'long', value: LONG, headers: {}, timestampMs: START_MS + 12 },
 ];
 
 const KEYS = Array.from({ length: 150 }, (_, index) => `${'ключ-key-鍵'.slice(0, index % 10)}${index * 7919}`);
 const PARTITIONS = 7;
 
 async function sendOurs(
-  world: AdminWorld,
+  fixture: AdminFixture,
   topic: string,
   records: readonly TextRecord[],
   codec: Codec,
   partition?: number,
 ) {
-  const producer = world.producer({ compression: codec });
+  const producer = fixture.producer({ compression: codec });
   const sent = records.map(({ key, value, headers, timestampMs }) => ({
     topic,
     key,
@@ -46,9 +46,9 @@ async function sendOurs(
   return metadata;
 }
 
-async function readOurs(world: AdminWorld, topic: string, count: number): Promise<ReadRecord[]> {
-  const { partitions } = (await world.admin.topics.describe([topic])).value(topic);
-  const client = world.client();
+async function readOurs(fixture: AdminFixture, topic: string, count: number): Promise<ReadRecord[]> {
+  const { partitions } = (await fixture.admin.topics.describe([topic])).value(topic);
+  const client = fixture.client();
   const consumer = new Consumer(client.cluster);
   await consumer.assign(partitions.map(({ partition }) => ({ topic, partition, offset: 'earliest' as const })));
   const read: ReadRecord[] = [];
@@ -78,36 +78,43 @@ function writable({ writes }: Peer): TextRecord[] {
 }
 
 const byKey = (records: readonly ReadRecord[]) => new Map(records.map(({ key, partition }) => [key, partition]));
-const bare = ({ partition: _partition, ...record }: ReadRecord): TextRecord => record;
+const withoutPartition = ({ partition: _partition, ...record }: ReadRecord): TextRecord => record;
 
-describeAdmin('other clients', (world) => {
+describeAdmin('other clients', (fixture) => {
   for (const peer of PEERS) {
-    itUnless(peer.leftOut, `${peer.name} partitions keys as we do`, async () => {
+    itUnless(peer.skipReason, `${peer.name} partitions keys as we do`, async () => {
       const [ours, theirs] = [
-        await world().topic({ partitions: PARTITIONS }),
-        await world().topic({ partitions: PARTITIONS }),
+        await fixture().topic({ partitions: PARTITIONS }),
+        await fixture().topic({ partitions: PARTITIONS }),
       ];
-      const records = KEYS.map((key) => ({ key, value: 'v', headers: {}, timestampMs: BEGIN_MS }));
-      await sendOurs(world(), ours, records, 'none');
-      await peer.write(world().running.bootstrap, theirs, records, 'none');
-      const [mine, others] = [await readOurs(world(), ours, KEYS.length), await readOurs(world(), theirs, KEYS.length)];
+      const records = KEYS.map((key) => ({ key, value: 'v', headers: {}, timestampMs: START_MS }));
+      await sendOurs(fixture(), ours, records, 'none');
+      await peer.write(fixture().running.bootstrap, theirs, records, 'none');
+      const [mine, others] = [
+        await readOurs(fixture(), ours, KEYS.length),
+        await readOurs(fixture(), theirs, KEYS.length),
+      ];
       expect(byKey(others)).toEqual(byKey(mine));
       for (const [key, partition] of byKey(mine)) expect(partition).toBe(partitionOfKey(utf8(key!), PARTITIONS));
     });
 
-    itUnless(peer.leftOut, `${peer.name} reads our records in every compression codec that it supports`, async () => {
-      const topic = await world().topic({ partitions: 1 });
-      for (const codec of peer.codecs) await sendOurs(world(), topic, RECORDS, codec, 0);
-      const read = await peer.read(world().running.bootstrap, topic, RECORDS.length * peer.codecs.length);
-      expect(read.map(bare)).toEqual(peer.codecs.flatMap(() => RECORDS));
-    });
+    itUnless(
+      peer.skipReason,
+      `${peer.name} reads our records in every compression codec that it supports`,
+      async () => {
+        const topic = await fixture().topic({ partitions: 1 });
+        for (const codec of peer.codecs) await sendOurs(fixture(), topic, RECORDS, codec, 0);
+        const read = await peer.read(fixture().running.bootstrap, topic, RECORDS.length * peer.codecs.length);
+        expect(read.map(withoutPartition)).toEqual(peer.codecs.flatMap(() => RECORDS));
+      },
+    );
 
     for (const codec of peer.codecs) {
-      itUnless(peer.leftOut, `${peer.name} writes records that we can read: ${codec}`, async () => {
-        const topic = await world().topic({ partitions: 1 });
+      itUnless(peer.skipReason, `${peer.name} writes records that we can read: ${codec}`, async () => {
+        const topic = await fixture().topic({ partitions: 1 });
         const records = writable(peer);
-        await peer.write(world().running.bootstrap, topic, records, codec);
-        const read = (await readOurs(world(), topic, records.length)).map(bare);
+        await peer.write(fixture().running.bootstrap, topic, records, codec);
+        const read = (await readOurs(fixture(), topic, records.length)).map(withoutPartition);
         if (peer.writes.timestamps) expect(read).toEqual(records);
         else {
           expect(read.map((record) => ({ ...record, timestampMs: 0 }))).toEqual(
@@ -120,13 +127,13 @@ describeAdmin('other clients', (world) => {
   }
 
   it('keeps the order within a partition across all compression codecs', async () => {
-    const topic = await world().topic({ partitions: 1 });
+    const topic = await fixture().topic({ partitions: 1 });
     for (const [index, codec] of CODECS.entries()) {
       const records = RECORDS.map((record) => ({ ...record, key: `${index}` }));
-      const metadata = await sendOurs(world(), topic, records, codec, 0);
+      const metadata = await sendOurs(fixture(), topic, records, codec, 0);
       expect(metadata.map(({ offset }) => offset)).toEqual(records.map((_, at) => index * records.length + at));
     }
-    const read = await readOurs(world(), topic, CODECS.length * RECORDS.length);
+    const read = await readOurs(fixture(), topic, CODECS.length * RECORDS.length);
     expect(read.map(({ key }) => key)).toEqual(CODECS.flatMap((_, index) => RECORDS.map(() => `${index}`)));
   });
 });

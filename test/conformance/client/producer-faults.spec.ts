@@ -4,24 +4,24 @@ import { NodeNetwork } from '@trunkline/platform';
 import { SimRandom } from '@trunkline/testing';
 import { kafkaBrokers, nodePorts } from './brokers.js';
 import { FaultyNetwork } from './faulty-network.js';
-import { ProducerKit } from './producer-kit.js';
+import { ProducerFixture } from './producer-fixture.js';
 
 const PARTITIONS = 3;
 const SEED = Number(process.env['SEED'] ?? Date.now() % 100_000);
 
 for (const tested of kafkaBrokers())
   describe(`a producer whose connections to ${tested.name} are cut`, () => {
-    let kit: ProducerKit;
+    let fixture: ProducerFixture;
     beforeAll(async () => {
-      kit = await ProducerKit.start(tested);
+      fixture = await ProducerFixture.start(tested);
     });
-    afterAll(() => kit?.close());
+    afterAll(() => fixture?.close());
 
     /** Sends numbered records over a network that cuts connections. Returns the expected values of each partition. */
     async function sendThrough(topic: string, options: ProducerOptions, cutPercent: number): Promise<string[][]> {
       const network = new FaultyNetwork(new NodeNetwork(), new SimRandom(SEED));
       const backoff = { reconnectBackoffMs: 1, reconnectBackoffMaxMs: 20, retryBackoffMs: 5, retryBackoffMaxMs: 50 };
-      const client = new KafkaClient({ bootstrap: kit.bootstrap, ...backoff }, nodePorts({ network }));
+      const client = new KafkaClient({ bootstrap: fixture.bootstrap, ...backoff }, nodePorts({ network }));
       await client.connect();
       const producer = new Producer(client.cluster, { retryBackoffMs: 2, retryBackoffMaxMs: 50, ...options });
       network.cutPercent = cutPercent;
@@ -46,26 +46,26 @@ for (const tested of kafkaBrokers())
     }
 
     it(`writes every record once and in order (SEED=${SEED})`, async () => {
-      const topic = await kit.topic(PARTITIONS);
+      const topic = await fixture.topic(PARTITIONS);
       const expected = await sendThrough(topic, {}, 15);
       for (let partition = 0; partition < PARTITIONS; partition++) {
-        expect(await kit.values(topic, partition)).toEqual(expected[partition]);
+        expect(await fixture.values(topic, partition)).toEqual(expected[partition]);
       }
     });
 
     it(`writes every compressed record once and in order (SEED=${SEED})`, async () => {
-      const topic = await kit.topic(PARTITIONS);
+      const topic = await fixture.topic(PARTITIONS);
       const expected = await sendThrough(topic, { compression: 'lz4' }, 15);
       for (let partition = 0; partition < PARTITIONS; partition++) {
-        expect(await kit.values(topic, partition)).toEqual(expected[partition]);
+        expect(await fixture.values(topic, partition)).toEqual(expected[partition]);
       }
     });
 
     it(`loses no record without idempotence (SEED=${SEED})`, async () => {
-      const topic = await kit.topic(PARTITIONS);
+      const topic = await fixture.topic(PARTITIONS);
       const expected = await sendThrough(topic, { idempotent: false, acks: 1 }, 15);
       for (let partition = 0; partition < PARTITIONS; partition++) {
-        expect(new Set(await kit.values(topic, partition))).toEqual(new Set(expected[partition]));
+        expect(new Set(await fixture.values(topic, partition))).toEqual(new Set(expected[partition]));
       }
     });
   });

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { KafkaError, type ShareRecord } from '@trunkline/client';
 import { until } from '@trunkline/testing';
 import { type TestedBroker, kafkaBrokersWith } from './brokers.js';
-import { ShareWorld, take, told, valuesOf } from './share-kit.js';
+import { ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
 
 const EXPLICIT = { acknowledgementMode: 'explicit' } as const;
 /** The default duration of an acquisition lock. */
@@ -14,49 +14,49 @@ for (const tested of kafkaBrokersWith('shareGroups')) describeLocks(tested);
 
 function describeLocks(tested: TestedBroker): void {
   describe(`share group acquisition locks on ${tested.name}`, () => {
-    let world: ShareWorld;
+    let fixture: ShareFixture;
     beforeAll(async () => {
-      world = await ShareWorld.start(tested);
+      fixture = await ShareFixture.start(tested);
     });
-    afterAll(() => world?.close());
+    afterAll(() => fixture?.close());
 
     it('redelivers a record to another member when its lock expires, and rejects the late acknowledgement', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group(SHORT_LOCK);
-      await world.produce(topic, ['slow']);
-      const slow = world.consumer([topic], { groupId, ...EXPLICIT });
-      const other = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group(SHORT_LOCK);
+      await fixture.produce(topic, ['slow']);
+      const slow = fixture.consumer([topic], { groupId, ...EXPLICIT });
+      const other = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(slow, 1);
       expect(slow.acquisitionLockTimeoutMs).toBe(15_000);
       const [again] = await take(other, 1, 25_000);
       expect([again?.offset, again?.deliveryCount]).toEqual([0, 2]);
       slow.acknowledge(record!);
       const results = await slow.commit();
-      expect(told(results)).toEqual(['accept 0-0 INVALID_RECORD_STATE']);
+      expect(summarize(results)).toEqual(['accept 0-0 INVALID_RECORD_STATE']);
       other.acknowledge(again!);
-      expect(told(await other.commit())).toEqual(['accept 0-0 ok']);
+      expect(summarize(await other.commit())).toEqual(['accept 0-0 ok']);
     });
 
     it('restarts the lock on renewal', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group(SHORT_LOCK);
-      await world.produce(topic, ['long work']);
-      const worker = world.consumer([topic], { groupId, ...EXPLICIT });
-      const other = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group(SHORT_LOCK);
+      await fixture.produce(topic, ['long work']);
+      const worker = fixture.consumer([topic], { groupId, ...EXPLICIT });
+      const other = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(worker, 1);
       await take(other, 1, 9_000);
       worker.acknowledge(record!, 'renew');
-      expect(told(await worker.commit())).toEqual(['renew 0-0 ok']);
+      expect(summarize(await worker.commit())).toEqual(['renew 0-0 ok']);
       expect(await take(other, 1, 10_000)).toEqual([]);
       worker.acknowledge(record!);
-      expect(told(await worker.commit())).toEqual(['accept 0-0 ok']);
+      expect(summarize(await worker.commit())).toEqual(['accept 0-0 ok']);
     });
 
     it('reports a rejected renewal', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group({ 'share.renew.acknowledge.enable': 'false' });
-      await world.produce(topic, ['a']);
-      const worker = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group({ 'share.renew.acknowledge.enable': 'false' });
+      await fixture.produce(topic, ['a']);
+      const worker = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(worker, 1);
       worker.acknowledge(record!, 'renew');
       const [result] = await worker.commit();
@@ -64,11 +64,11 @@ function describeLocks(tested: TestedBroker): void {
     });
 
     it('releases the locks immediately on close', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b', 'c']);
-      const first = world.consumer([topic], { groupId, ...EXPLICIT });
-      const second = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b', 'c']);
+      const first = fixture.consumer([topic], { groupId, ...EXPLICIT });
+      const second = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [a] = await take(first, 3);
       first.acknowledge(a!);
       await first.close();
@@ -80,56 +80,56 @@ function describeLocks(tested: TestedBroker): void {
     });
 
     it("releases the locks immediately when the member's connections close", async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a']);
-      const { client, consumer } = await world.apart([topic], { groupId, ...EXPLICIT });
-      const heir = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a']);
+      const { client, consumer } = await fixture.isolatedConsumer([topic], { groupId, ...EXPLICIT });
+      const successor = fixture.consumer([topic], { groupId, ...EXPLICIT });
       await take(consumer, 1);
       await client.close();
-      const [record] = await take(heir, 1, LOCK_MS / 2);
+      const [record] = await take(successor, 1, LOCK_MS / 2);
       expect(record?.deliveryCount).toBe(2);
     });
 
     it('reports locks that were lost with the connection, and redelivers the records', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b']);
-      const consumer = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b']);
+      const consumer = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [a, b] = await take(consumer, 2);
-      world.client.cluster.closeLane(`share-${consumer.memberId}`);
+      fixture.client.cluster.closeLane(`share-${consumer.memberId}`);
       consumer.acknowledge(a!);
-      expect(told(await consumer.commit())).toEqual(['accept 0-0 SHARE_SESSION_NOT_FOUND']);
+      expect(summarize(await consumer.commit())).toEqual(['accept 0-0 SHARE_SESSION_NOT_FOUND']);
       consumer.acknowledge(b!);
-      expect(told(await consumer.commit())).toEqual(['accept 1-1 SHARE_SESSION_NOT_FOUND']);
+      expect(summarize(await consumer.commit())).toEqual(['accept 1-1 SHARE_SESSION_NOT_FOUND']);
       const again = await take(consumer, 2);
       expect(again.map(({ offset, deliveryCount }) => [offset, deliveryCount])).toEqual([
         [0, 2],
         [1, 2],
       ]);
       for (const record of again) consumer.acknowledge(record);
-      expect(told(await consumer.commit())).toEqual(['accept 0-1 ok']);
+      expect(summarize(await consumer.commit())).toEqual(['accept 0-1 ok']);
     });
 
     it('delivers a record that one member releases to another member that is waiting', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a']);
-      const first = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a']);
+      const first = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(first, 1);
-      const second = world.consumer([topic], { groupId, ...EXPLICIT });
+      const second = fixture.consumer([topic], { groupId, ...EXPLICIT });
       await until('both members are assigned the partition', () => second.assignment.length === 1);
       const waiting = take(second, 1);
       first.acknowledge(record!, 'release');
-      expect(told(await first.commit())).toEqual(['release 0-0 ok']);
+      expect(summarize(await first.commit())).toEqual(['release 0-0 ok']);
       expect((await waiting).map(({ deliveryCount }) => deliveryCount)).toEqual([2]);
     });
 
     it('releases the unprocessed records when an iteration exits early', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b', 'c']);
-      const consumer = world.consumer([topic], { groupId });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b', 'c']);
+      const consumer = fixture.consumer([topic], { groupId });
       const seen: ShareRecord[] = [];
       for await (const record of consumer) {
         seen.push(record);
@@ -144,7 +144,7 @@ function describeLocks(tested: TestedBroker): void {
     });
 
     it('ends the iteration when the consumer is closed', async () => {
-      const consumer = world.consumer([await world.topic()], { groupId: await world.group() });
+      const consumer = fixture.consumer([await fixture.topic()], { groupId: await fixture.group() });
       const ended = (async () => {
         for await (const record of consumer) expect(record).toBeUndefined();
       })();
@@ -154,11 +154,11 @@ function describeLocks(tested: TestedBroker): void {
     });
 
     it('stops fetching while too many records are unacknowledged', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      for (const value of ['a', 'b', 'c', 'd']) await world.produce(topic, [value]);
-      const options = { groupId, inFlightRecordsMax: 2, acquireMode: 'record_limit', ...EXPLICIT } as const;
-      const consumer = world.consumer([topic], options);
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      for (const value of ['a', 'b', 'c', 'd']) await fixture.produce(topic, [value]);
+      const options = { groupId, maxInFlightRecords: 2, acquireMode: 'record_limit', ...EXPLICIT } as const;
+      const consumer = fixture.consumer([topic], options);
       const held = await take(consumer, 2);
       expect(held).toHaveLength(2);
       expect(await consumer.poll(800)).toEqual([]);
@@ -167,10 +167,10 @@ function describeLocks(tested: TestedBroker): void {
     });
 
     it('rejects a second acknowledgement of a record', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a']);
-      const consumer = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a']);
+      const consumer = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(consumer, 1);
       consumer.acknowledge(record!);
       expect(() => consumer.acknowledge(record!)).toThrow(/INVALID_RECORD_STATE/);

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { AcknowledgeResult } from '@trunkline/client';
 import { until } from '@trunkline/testing';
 import { type TestedBroker, kafkaBrokersWith } from './brokers.js';
-import { ShareWorld, take, told, valuesOf } from './share-kit.js';
+import { ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
 
 const EXPLICIT = { acknowledgementMode: 'explicit' } as const;
 
@@ -10,17 +10,17 @@ for (const tested of kafkaBrokersWith('shareGroups')) describeShare(tested);
 
 function describeShare(tested: TestedBroker): void {
   describe(`a share consumer with ${tested.name}`, () => {
-    let world: ShareWorld;
+    let fixture: ShareFixture;
     beforeAll(async () => {
-      world = await ShareWorld.start(tested);
+      fixture = await ShareFixture.start(tested);
     });
-    afterAll(() => world?.close());
+    afterAll(() => fixture?.close());
 
     it('reads a topic from the beginning, in order, with delivery count 1', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b', 'c']);
-      const consumer = world.consumer([topic], { groupId });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b', 'c']);
+      const consumer = fixture.consumer([topic], { groupId });
       const records = await take(consumer, 3);
       expect(valuesOf(records)).toEqual(['a', 'b', 'c']);
       expect(records.map(({ offset, deliveryCount }) => [offset, deliveryCount])).toEqual([
@@ -32,64 +32,64 @@ function describeShare(tested: TestedBroker): void {
     });
 
     it('reads only records written after the group started when the group resets to latest', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group({ 'share.auto.offset.reset': 'latest' });
-      await world.produce(topic, ['before']);
-      const consumer = world.consumer([topic], { groupId });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group({ 'share.auto.offset.reset': 'latest' });
+      await fixture.produce(topic, ['before']);
+      const consumer = fixture.consumer([topic], { groupId });
       await until('the consumer is assigned the partition', () => consumer.assignment.length === 1);
       expect(await consumer.poll(500)).toEqual([]);
       // The first fetch sets the group's start offset, possibly after its poll has returned. Only a delivered record
       // proves that it is set.
       let lastOffset = 0;
       const first = await until('the group has started', async () => {
-        lastOffset = await world.say(topic, 0, ['probe']);
+        lastOffset = await fixture.writeValues(topic, 0, ['probe']);
         const records = await consumer.poll(500);
         return records.length > 0 ? records : undefined;
       });
       const rest = await take(consumer, lastOffset - first.at(-1)!.offset);
       expect(new Set(valuesOf([...first, ...rest]))).toEqual(new Set(['probe']));
-      await world.produce(topic, ['after']);
+      await fixture.produce(topic, ['after']);
       expect(valuesOf(await take(consumer, 1))).toEqual(['after']);
     });
 
     it('returns no records from an empty topic after the poll timeout', async () => {
-      const consumer = world.consumer([await world.topic()], { groupId: await world.group() });
+      const consumer = fixture.consumer([await fixture.topic()], { groupId: await fixture.group() });
       const startedMs = performance.now();
       expect(await consumer.poll(700)).toEqual([]);
       expect(performance.now() - startedMs).toBeGreaterThan(690);
     });
 
     it('accepts the records of a poll with the next poll in implicit mode', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b']);
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b']);
       const results: AcknowledgeResult[] = [];
       const onAcknowledged = (some: readonly AcknowledgeResult[]): void => void results.push(...some);
-      const first = world.consumer([topic], { groupId, onAcknowledged });
+      const first = fixture.consumer([topic], { groupId, onAcknowledged });
       await take(first, 2);
       await first.poll(100);
       await until('the acknowledgement is reported', () => results.length > 0);
-      expect(told(results)).toEqual(['accept 0-1 ok']);
+      expect(summarize(results)).toEqual(['accept 0-1 ok']);
       await first.close();
-      const second = world.consumer([topic], { groupId });
+      const second = fixture.consumer([topic], { groupId });
       expect(await take(second, 1, 2_000)).toEqual([]);
     });
 
     it('accepts the records of the last poll on commit in implicit mode', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b', 'c']);
-      const consumer = world.consumer([topic], { groupId });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b', 'c']);
+      const consumer = fixture.consumer([topic], { groupId });
       await take(consumer, 3);
-      expect(told(await consumer.commit())).toEqual(['accept 0-2 ok']);
+      expect(summarize(await consumer.commit())).toEqual(['accept 0-2 ok']);
       expect(await consumer.commit()).toEqual([]);
     });
 
     it('redelivers a released record with delivery count 2', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b', 'c']);
-      const consumer = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b', 'c']);
+      const consumer = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [a, b, c] = await take(consumer, 3);
       consumer.acknowledge(a!);
       consumer.acknowledge(b!, 'release');
@@ -97,18 +97,18 @@ function describeShare(tested: TestedBroker): void {
       const again = await take(consumer, 1);
       expect(again.map(({ offset, deliveryCount }) => [offset, deliveryCount])).toEqual([[1, 2]]);
       consumer.acknowledge(again[0]!);
-      expect(told(await consumer.commit())).toEqual(['accept 1-1 ok']);
+      expect(summarize(await consumer.commit())).toEqual(['accept 1-1 ok']);
     });
 
     it('never redelivers a rejected record', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['bad', 'good']);
-      const consumer = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['bad', 'good']);
+      const consumer = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [bad, good] = await take(consumer, 2);
       consumer.acknowledge(bad!, 'reject');
       consumer.acknowledge(good!, 'release');
-      expect(told(await consumer.commit())).toEqual(['reject 0-0 ok', 'release 1-1 ok']);
+      expect(summarize(await consumer.commit())).toEqual(['reject 0-0 ok', 'release 1-1 ok']);
       const again = await take(consumer, 1);
       expect(valuesOf(again)).toEqual(['good']);
       consumer.acknowledge(again[0]!);
@@ -116,10 +116,10 @@ function describeShare(tested: TestedBroker): void {
     });
 
     it("stops delivering a record at the group's delivery limit", async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['poison']);
-      const consumer = world.consumer([topic], { groupId, ...EXPLICIT });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['poison']);
+      const consumer = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const counts: number[] = [];
       for (let delivery = 1; delivery <= 5; delivery++) {
         const [record] = await take(consumer, 1);
@@ -131,13 +131,16 @@ function describeShare(tested: TestedBroker): void {
     });
 
     it('lets two members share one partition', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
       const options = { groupId, maxPollRecords: 5, acquireMode: 'record_limit', ...EXPLICIT } as const;
-      const [one, two] = [world.consumer([topic], options), world.consumer([topic], options)];
-      await until('both members are assigned the partition', () => one.assignment.length === 1 && two.assignment.length === 1);
+      const [one, two] = [fixture.consumer([topic], options), fixture.consumer([topic], options)];
+      await until(
+        'both members are assigned the partition',
+        () => one.assignment.length === 1 && two.assignment.length === 1,
+      );
       const values = Array.from({ length: 40 }, (_, at) => `v${at}`);
-      for (const value of values) await world.produce(topic, [value]);
+      for (const value of values) await fixture.produce(topic, [value]);
       const taken = { one: 0, two: 0 };
       const seen: string[] = [];
       while (seen.length < 40) {
@@ -157,92 +160,92 @@ function describeShare(tested: TestedBroker): void {
     });
 
     it('returns at most maxPollRecords records per poll', async () => {
-      const topic = await world.topic();
-      const groupId = await world.group();
-      await world.produce(topic, ['a', 'b', 'c', 'd', 'e']);
-      const consumer = world.consumer([topic], { groupId, maxPollRecords: 2 });
+      const topic = await fixture.topic();
+      const groupId = await fixture.group();
+      await fixture.produce(topic, ['a', 'b', 'c', 'd', 'e']);
+      const consumer = fixture.consumer([topic], { groupId, maxPollRecords: 2 });
       const polls: number[] = [];
       while (polls.reduce((sum, count) => sum + count, 0) < 5) polls.push((await take(consumer, 1)).length);
       expect(polls).toEqual([2, 2, 1]);
     });
 
     it('acquires whole batches unless acquireMode is record_limit', async () => {
-      const topic = await world.topic();
-      await world.produce(topic, ['a', 'b', 'c', 'd', 'e']);
-      const optimized = await world.group();
-      const greedy = world.consumer([topic], { groupId: optimized, maxPollRecords: 2, ...EXPLICIT });
-      const other = world.consumer([topic], { groupId: optimized, ...EXPLICIT });
+      const topic = await fixture.topic();
+      await fixture.produce(topic, ['a', 'b', 'c', 'd', 'e']);
+      const optimized = await fixture.group();
+      const greedy = fixture.consumer([topic], { groupId: optimized, maxPollRecords: 2, ...EXPLICIT });
+      const other = fixture.consumer([topic], { groupId: optimized, ...EXPLICIT });
       expect(valuesOf(await take(greedy, 2))).toEqual(['a', 'b']);
       expect(await take(other, 1, 1_500)).toEqual([]);
-      const limited = await world.group();
+      const limited = await fixture.group();
       const options = { groupId: limited, maxPollRecords: 2, acquireMode: 'record_limit', ...EXPLICIT } as const;
-      const modest = world.consumer([topic], options);
-      const next = world.consumer([topic], { groupId: limited, ...EXPLICIT });
-      expect(valuesOf(await take(modest, 2))).toEqual(['a', 'b']);
+      const bounded = fixture.consumer([topic], options);
+      const next = fixture.consumer([topic], { groupId: limited, ...EXPLICIT });
+      expect(valuesOf(await take(bounded, 2))).toEqual(['a', 'b']);
       expect(valuesOf(await take(next, 3))).toEqual(['c', 'd', 'e']);
     });
 
     it('reads all partitions of all topics', async () => {
-      const [left, right] = [await world.topic(3), await world.topic(2)];
-      const groupId = await world.group();
-      for (let partition = 0; partition < 3; partition++) await world.produce(left!, [`l${partition}`], partition);
-      for (let partition = 0; partition < 2; partition++) await world.produce(right!, [`r${partition}`], partition);
-      const consumer = world.consumer([left!, right!], { groupId });
+      const [left, right] = [await fixture.topic(3), await fixture.topic(2)];
+      const groupId = await fixture.group();
+      for (let partition = 0; partition < 3; partition++) await fixture.produce(left!, [`l${partition}`], partition);
+      for (let partition = 0; partition < 2; partition++) await fixture.produce(right!, [`r${partition}`], partition);
+      const consumer = fixture.consumer([left!, right!], { groupId });
       expect(valuesOf(await take(consumer, 5)).toSorted()).toEqual(['l0', 'l1', 'l2', 'r0', 'r1']);
     });
 
     it('reads a topic that is created after it subscribed', async () => {
-      const name = world.name('late');
-      const groupId = await world.group();
-      const consumer = world.consumer([name], { groupId });
+      const name = fixture.name('late');
+      const groupId = await fixture.group();
+      const consumer = fixture.consumer([name], { groupId });
       expect(await consumer.poll(300)).toEqual([]);
-      await world.topic(1, name);
-      await world.produce(name, ['here']);
+      await fixture.topic(1, name);
+      await fixture.produce(name, ['here']);
       expect(valuesOf(await take(consumer, 1, 30_000))).toEqual(['here']);
     });
 
     it('reads partitions that are added', async () => {
-      const topic = await world.topic(1);
-      const groupId = await world.group();
-      const consumer = world.consumer([topic], { groupId });
+      const topic = await fixture.topic(1);
+      const groupId = await fixture.group();
+      const consumer = fixture.consumer([topic], { groupId });
       await until('the consumer is assigned the partition', () => consumer.assignment.length === 1);
-      await world.grow(topic, 2);
+      await fixture.addPartitions(topic, 2);
       await until('the consumer is assigned both partitions', () => consumer.assignment.length === 2, 30_000);
-      await world.produce(topic, ['second'], 1);
+      await fixture.produce(topic, ['second'], 1);
       expect(valuesOf(await take(consumer, 1))).toEqual(['second']);
     });
 
     it('switches topics when the subscription changes', async () => {
-      const [old, fresh] = [await world.topic(), await world.topic()];
-      const groupId = await world.group();
-      await world.produce(old!, ['old']);
-      const consumer = world.consumer([old!], { groupId });
+      const [old, fresh] = [await fixture.topic(), await fixture.topic()];
+      const groupId = await fixture.group();
+      await fixture.produce(old!, ['old']);
+      const consumer = fixture.consumer([old!], { groupId });
       expect(valuesOf(await take(consumer, 1))).toEqual(['old']);
       consumer.subscribe([fresh!]);
-      await world.produce(fresh!, ['fresh']);
-      await world.produce(old!, ['nobody reads this']);
+      await fixture.produce(fresh!, ['fresh']);
+      await fixture.produce(old!, ['nobody reads this']);
       const records = await take(consumer, 1);
       expect(valuesOf(records)).toEqual(['fresh']);
       expect(consumer.assignment).toEqual([{ topic: fresh, partition: 0 }]);
     });
 
     it('continues when a subscribed topic is deleted', async () => {
-      const [doomed, stays] = [await world.topic(), await world.topic()];
-      const groupId = await world.group();
-      const consumer = world.consumer([doomed!, stays!], { groupId });
+      const [deleted, kept] = [await fixture.topic(), await fixture.topic()];
+      const groupId = await fixture.group();
+      const consumer = fixture.consumer([deleted!, kept!], { groupId });
       await until('the consumer is assigned both partitions', () => consumer.assignment.length === 2);
       await consumer.poll(100);
-      await world.deleteTopic(doomed!);
-      await world.produce(stays!, ['still here']);
+      await fixture.deleteTopic(deleted!);
+      await fixture.produce(kept!, ['still here']);
       expect(valuesOf(await take(consumer, 1))).toEqual(['still here']);
     });
 
     it('lets two groups read the same records', async () => {
-      const topic = await world.topic();
-      await world.produce(topic, ['a']);
+      const topic = await fixture.topic();
+      await fixture.produce(topic, ['a']);
       const [one, two] = [
-        world.consumer([topic], { groupId: await world.group() }),
-        world.consumer([topic], { groupId: await world.group() }),
+        fixture.consumer([topic], { groupId: await fixture.group() }),
+        fixture.consumer([topic], { groupId: await fixture.group() }),
       ];
       expect(valuesOf(await take(one, 1))).toEqual(['a']);
       expect(valuesOf(await take(two, 1))).toEqual(['a']);

@@ -2,114 +2,120 @@ import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { Consumer } from '@trunkline/client';
 import { fromUtf8 } from '@trunkline/kernel';
 import { describeUnless, until } from '@trunkline/testing';
-import { ownKafkaLeftOut } from './brokers.js';
-import { Reading, SAFE, THREE, ThreeNodes, Writing } from './three-nodes-kit.js';
+import { ownKafkaSkipReason } from './brokers.js';
+import {
+  BackgroundConsumer,
+  MIN_ISR_2,
+  THREE_PARTITIONS,
+  ThreeNodes,
+  BackgroundProducer,
+} from './three-nodes-fixture.js';
 
 const PORT = 31_000;
 /** The port of a node that restarts at a new address. */
 const OTHER_PORT = 31_010;
 
-describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => {
+describeUnless(ownKafkaSkipReason, 'records on three nodes of Apache Kafka', () => {
   let nodes: ThreeNodes;
   beforeAll(async () => {
     nodes = await ThreeNodes.start(PORT);
   }, 120_000);
-  beforeEach(() => nodes.whole(), 90_000);
+  beforeEach(() => nodes.waitUntilHealthy(), 90_000);
   afterAll(() => nodes?.close());
 
-  async function holds(topic: string, partitions: number, values: readonly string[]): Promise<void> {
+  async function expectValues(topic: string, partitions: number, values: readonly string[]): Promise<void> {
     for (let partition = 0; partition < partitions; partition++)
       expect(await nodes.values(topic, partition)).toEqual(values);
   }
 
-  async function reader(topic: string, partitions: number): Promise<Reading> {
+  async function startReader(topic: string, partitions: number): Promise<BackgroundConsumer> {
     const consumer = nodes.newClient().consumer({ reset: 'earliest' });
     await consumer.assign(Array.from({ length: partitions }, (_, partition) => ({ topic, partition, offset: 0 })));
-    return new Reading([consumer]);
+    return new BackgroundConsumer([consumer]);
   }
 
   it('writes each record once and in order, and keeps reading, when the leader is killed', async () => {
-    const topic = await nodes.topic(THREE, SAFE);
-    const reading = await reader(topic, 3);
-    const writing = new Writing(nodes.newClient().producer(), topic, 3);
-    await writing.goesOn();
+    const topic = await nodes.topic(THREE_PARTITIONS, MIN_ISR_2);
+    const reading = await startReader(topic, 3);
+    const writing = new BackgroundProducer(nodes.newClient().producer(), topic, 3);
+    await writing.waitForMoreAcks();
     await nodes.cluster.node(1).kill();
     await until('another node leads', async () => ![-1, 1].includes(await nodes.leader(topic)));
-    await writing.goesOn();
+    await writing.waitForMoreAcks();
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
-    await reading.reaches(values.at(-1)!, 3);
+    await reading.waitForValue(values.at(-1)!, 3);
     await reading.stop();
     expect(reading.values).toEqual([values, values, values]);
-    await holds(topic, 3, values);
+    await expectValues(topic, 3, values);
   });
 
   it('follows the leadership back to the preferred replica', async () => {
-    const topic = await nodes.topic([[1, 2, 3]], SAFE);
-    const reading = await reader(topic, 1);
-    const writing = new Writing(nodes.newClient().producer(), topic, 1);
-    await writing.goesOn(50);
+    const topic = await nodes.topic([[1, 2, 3]], MIN_ISR_2);
+    const reading = await startReader(topic, 1);
+    const writing = new BackgroundProducer(nodes.newClient().producer(), topic, 1);
+    await writing.waitForMoreAcks(50);
     await nodes.cluster.node(1).stop();
-    await writing.goesOn(50);
-    await nodes.whole();
+    await writing.waitForMoreAcks(50);
+    await nodes.waitUntilHealthy();
     expect(await nodes.leader(topic)).not.toBe(1);
     const elected = await nodes.client.admin().cluster.electLeaders('preferred', [{ topic, partition: 0 }]);
     elected.check();
     await until('node 1 leads again', async () => (await nodes.leader(topic)) === 1);
-    await writing.goesOn(50);
+    await writing.waitForMoreAcks(50);
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
-    await reading.reaches(values.at(-1)!, 1);
+    await reading.waitForValue(values.at(-1)!, 1);
     await reading.stop();
     expect(reading.values).toEqual([values]);
-    await holds(topic, 1, values);
+    await expectValues(topic, 1, values);
   });
 
   it('finds a broker that restarts on another port', async () => {
     const topic = await nodes.topic([[3]]);
     const client = nodes.newClient({ metadataMaxAgeMs: 300_000 });
-    const writing = new Writing(client.producer(), topic, 1);
-    await writing.goesOn(50);
+    const writing = new BackgroundProducer(client.producer(), topic, 1);
+    await writing.waitForMoreAcks(50);
     await nodes.cluster.node(3).kill();
     await nodes.cluster.node(3).start(OTHER_PORT);
-    await writing.goesOn(50);
+    await writing.waitForMoreAcks(50);
     expect(client.cluster.image.brokers.get(3)!.port).toBe(OTHER_PORT);
     await nodes.cluster.node(3).kill();
     await nodes.cluster.node(3).start(PORT + 4);
-    await writing.goesOn(50);
+    await writing.waitForMoreAcks(50);
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
-    await holds(topic, 1, values);
+    await expectValues(topic, 1, values);
   });
 
   it('reads from the replica in its rack, and from the leader when that replica is killed', async () => {
-    const topic = await nodes.topic([[1, 2, 3]], SAFE);
+    const topic = await nodes.topic([[1, 2, 3]], MIN_ISR_2);
     const served = new Set<number>();
     const observer = {
-      answered: (api: string, nodeId: number, _tookMs: number, bytes: number) => {
+      responseReceived: (api: string, nodeId: number, _tookMs: number, bytes: number) => {
         if (api === 'Fetch' && bytes > 5_000) served.add(nodeId);
       },
     };
     const consumer = nodes.newClient({ observer }).consumer({ clientRack: 'rack-3', reset: 'earliest' });
     await consumer.assign([{ topic, partition: 0, offset: 0 }]);
-    const reading = new Reading([consumer]);
+    const reading = new BackgroundConsumer([consumer]);
     const producer = nodes.newClient().producer();
     const values: string[] = [];
-    const says = async (value: string): Promise<void> => {
+    const sendAndRead = async (value: string): Promise<void> => {
       values.push(value.padEnd(10_000));
       await producer.send({ topic, partition: 0, value: values.at(-1)! });
-      await reading.reaches(values.at(-1)!, 1);
+      await reading.waitForValue(values.at(-1)!, 1);
     };
     await until('the follower serves fetches', async () => {
-      await says('a');
+      await sendAndRead('a');
       return served.has(3);
     });
     served.clear();
-    for (const value of 'bcdef') await says(value);
+    for (const value of 'bcdef') await sendAndRead(value);
     expect([...served]).toEqual([3]);
     served.clear();
     await nodes.cluster.node(3).kill();
-    for (const value of 'ghi') await says(value);
+    for (const value of 'ghi') await sendAndRead(value);
     expect([...served]).toEqual([1]);
     await reading.stop();
     expect(reading.values).toEqual([values]);
@@ -127,7 +133,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     await expect(impatient).rejects.toThrow(/TIMED_OUT.*the last failure: \[NOT_ENOUGH_REPLICAS\]/);
     await nodes.cluster.node(3).start();
     expect(await sent).toMatchObject({ offset: 1 });
-    await holds(topic, 1, ['first', 'second']);
+    await expectValues(topic, 1, ['first', 'second']);
   });
 
   it('reports to a consumer that the log was truncated below its position (KIP-320)', async () => {
@@ -139,17 +145,17 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     const consumer = client.consumer({ reset: 'none' });
     await consumer.assign([{ topic, partition: 0, offset: 0 }]);
     const read: string[] = [];
-    const reads = (count: number) =>
+    const readUntil = (count: number) =>
       until(`${count} records are read`, async () => {
         for (const { value } of await consumer.poll(100)) read.push(fromUtf8(value!));
         return read.length >= count;
       });
     await send('abc');
-    await reads(3);
+    await readUntil(3);
     await nodes.cluster.node(2).kill();
     await until('one replica is in sync', async () => (await nodes.isr(topic)).length === 1);
     await send('xyz');
-    await reads(6);
+    await readUntil(6);
     await nodes.cluster.node(1).kill();
     await nodes.cluster.node(2).start();
     await until('node 2 leads', async () => (await nodes.leader(topic)) === 2, 40_000);
@@ -165,7 +171,7 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
     expect(failure).toMatchObject({ code: 'LOG_TRUNCATED' });
     expect(read.join('')).toBe('abcxyz');
     consumer.seek(topic, 0, 3);
-    await reads(12);
+    await readUntil(12);
     expect(read.join('')).toBe('abcxyzdefghi');
     await consumer.close();
   });
@@ -198,20 +204,20 @@ describeUnless(ownKafkaLeftOut, 'records on three nodes of Apache Kafka', () => 
   });
 
   it('continues when a topic is deleted and re-created under load', async () => {
-    const topic = await nodes.topic(THREE, SAFE);
-    const reading = await reader(topic, 3);
-    const writing = new Writing(nodes.newClient().producer(), topic, 3);
-    await writing.goesOn();
+    const topic = await nodes.topic(THREE_PARTITIONS, MIN_ISR_2);
+    const reading = await startReader(topic, 3);
+    const writing = new BackgroundProducer(nodes.newClient().producer(), topic, 3);
+    await writing.waitForMoreAcks();
     await nodes.deleteTopic(topic);
     await until(
       'the topic is deleted',
       async () => !(await nodes.client.admin().topics.list()).some(({ name }) => name === topic),
     );
-    await nodes.topic(THREE, SAFE, topic);
-    await writing.goesOn();
+    await nodes.topic(THREE_PARTITIONS, MIN_ISR_2, topic);
+    await writing.waitForMoreAcks();
     const values = await writing.stop();
     expect(writing.failures).toEqual([]);
-    await reading.reaches(values.at(-1)!, 3);
+    await reading.waitForValue(values.at(-1)!, 3);
     await reading.stop();
     for (const partition of [0, 1, 2]) {
       const kept = await nodes.values(topic, partition);

@@ -1,73 +1,73 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type AskOptions, type Cluster, KafkaError, Producer } from '@trunkline/client';
+import { type RequestOptions, type Cluster, KafkaError, Producer } from '@trunkline/client';
 import { type AnyApi, AddPartitionsToTxn } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { kafkaBrokersWith } from './brokers.js';
-import { ProducerKit } from './producer-kit.js';
+import { ProducerFixture } from './producer-fixture.js';
 
 /** A cluster that reports no transaction feature, like Kafka before version 4, and the requests sent through it. */
-interface Watched {
+interface SpiedCluster {
   readonly cluster: Cluster;
-  readonly asked: { readonly api: string; readonly versionMax: number | undefined }[];
+  readonly requests: { readonly api: string; readonly versionMax: number | undefined }[];
 }
 
-function ofVersion1(cluster: Cluster): Watched {
-  const asked: { api: string; versionMax: number | undefined }[] = [];
-  const note = (api: AnyApi, options: AskOptions | undefined): void =>
-    void asked.push({ api: api.name, versionMax: options?.versionMax });
+function withTransactionsV1(cluster: Cluster): SpiedCluster {
+  const requests: { api: string; versionMax: number | undefined }[] = [];
+  const record = (api: AnyApi, options: RequestOptions | undefined): void =>
+    void requests.push({ api: api.name, versionMax: options?.versionMax });
   const proxy = new Proxy(cluster, {
     get: (target, name) => {
       if (name === 'features') return async () => new Map<string, number>();
       const value: unknown = Reflect.get(target, name, target);
       if (typeof value !== 'function') return value;
-      return (...given: unknown[]): unknown => {
-        if (name === 'ask') note(given[1] as AnyApi, given[3] as AskOptions);
-        if (name === 'send') note(given[1] as AnyApi, given[3] as AskOptions);
-        return Reflect.apply(value, target, given);
+      return (...args: unknown[]): unknown => {
+        if (name === 'ask') record(args[1] as AnyApi, args[3] as RequestOptions);
+        if (name === 'send') record(args[1] as AnyApi, args[3] as RequestOptions);
+        return Reflect.apply(value, target, args);
       };
     },
   });
-  return { cluster: proxy, asked };
+  return { cluster: proxy, requests };
 }
 
 for (const tested of kafkaBrokersWith('transactions'))
   describe(`transaction version 1 with ${tested.name}`, () => {
-    let kit: ProducerKit;
+    let fixture: ProducerFixture;
     const producers: Producer[] = [];
     beforeAll(async () => {
-      kit = await ProducerKit.start(tested);
+      fixture = await ProducerFixture.start(tested);
     });
     afterAll(async () => {
       for (const producer of producers) await producer.close({ timeoutMs: 2_000 });
-      await kit?.close();
+      await fixture?.close();
     });
 
     async function transactional(
-      transactionalId = kit.name('txn1'),
-    ): Promise<{ producer: Producer; asked: Watched['asked'] }> {
-      const { cluster, asked } = ofVersion1(kit.client.cluster);
+      transactionalId = fixture.name('txn1'),
+    ): Promise<{ producer: Producer; requests: SpiedCluster['requests'] }> {
+      const { cluster, requests } = withTransactionsV1(fixture.client.cluster);
       const producer = new Producer(cluster, { transactionalId, deliveryTimeoutMs: 20_000 });
       producers.push(producer);
       await producer.initTransactions();
-      return { producer, asked };
+      return { producer, requests };
     }
 
     it('adds partitions before writing to them, batching those of one event-loop tick', async () => {
-      const topic = await kit.topic(3);
-      const { producer, asked } = await transactional();
+      const topic = await fixture.topic(3);
+      const { producer, requests } = await transactional();
       producer.beginTransaction();
       const sent = [0, 1, 2].map((partition) => producer.send({ topic, partition, value: 'x' }));
       await producer.commitTransaction();
       await Promise.all(sent);
-      const names = asked.map(({ api }) => api).filter((api) => api !== 'FindCoordinator' && api !== 'Metadata');
+      const names = requests.map(({ api }) => api).filter((api) => api !== 'FindCoordinator' && api !== 'Metadata');
       expect([...new Set(names)]).toEqual(['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'EndTxn']);
-      expect(asked.filter(({ api }) => api === 'Produce').every(({ versionMax }) => versionMax === 11)).toBe(true);
+      expect(requests.filter(({ api }) => api === 'Produce').every(({ versionMax }) => versionMax === 11)).toBe(true);
     });
 
     it('adds a partition once per transaction', async () => {
-      const topic = await kit.topic();
-      const { producer, asked } = await transactional();
-      const additions = (): number => asked.filter(({ api }) => api === AddPartitionsToTxn.name).length;
+      const topic = await fixture.topic();
+      const { producer, requests } = await transactional();
+      const additions = (): number => requests.filter(({ api }) => api === AddPartitionsToTxn.name).length;
       for (let round = 0; round < 2; round++) {
         const before = additions();
         producer.beginTransaction();
@@ -81,14 +81,14 @@ for (const tested of kafkaBrokersWith('transactions'))
     });
 
     it('keeps its epoch and sequence numbers across transactions', async () => {
-      const topic = await kit.topic();
+      const topic = await fixture.topic();
       const { producer } = await transactional();
       for (let round = 0; round < 3; round++) {
         producer.beginTransaction();
         await producer.send({ topic, value: `${round}` });
         await producer.commitTransaction();
       }
-      const batches = (await kit.batches(topic)).filter(({ isControl }) => !isControl);
+      const batches = (await fixture.batches(topic)).filter(({ isControl }) => !isControl);
       expect(
         batches.map(({ producerEpoch, baseSequence }) => [producerEpoch - batches[0]!.producerEpoch, baseSequence]),
       ).toEqual([
@@ -99,7 +99,7 @@ for (const tested of kafkaBrokersWith('transactions'))
     });
 
     it('continues after an abort', async () => {
-      const topic = await kit.topic();
+      const topic = await fixture.topic();
       const { producer } = await transactional();
       producer.beginTransaction();
       await producer.send({ topic, value: 'gone' });
@@ -107,23 +107,26 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.send({ topic, value: 'stays' });
       await producer.commitTransaction();
-      await until('both transaction markers are visible', async () => (await kit.batches(topic, 0, 1)).length === 4);
+      await until(
+        'both transaction markers are visible',
+        async () => (await fixture.batches(topic, 0, 1)).length === 4,
+      );
     });
 
     it('commits offsets after adding their group', async () => {
-      const topic = await kit.topic();
-      const { producer, asked } = await transactional();
+      const topic = await fixture.topic();
+      const { producer, requests } = await transactional();
       producer.beginTransaction();
-      await producer.sendOffsetsToTransaction([{ topic, partition: 0, offset: 3 }], kit.name('group'));
+      await producer.sendOffsetsToTransaction([{ topic, partition: 0, offset: 3 }], fixture.name('group'));
       await producer.commitTransaction();
-      const said = asked.map(({ api }) => api).filter((api) => /Offset|EndTxn/.test(api));
+      const apis = requests.map(({ api }) => api).filter((api) => /Offset|EndTxn/.test(api));
       // Requests to a coordinator that is not ready are retried, but their order stays the same.
-      const names = said.filter((api, at) => api !== said[at - 1]);
+      const names = apis.filter((api, at) => api !== apis[at - 1]);
       expect(names).toEqual(['AddOffsetsToTxn', 'TxnOffsetCommit', 'EndTxn']);
     });
 
     it('bumps its epoch on abort after a failed send left a sequence gap', async () => {
-      const topic = await kit.topicWith({ 'max.message.bytes': '1000' });
+      const topic = await fixture.topicWith({ 'max.message.bytes': '1000' });
       const { producer } = await transactional();
       producer.beginTransaction();
       await producer.send({ topic, value: 'a' });
@@ -133,12 +136,12 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       await producer.send({ topic, value: 'c' });
       await producer.commitTransaction();
-      await until('the last record is visible', async () => (await kit.records(topic, 0, 1)).at(-1)?.value === 'c');
+      await until('the last record is visible', async () => (await fixture.records(topic, 0, 1)).at(-1)?.value === 'c');
     });
 
     it('is fenced when another producer takes over its transactional id', async () => {
-      const topic = await kit.topic();
-      const transactionalId = kit.name('txn1');
+      const topic = await fixture.topic();
+      const transactionalId = fixture.name('txn1');
       const { producer: older } = await transactional(transactionalId);
       await transactional(transactionalId);
       older.beginTransaction();
@@ -150,7 +153,7 @@ for (const tested of kafkaBrokersWith('transactions'))
 
     it('aborts records whose partition was not added to the transaction yet', async () => {
       const { producer } = await transactional();
-      const topic = await kit.topic();
+      const topic = await fixture.topic();
       producer.beginTransaction();
       const sent = producer.send({ topic, value: 'x' });
       await producer.abortTransaction();

@@ -17,7 +17,8 @@ import {
 import { run } from './client-process.js';
 
 const jars = apacheKafkaJars();
-const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
+const skipReason =
+  jars === undefined ? 'the Apache Kafka jars are missing: run npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
 
 interface Described {
   readonly brokers: readonly {
@@ -29,7 +30,7 @@ interface Described {
   }[];
 }
 
-describeUnless(leftOut, 'Apache Kafka’s tools on a broker with two data directories', () => {
+describeUnless(skipReason, 'Apache Kafka’s tools on a broker with two data directories', () => {
   const root = mkdtempSync(join(tmpdir(), 'trunkline-tools-dirs-'));
   const dirs = [join(root, 'a'), join(root, 'b')] as const;
   let broker: TestProcess;
@@ -49,8 +50,8 @@ describeUnless(leftOut, 'Apache Kafka’s tools on a broker with two data direct
     return run('java', [...options, tool, '--bootstrap-server', `127.0.0.1:${port}`, ...args]);
   };
   const describeDirs = async (): Promise<Readonly<Record<string, readonly string[]>>> => {
-    const said = await java('org.apache.kafka.tools.LogDirsCommand', ['--describe', '--topic-list', 'moved']);
-    const { brokers } = JSON.parse(said.split('\n').find((line) => line.startsWith('{'))!) as Described;
+    const output = await java('org.apache.kafka.tools.LogDirsCommand', ['--describe', '--topic-list', 'moved']);
+    const { brokers } = JSON.parse(output.split('\n').find((line) => line.startsWith('{'))!) as Described;
     const rows = brokers.flatMap(({ logDirs }) =>
       logDirs.map(({ logDir, error, partitions }) => {
         expect(error).toBeNull();
@@ -75,8 +76,8 @@ describeUnless(leftOut, 'Apache Kafka’s tools on a broker with two data direct
     writeFileSync(plan, JSON.stringify({ version: 1, partitions }));
     const reassign = (...args: readonly string[]): Promise<string> =>
       java('org.apache.kafka.tools.reassign.ReassignPartitionsCommand', ['--reassignment-json-file', plan, ...args]);
-    const begun = await reassign('--execute', '--replica-alter-log-dirs-throttle', '1000000');
-    expect(begun).toContain(`Successfully started moving log directory to ${to} for replica moved-0 with broker 1`);
+    const started = await reassign('--execute', '--replica-alter-log-dirs-throttle', '1000000');
+    expect(started).toContain(`Successfully started moving log directory to ${to} for replica moved-0 with broker 1`);
     await until('the partition has moved', async () => (await whereIs()).join() === to);
     expect(await reassign('--verify')).toContain('Reassignment of replica moved-0-1 completed successfully');
     expect(await describeDirs()).toEqual({ [from!]: [], [to]: ['moved-0'] });

@@ -14,9 +14,10 @@ import {
 import { run } from './client-process.js';
 
 const jars = apacheKafkaJars();
-const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
+const skipReason =
+  jars === undefined ? 'the Apache Kafka jars are missing: run npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
 
-describeUnless(leftOut, 'Apache Kafka’s tools on the broker app', () => {
+describeUnless(skipReason, 'Apache Kafka’s tools on the broker app', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-tools-'));
   let broker: TestProcess;
   let address: string;
@@ -40,8 +41,8 @@ describeUnless(leftOut, 'Apache Kafka’s tools on the broker app', () => {
   const words = (text: string): string[] => text.split(' ');
   const topics = (...args: string[]): Promise<string> =>
     java('org.apache.kafka.tools.TopicCommand', ['--bootstrap-server', address, ...args]);
-  const events = (said: string, name: string): Record<string, unknown>[] =>
-    said
+  const events = (output: string, name: string): Record<string, unknown>[] =>
+    output
       .split('\n')
       .filter((line) => line.startsWith('{'))
       .map((line) => JSON.parse(line) as Record<string, unknown>)
@@ -98,9 +99,9 @@ describeUnless(leftOut, 'Apache Kafka’s tools on the broker app', () => {
         `--bootstrap-server ${address} --topic verified --group-id verified --max-messages 500 --reset-policy earliest --verbose`,
       ),
     );
-    const place = ({ partition, offset, value }: Record<string, unknown>): string =>
+    const identify = ({ partition, offset, value }: Record<string, unknown>): string =>
       JSON.stringify([partition, offset, value]);
-    expect(events(consumed, 'record_data').map(place).toSorted()).toEqual(acknowledged.map(place).toSorted());
+    expect(events(consumed, 'record_data').map(identify).toSorted()).toEqual(acknowledged.map(identify).toSorted());
     const last = events(consumed, 'offsets_committed').at(-1);
     expect(last).toMatchObject({ success: true });
   });

@@ -13,7 +13,7 @@ export interface ClientProgram {
   /** The compression codecs that the client can write in this setup. */
   readonly codecs: readonly string[];
   /** Why this run skips the client. */
-  readonly leftOut?: string | undefined;
+  readonly skipReason?: string | undefined;
 }
 
 const node = process.execPath;
@@ -31,7 +31,7 @@ export const CLIENTS: readonly ClientProgram[] = [
     command: '/usr/bin/python3',
     program: [`${PROGRAMS}confluent.py`],
     codecs: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
-    leftOut: whyLeftOut('python3-confluent-kafka'),
+    skipReason: whyLeftOut('python3-confluent-kafka'),
   },
 ];
 
@@ -47,16 +47,16 @@ export function run(command: string, args: readonly string[], input = ''): Promi
   return new Promise((resolve, reject) => {
     const { NODE_OPTIONS: _ours, ...env } = process.env;
     const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'], env });
-    const late = setTimeout(() => child.kill('SIGKILL'), 60_000);
-    let said = '';
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), 60_000);
+    let output = '';
     let errors = '';
-    child.stdout.on('data', (bytes) => (said += String(bytes)));
+    child.stdout.on('data', (bytes) => (output += String(bytes)));
     child.stderr.on('data', (bytes) => (errors += String(bytes)));
     child.once('error', reject);
     child.once('close', (code, signal) => {
-      clearTimeout(late);
-      if (code === 0) resolve(said);
-      else reject(new Error(`${command} ${args.join(' ')} exited with ${code ?? signal}: ${errors}${said}`));
+      clearTimeout(killTimer);
+      if (code === 0) resolve(output);
+      else reject(new Error(`${command} ${args.join(' ')} exited with ${code ?? signal}: ${errors}${output}`));
     });
     child.stdin.end(input);
   });
@@ -68,7 +68,7 @@ export class ConsumerProcess {
   /** The partitions of the latest assignment, or undefined before the first one. */
   assigned: readonly number[] | undefined;
   readonly #child: ChildProcess;
-  readonly #ended: Promise<number | null>;
+  readonly #exited: Promise<number | null>;
   #errors = '';
 
   constructor({ command, program }: ClientProgram, broker: string, topic: string, group: string) {
@@ -77,12 +77,12 @@ export class ConsumerProcess {
       stdio: ['ignore', 'pipe', 'pipe'],
       env,
     });
-    this.#ended = new Promise((resolve) => this.#child.once('close', resolve));
+    this.#exited = new Promise((resolve) => this.#child.once('close', resolve));
     this.#child.stderr!.on('data', (bytes) => (this.#errors += String(bytes)));
     createInterface({ input: this.#child.stdout! }).on('line', (line) => {
-      const said = JSON.parse(line) as PrintedRecord | { readonly assigned: readonly number[] };
-      if ('assigned' in said) this.assigned = said.assigned;
-      else this.records.push(said);
+      const output = JSON.parse(line) as PrintedRecord | { readonly assigned: readonly number[] };
+      if ('assigned' in output) this.assigned = output.assigned;
+      else this.records.push(output);
     });
   }
 
@@ -100,13 +100,13 @@ export class ConsumerProcess {
   /** Stops the consumer gracefully, so that it commits and leaves the group. */
   async stop(): Promise<void> {
     this.#child.kill('SIGTERM');
-    const late = setTimeout(() => this.#child.kill('SIGKILL'), 15_000);
-    await this.#ended;
-    clearTimeout(late);
+    const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), 15_000);
+    await this.#exited;
+    clearTimeout(killTimer);
   }
 
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL');
-    await this.#ended;
+    await this.#exited;
   }
 }

@@ -37,7 +37,7 @@ describe('real clients on the broker app', () => {
     Array.from({ length: count }, (_, index) => `${prefix}${index}`).toSorted();
 
   for (const client of CLIENTS)
-    describeUnless(client.leftOut, client.name, () => {
+    describeUnless(client.skipReason, client.name, () => {
       const topic = (what: string): string => `${what}-${client.name.replace(/\W+/g, '-')}`;
 
       it('auto-creates a topic, produces, and consumes from the beginning', async () => {
@@ -63,7 +63,11 @@ describe('real clients on the broker app', () => {
         const one = consume(client, topic('shared'), topic('sharers'));
         await until('the first member has every partition', () => one.assigned?.length === 4, 30_000);
         const two = consume(client, topic('shared'), topic('sharers'));
-        await until('each member has two partitions', () => one.assigned?.length === 2 && two.assigned?.length === 2, 30_000);
+        await until(
+          'each member has two partitions',
+          () => one.assigned?.length === 2 && two.assigned?.length === 2,
+          30_000,
+        );
         await produce(client, topic('shared'), 100, 'x');
         const read = (): string[] => [...one.values, ...two.values].filter((value) => value.startsWith('x'));
         await until('every record is read', () => new Set(read()).size === 100, 30_000);
@@ -75,7 +79,7 @@ describe('real clients on the broker app', () => {
       it.each(client.codecs)('writes batches with compression %s that every other client reads', async (codec) => {
         const name = topic(`codec-${codec}`);
         await produce(client, name, 200, 'z', codec);
-        for (const other of CLIENTS.filter(({ leftOut }) => leftOut === undefined)) {
+        for (const other of CLIENTS.filter(({ skipReason }) => skipReason === undefined)) {
           // Without plug-ins, gzip is the only codec that kafkajs reads.
           if (other.name === 'kafkajs' && codec !== 'none' && codec !== 'gzip') continue;
           const reader = consume(other, name, `${name}-by-${other.name.replace(/\W+/g, '-')}`);

@@ -7,7 +7,8 @@ import { type Nodes, startApacheKafkaNodes, startTrunklineNodes } from '../../e2
 import { KafkaTools } from './kafka-tools.js';
 
 const jars = apacheKafkaJars();
-const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
+const skipReason =
+  jars === undefined ? 'the Apache Kafka jars are missing: run npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
 /** A port range that the client conformance specs and the engine specs do not use. */
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 130;
 const SETTINGS = {
@@ -20,7 +21,7 @@ const SETTINGS = {
  * The snapshots match what these tools print against three Apache Kafka nodes, except for ids, ports and directories.
  * Set `CLUSTER=kafka` to run the same specs against Apache Kafka.
  */
-describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
+describeUnless(skipReason, 'Apache Kafka’s tools on three nodes', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-cluster-tools-'));
   let nodes: Nodes;
   let tools: KafkaTools;
@@ -39,16 +40,16 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
   const startOurs = (port: number, settings: Readonly<Record<string, string>>) =>
     startTrunklineNodes({ port, settings });
   const print = async (...lines: readonly string[]): Promise<string> => {
-    let said = '';
-    for (const line of lines) said += `\n$ ${line.replace(`${dir}/`, '')}\n${plain(await tools.run(line))}`;
-    return said;
+    let output = '';
+    for (const line of lines) output += `\n$ ${line.replace(`${dir}/`, '')}\n${normalise(await tools.run(line))}`;
+    return output;
   };
   const plan = (name: string, partitions: readonly object[]): string => {
     const path = join(dir, name);
     writeFileSync(path, JSON.stringify({ version: 1, partitions }));
     return path;
   };
-  const wholeAgain = (): Promise<unknown> =>
+  const waitUntilInSync = (): Promise<unknown> =>
     until(
       'every replica is in sync',
       async () => (await tools.run('kafka-topics --describe --under-replicated-partitions')).trim() === '',
@@ -133,7 +134,7 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
   it('report the correct state while a node is down and after it restarts', async () => {
     await tools.run('kafka-topics --create --topic spread --replica-assignment 1:2:3,2:3:1');
     await tools.run('kafka-topics --create --topic lone --replica-assignment 2');
-    await wholeAgain();
+    await waitUntilInSync();
     await nodes.kill(2);
     await until(
       'the node is fenced',
@@ -168,7 +169,7 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
      "
     `);
     await nodes.start(2);
-    await wholeAgain();
+    await waitUntilInSync();
     expect(
       await print(
         'kafka-leader-election --election-type preferred --topic spread --partition 1',
@@ -186,8 +187,8 @@ describeUnless(leftOut, 'Apache Kafka’s tools on three nodes', () => {
 });
 
 /** Removes the parts of the output that differ between runs. */
-function plain(said: string): string {
-  return said
+function normalise(output: string): string {
+  return output
     .replaceAll(/TopicId: \S{22}/g, 'TopicId: …')
     .replaceAll(/127\.0\.0\.1 \d+/g, '127.0.0.1 PORT')
     .replaceAll(/"log_dirs":\[[^\]]*\]/g, '"log_dirs":[…]')

@@ -7,7 +7,7 @@ import { RawClient, type TestProcess, freePort, startBrokerProcess, until } from
 import { CLIENTS, ConsumerProcess, run } from './client-process.js';
 
 const PARTITIONS = 4;
-const here = CLIENTS.filter(({ command }) => command === process.execPath);
+const nodeClients = CLIENTS.filter(({ command }) => command === process.execPath);
 
 describe('group members that poll while the broker is killed and restarted', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-groups-'));
@@ -28,10 +28,10 @@ describe('group members that poll while the broker is killed and restarted', () 
     rmSync(dataDir, { recursive: true, force: true });
   });
 
-  async function ask<T>(what: (client: RawClient) => Promise<T>): Promise<T> {
+  async function withClient<T>(action: (client: RawClient) => Promise<T>): Promise<T> {
     const client = await RawClient.connect(port);
     try {
-      return await what(client);
+      return await action(client);
     } finally {
       client.close();
     }
@@ -40,7 +40,7 @@ describe('group members that poll while the broker is killed and restarted', () 
   /** Returns the number of records that the group has not committed. */
   async function lag(group: string, topic: string): Promise<number> {
     const indexes = Array.from({ length: PARTITIONS }, (_, index) => index);
-    return ask(async (client) => {
+    return withClient(async (client) => {
       const partitions = indexes.map((partitionIndex) => ({ partitionIndex, timestamp: -1n }));
       const ends = await client.send(ListOffsets, 5, {
         replicaId: -1,
@@ -58,7 +58,7 @@ describe('group members that poll while the broker is killed and restarted', () 
     });
   }
 
-  it.each(here)('$name: no record is lost and no committed record is redelivered', async (client) => {
+  it.each(nodeClients)('$name: no record is lost and no committed record is redelivered', async (client) => {
     const topic = `polled-${client.name.replace(/\W+/g, '-')}`;
     const group = `${topic}-group`;
     const produce = (prefix: string): Promise<string> =>
@@ -70,13 +70,17 @@ describe('group members that poll while the broker is killed and restarted', () 
       members.push(new ConsumerProcess(client, `127.0.0.1:${port}`, topic, group));
     const read = (prefix: string): string[] =>
       members.flatMap(({ values }) => values).filter((value) => value.startsWith(prefix));
-    await until('each member has two partitions', () => members.every(({ assigned }) => assigned?.length === 2), 30_000);
+    await until(
+      'each member has two partitions',
+      () => members.every(({ assigned }) => assigned?.length === 2),
+      30_000,
+    );
     await until('all offsets are committed', async () => (await lag(group, topic)) === 0, 30_000);
     const already = read('before').length;
 
     await broker.kill();
     broker = await startBrokerProcess(port, dataDir, settings);
-    const described = await ask((raw) => raw.send(DescribeGroups, 5, { groups: [group] }));
+    const described = await withClient((raw) => raw.send(DescribeGroups, 5, { groups: [group] }));
     expect(described.groups[0]!.members).toHaveLength(2);
     await produce('after');
     await until('all records are read', () => new Set(read('after')).size === 80, 60_000);

@@ -16,7 +16,7 @@ const TOOLS = {
 /** Runs Apache Kafka's command-line tools in a single JVM. */
 export class KafkaTools {
   readonly #java: ChildProcess;
-  readonly #answers: AsyncIterator<string>;
+  readonly #outputs: AsyncIterator<string>;
 
   constructor(
     jars: string,
@@ -30,7 +30,7 @@ export class KafkaTools {
     ];
     const { NODE_OPTIONS: _ours, ...env } = process.env;
     this.#java = spawn('java', [...java, '-cp', `${jars}/*`, PROGRAM], { stdio: ['pipe', 'pipe', 'inherit'], env });
-    this.#answers = createInterface({ input: this.#java.stdout! })[Symbol.asyncIterator]();
+    this.#outputs = createInterface({ input: this.#java.stdout! })[Symbol.asyncIterator]();
   }
 
   /** Runs a command such as `kafka-topics --list` and returns its stdout and stderr. Run one command at a time. */
@@ -38,10 +38,10 @@ export class KafkaTools {
     const [name = '', ...args] = line.split(' ');
     const tool = TOOLS[name as keyof typeof TOOLS];
     if (tool === undefined) throw new Error(`unknown tool ${name}; expected one of ${Object.keys(TOOLS).join(', ')}`);
-    const place = ['--bootstrap-server', this.bootstrap];
-    const words = name === 'kafka-cluster' ? [args[0], ...place, ...args.slice(1)] : [...place, ...args];
+    const bootstrap = ['--bootstrap-server', this.bootstrap];
+    const words = name === 'kafka-cluster' ? [args[0], ...bootstrap, ...args.slice(1)] : [...bootstrap, ...args];
     this.#java.stdin!.write(`${[tool, ...words].join('\t')}\n`);
-    const { value, done } = await this.#answers.next();
+    const { value, done } = await this.#outputs.next();
     if (done === true) throw new Error(`the JVM exited while running ${line}`);
     return Buffer.from(value.split(' ')[1] ?? '', 'base64').toString();
   }

@@ -10,7 +10,8 @@ import { type Nodes, startTrunklineNodes } from '../../e2e/cluster/nodes.js';
 import { run } from './client-process.js';
 
 const jars = apacheKafkaJars();
-const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
+const skipReason =
+  jars === undefined ? 'the Apache Kafka jars are missing: run npm run kafka:jars' : whyLeftOut('Apache Kafka', '4');
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 23_400);
 const TOPIC = 'moved';
@@ -20,9 +21,9 @@ const BATCHES = 60;
 const TOPIC_CONFIGS = 2;
 const BROKER_CONFIGS = 4;
 /** The tests start about six JVMs. */
-const TEST_MS_MAX = 300_000;
+const TEST_TIMEOUT_MS = 300_000;
 
-describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
+describeUnless(skipReason, 'kafka-reassign-partitions on three brokers', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-reassign-'));
   let nodes: Nodes;
   let client: RawClient;
@@ -53,13 +54,13 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
     expect(errorName(responses[0]!.partitionResponses[0]!.errorCode)).toBe('NONE');
   }
 
-  function reassign(replicas: readonly number[], ...how: readonly string[]): Promise<string> {
+  function reassign(replicas: readonly number[], ...flags: readonly string[]): Promise<string> {
     const file = join(dir, 'plan.json');
     writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic: TOPIC, partition: 0, replicas }] }));
     const tool = 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand';
     const where = ['--bootstrap-server', nodes.bootstrap, '--reassignment-json-file', file];
     const quiet = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error';
-    return run('java', [...QUICK_JAVA, '-Xmx256M', quiet, '-cp', `${jars}/*`, tool, ...where, ...how]);
+    return run('java', [...QUICK_JAVA, '-Xmx256M', quiet, '-cp', `${jars}/*`, tool, ...where, ...flags]);
   }
 
   async function replicas(): Promise<string> {
@@ -69,10 +70,10 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
 
   /** Returns the throttle configs that are set on a resource. Each broker describes only itself. */
   async function throttlesOf(port: number, resourceType: number, resourceName: string): Promise<readonly string[]> {
-    const asked = await RawClient.connect(port);
+    const connection = await RawClient.connect(port);
     const resources = [{ resourceType, resourceName, configurationKeys: null }];
-    const { results } = await asked.send(DescribeConfigs, 4, { resources });
-    asked.close();
+    const { results } = await connection.send(DescribeConfigs, 4, { resources });
+    connection.close();
     const isSet = (source: number | undefined): boolean => source === 1 || source === 2;
     return results[0]!.configs
       .filter(({ name, configSource }) => name.includes('throttled') && isSet(configSource))
@@ -85,9 +86,9 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
   }
 
   it('moves a replica at the --throttle rate, and --verify removes the throttle', async () => {
-    const beganMs = performance.now();
-    const said = await reassign([2, 3], '--execute', '--throttle', `${RATE}`);
-    expect(said).toContain('Successfully started partition reassignment');
+    const startedMs = performance.now();
+    const output = await reassign([2, 3], '--execute', '--throttle', `${RATE}`);
+    expect(output).toContain('Successfully started partition reassignment');
     expect(await throttles()).toEqual([
       'moved: leader.replication.throttled.replicas=0:1,0:2',
       'moved: follower.replication.throttled.replicas=0:3',
@@ -96,19 +97,19 @@ describeUnless(leftOut, 'kafka-reassign-partitions on three brokers', () => {
       ),
     ]);
     await until('the replica has moved', async () => (await replicas()) === '2,3', 60_000);
-    const tookMs = performance.now() - beganMs;
+    const tookMs = performance.now() - startedMs;
     expect(tookMs).toBeGreaterThan((1000 * (BATCHES - 2) * BATCH_BYTES) / RATE - 1000);
     expect(await reassign([2, 3], '--verify')).toMatch(/is completed[^]*Clearing broker-level throttles/);
     expect(await throttles()).toEqual([]);
-  }, TEST_MS_MAX); // prettier-ignore
+  }, TEST_TIMEOUT_MS); // prettier-ignore
 
   it('stops a reassignment with --cancel and restores the previous state', async () => {
     await reassign([2, 1], '--execute', '--throttle', '1000');
     expect(await replicas()).toBe('2,1,3');
     expect(await reassign([2, 1], '--verify')).toContain('still in progress');
-    const said = await reassign([2, 1], '--cancel');
-    expect(said).toContain('Successfully cancelled partition reassignment for: moved-0');
+    const output = await reassign([2, 1], '--cancel');
+    expect(output).toContain('Successfully cancelled partition reassignment for: moved-0');
     expect(await replicas()).toBe('2,3');
     expect(await throttles()).toEqual([]);
-  }, TEST_MS_MAX); // prettier-ignore
+  }, TEST_TIMEOUT_MS); // prettier-ignore
 });

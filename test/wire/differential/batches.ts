@@ -10,7 +10,7 @@ import type { Topic } from './topics.js';
 export const AT = { baseOffset: 0, length: 8, magic: 16, crc: 17, attributes: 21, lastOffsetDelta: 23, count: 57 };
 
 /** The timestamp of the scenarios' first record. It is recent enough for every broker's timestamp limits. */
-export const MOMENT_MS = Date.now() - 60_000;
+export const BASE_TIMESTAMP_MS = Date.now() - 60_000;
 
 /**
  * Builds one batch from values or complete records. Values get timestamps 1 ms apart, starting at {@link
@@ -18,7 +18,7 @@ export const MOMENT_MS = Date.now() - 60_000;
  */
 export function batch(values: readonly (string | NewRecord)[], options: Partial<BatchOptions> = {}): Uint8Array {
   const records = values.map((value, index) =>
-    typeof value === 'string' ? { value: utf8(value), timestampMs: MOMENT_MS + index } : value,
+    typeof value === 'string' ? { value: utf8(value), timestampMs: BASE_TIMESTAMP_MS + index } : value,
   );
   return buildBatch(records, { crc32c, codecs: compression, ...options });
 }
@@ -37,41 +37,41 @@ export function broken(bytes: Uint8Array, at: number, ...written: number[]): Uin
   return copy;
 }
 
-export interface ProduceWish {
+export interface ProduceOptions {
   readonly acks?: number;
   readonly partition?: number;
   readonly transactionalId?: string;
   readonly timeoutMs?: number;
 }
 
-export function produceBody({ name, id }: Topic, records: Uint8Array | null, wish: ProduceWish = {}) {
-  const { acks = -1, partition = 0, transactionalId = null, timeoutMs = 10_000 } = wish;
+export function produceBody({ name, id }: Topic, records: Uint8Array | null, options: ProduceOptions = {}) {
+  const { acks = -1, partition = 0, transactionalId = null, timeoutMs = 10_000 } = options;
   const topicData = [{ name, topicId: id, partitionData: [{ index: partition, records }] }];
   return { transactionalId, acks, timeoutMs, topicData };
 }
 
 /** Produces one batch and records the response. */
 export async function produce(
-  on: Conversation,
+  conversation: Conversation,
   client: RawClient,
   label: string,
   topic: Topic,
   records: Uint8Array | null,
-  wish: ProduceWish & { readonly version?: number } = {},
+  options: ProduceOptions & { readonly version?: number } = {},
 ): Promise<Decoded<(typeof Produce)['response']> | undefined> {
-  return on.ask(client, label, Produce, wish.version ?? 9, produceBody(topic, records, wish));
+  return conversation.send(client, label, Produce, options.version ?? 9, produceBody(topic, records, options));
 }
 
 /** Produces batches in sequence as test setup. Nothing is recorded, and an error fails the scenario. */
 export async function fill(client: RawClient, topic: Topic, batches: readonly Uint8Array[], partition = 0) {
   for (const records of batches) {
-    const answer: ProduceResponse = await client.send(Produce, 9, produceBody(topic, records, { partition }));
-    const code = answer.responses[0]?.partitionResponses[0]?.errorCode;
+    const response: ProduceResponse = await client.send(Produce, 9, produceBody(topic, records, { partition }));
+    const code = response.responses[0]?.partitionResponses[0]?.errorCode;
     if (code !== 0) throw new Error(`producing to ${topic.name} failed with error ${code}`);
   }
 }
 
-export interface FetchWish {
+export interface FetchOptions {
   readonly offset?: number;
   readonly partition?: number;
   readonly maxWaitMs?: number;
@@ -85,21 +85,21 @@ export interface FetchWish {
   readonly sessionEpoch?: number;
 }
 
-export function fetchBody(topics: readonly Topic[], wish: FetchWish = {}) {
+export function fetchBody(topics: readonly Topic[], options: FetchOptions = {}) {
   const partition = {
-    partition: wish.partition ?? 0,
-    currentLeaderEpoch: wish.currentLeaderEpoch ?? -1,
-    fetchOffset: BigInt(wish.offset ?? 0),
-    lastFetchedEpoch: wish.lastFetchedEpoch ?? -1,
-    partitionMaxBytes: wish.partitionMaxBytes ?? 1_048_576,
+    partition: options.partition ?? 0,
+    currentLeaderEpoch: options.currentLeaderEpoch ?? -1,
+    fetchOffset: BigInt(options.offset ?? 0),
+    lastFetchedEpoch: options.lastFetchedEpoch ?? -1,
+    partitionMaxBytes: options.partitionMaxBytes ?? 1_048_576,
   };
   return {
-    maxWaitMs: wish.maxWaitMs ?? 0,
-    minBytes: wish.minBytes ?? 1,
-    maxBytes: wish.maxBytes ?? 50_000_000,
-    isolationLevel: wish.isolationLevel ?? 0,
-    sessionId: wish.sessionId ?? 0,
-    sessionEpoch: wish.sessionEpoch ?? -1,
+    maxWaitMs: options.maxWaitMs ?? 0,
+    minBytes: options.minBytes ?? 1,
+    maxBytes: options.maxBytes ?? 50_000_000,
+    isolationLevel: options.isolationLevel ?? 0,
+    sessionId: options.sessionId ?? 0,
+    sessionEpoch: options.sessionEpoch ?? -1,
     topics: topics.map(({ name, id }) => ({ topic: name, topicId: id, partitions: [partition] })),
     forgottenTopicsData: [],
   };
@@ -107,27 +107,32 @@ export function fetchBody(topics: readonly Topic[], wish: FetchWish = {}) {
 
 /** Fetches from one topic and records the response, including the exact record bytes. */
 export async function fetch(
-  on: Conversation,
+  conversation: Conversation,
   client: RawClient,
   label: string,
   topic: Topic,
-  wish: FetchWish & { readonly version?: number } = {},
+  options: FetchOptions & { readonly version?: number } = {},
 ): Promise<Decoded<(typeof Fetch)['response']> | undefined> {
-  return on.ask(client, label, Fetch, wish.version ?? 12, fetchBody([topic], wish));
+  return conversation.send(client, label, Fetch, options.version ?? 12, fetchBody([topic], options));
 }
 
 /** Reads a partition from the beginning and records its batch headers, without exact timestamps or checksums. */
-export async function keepBatches(on: Conversation, client: RawClient, label: string, topic: Topic): Promise<void> {
-  const answer = await client.send(Fetch, 12, fetchBody([topic]));
-  const bytes = answer.responses[0]?.partitions[0]?.records ?? new Uint8Array(0);
-  on.keep(
+export async function recordBatches(
+  conversation: Conversation,
+  client: RawClient,
+  label: string,
+  topic: Topic,
+): Promise<void> {
+  const response = await client.send(Fetch, 12, fetchBody([topic]));
+  const bytes = response.responses[0]?.partitions[0]?.records ?? new Uint8Array(0);
+  conversation.record(
     label,
     [...batchesIn(bytes)].map((at) => ({
       baseOffset: at.baseOffset,
       leaderEpoch: at.leaderEpoch,
       attributes: at.attributes,
       timesAreEqual: at.baseTimestamp === at.maxTimestamp,
-      isNow: at.maxTimestamp > MOMENT_MS + 30_000,
+      isNow: at.maxTimestamp > BASE_TIMESTAMP_MS + 30_000,
       sizeBytes: at.sizeBytes,
       lastSequence: at.lastSequence,
     })),

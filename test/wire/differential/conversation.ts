@@ -5,7 +5,7 @@ import { normalised } from './normalise.js';
 /** The outcome of one step: the broker's normalised response, or the fact that it closed the connection. */
 export interface Step {
   readonly label: string;
-  readonly said: unknown;
+  readonly outcome: unknown;
 }
 
 /** How one response is compared. */
@@ -46,7 +46,7 @@ export class Conversation {
   }
 
   /** Sends a request and records the response. Returns the raw response, or undefined if the connection was closed. */
-  async ask<A extends AnyApi>(
+  async send<A extends AnyApi>(
     client: RawClient,
     label: string,
     api: A,
@@ -54,37 +54,37 @@ export class Conversation {
     body: Encodable<A['request']>,
     options: StepOptions = {},
   ): Promise<Decoded<A['response']> | undefined> {
-    const kept = this.#step(`${label} (${api.name} v${version})`); // Steps are in request order, whichever response arrives first.
-    const answer = await this.#settled(client.send(api, version, body));
-    kept.said = normalised(answer ?? 'the connection was closed', options);
-    return answer;
+    const step = this.#step(`${label} (${api.name} v${version})`); // Steps are in request order, whichever response arrives first.
+    const response = await this.#orClosed(client.send(api, version, body));
+    step.outcome = normalised(response ?? 'the connection was closed', options);
+    return response;
   }
 
   /** Sends raw bytes, waits for the broker to close the connection, and records that. */
-  async throws(client: RawClient, label: string, bytes: Uint8Array): Promise<void> {
+  async expectClose(client: RawClient, label: string, bytes: Uint8Array): Promise<void> {
     client.sendBytes(bytes);
     await client.closed;
-    this.keep(label, 'the connection was closed');
+    this.record(label, 'the connection was closed');
   }
 
   /** Records any other observation that must be the same on both brokers. */
-  keep(label: string, said: unknown, options: StepOptions = {}): void {
-    this.#step(label).said = normalised(said, options);
+  record(label: string, outcome: unknown, options: StepOptions = {}): void {
+    this.#step(label).outcome = normalised(outcome, options);
   }
 
   close(): void {
     for (const client of this.#clients) client.close();
   }
 
-  #step(label: string): { said: unknown } {
-    const step = { label, said: undefined as unknown };
+  #step(label: string): { outcome: unknown } {
+    const step = { label, outcome: undefined as unknown };
     this.#steps.push(step);
     return step;
   }
 
-  async #settled<T>(answer: Promise<T>): Promise<T | undefined> {
+  async #orClosed<T>(response: Promise<T>): Promise<T | undefined> {
     try {
-      return await answer;
+      return await response;
     } catch (reason) {
       if (reason instanceof ConnectionEnded) return undefined;
       throw reason;

@@ -27,12 +27,14 @@ const SETTINGS = {
 };
 
 const areJarsMissing = apacheKafkaJars() === undefined;
-const leftOut = areJarsMissing ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4.3.1');
+const skipReason = areJarsMissing
+  ? 'the Apache Kafka jars are missing: run npm run kafka:jars'
+  : whyLeftOut('Apache Kafka', '4.3.1');
 
-describeUnless(leftOut, 'responses of Apache Kafka 4.3.1 and our broker to the same requests', () => {
+describeUnless(skipReason, 'responses of Apache Kafka 4.3.1 and our broker to the same requests', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-differential-'));
   const run = Date.now().toString(36);
-  const counts = { equal: 0, decided: 0 };
+  const counts = { equal: 0, intentional: 0 };
   let kafka: ApacheKafka;
   let broker: TestProcess;
   let ports: { readonly kafka: number; readonly ours: number };
@@ -46,11 +48,11 @@ describeUnless(leftOut, 'responses of Apache Kafka 4.3.1 and our broker to the s
     await broker.kill();
     await kafka.close();
     rmSync(dataDir, { recursive: true, force: true });
-    const { equal, decided } = counts;
-    console.log(`differential: ${SCENARIOS.length} scenarios, ${equal} equal, ${decided} intentionally different`);
+    const { equal, intentional } = counts;
+    console.log(`differential: ${SCENARIOS.length} scenarios, ${equal} equal, ${intentional} intentionally different`);
   });
 
-  const converse = async (port: number, scenario: Scenario): Promise<readonly unknown[]> => {
+  const runScenario = async (port: number, scenario: Scenario): Promise<readonly unknown[]> => {
     const conversation = new Conversation(port, run);
     try {
       await scenario.run(conversation);
@@ -61,13 +63,13 @@ describeUnless(leftOut, 'responses of Apache Kafka 4.3.1 and our broker to the s
   };
 
   it.each(SCENARIOS.map((scenario) => [scenario.name, scenario] as const))('%s', async (_name, scenario) => {
-    const [theirs, ours] = await Promise.all([converse(ports.kafka, scenario), converse(ports.ours, scenario)]);
-    if (scenario.decided === undefined) {
+    const [theirs, ours] = await Promise.all([runScenario(ports.kafka, scenario), runScenario(ports.ours, scenario)]);
+    if (scenario.intentionalDifference === undefined) {
       expect(ours).toEqual(theirs);
       counts.equal += 1;
     } else {
       expect(ours).not.toEqual(theirs);
-      counts.decided += 1;
+      counts.intentional += 1;
     }
   });
 });

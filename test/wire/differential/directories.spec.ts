@@ -18,13 +18,15 @@ import {
 import { freePortPair } from '../../conformance/client/brokers.js';
 import { batch, fill } from './batches.js';
 import { Conversation } from './conversation.js';
-import { makeTopic } from './topics.js';
+import { createTopic } from './topics.js';
 
 const areJarsMissing = apacheKafkaJars() === undefined;
-const leftOut = areJarsMissing ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4.3.1');
+const skipReason = areJarsMissing
+  ? 'the Apache Kafka jars are missing: run npm run kafka:jars'
+  : whyLeftOut('Apache Kafka', '4.3.1');
 
 /** A broker's port and the parent of its two data directories. */
-interface Place {
+interface BrokerLocation {
   readonly port: number;
   readonly root: string;
 }
@@ -41,54 +43,54 @@ async function whereIs(client: RawClient, topic: string): Promise<string> {
 }
 
 /** Sends a series of requests to move replicas and returns the broker's results. */
-async function story({ port, root }: Place, run: string): Promise<readonly string[]> {
-  const on = new Conversation(port, run);
-  const said: string[] = [];
+async function moveReplicas({ port, root }: BrokerLocation, run: string): Promise<readonly string[]> {
+  const conversation = new Conversation(port, run);
+  const outcomes: string[] = [];
   try {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'moved', { partitions: 1 });
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'moved', { partitions: 1 });
     await fill(client, { name, id: '' as never }, [batch(['a', 'b']), batch(['c'])]);
     const move = async (dir: string, topic: string, partitions: readonly number[], version = 2): Promise<void> => {
       const dirs = [{ path: dir.startsWith('/') ? dir : join(root, dir), topics: [{ name: topic, partitions }] }];
       const { results } = await client.send(AlterReplicaLogDirs, version, { dirs });
       const codes = results.flatMap((each) => each.partitions.map(({ errorCode }) => errorName(errorCode)));
-      said.push(`${topic === name ? 'topic' : topic} ${partitions.join()} to ${dir}: ${codes.join()}`);
+      outcomes.push(`${topic === name ? 'topic' : topic} ${partitions.join()} to ${dir}: ${codes.join()}`);
     };
-    const settled = (dir: string): Promise<unknown> =>
+    const waitUntilIn = (dir: string): Promise<unknown> =>
       until(`the replica is in ${dir}`, async () => (await whereIs(client, name)) === dir);
     const first = await whereIs(client, name);
     await move('a', name, [0]);
-    await settled('a');
+    await waitUntilIn('a');
     await move('b', name, [0], 1);
-    await settled('b');
+    await waitUntilIn('b');
     await move('b', name, [0]);
     await move('/nowhere', name, [0]);
     await move('a', 'no-such-topic', [0]);
     await move('a', name, [7]);
     await move('a', name, []);
-    said.push(`started in one directory: ${['a', 'b'].includes(first)}, ended in ${await whereIs(client, name)}`);
+    outcomes.push(`started in one directory: ${['a', 'b'].includes(first)}, ended in ${await whereIs(client, name)}`);
   } finally {
-    on.close();
+    conversation.close();
   }
-  return said;
+  return outcomes;
 }
 
-describeUnless(leftOut, 'two data directories in Apache Kafka 4.3.1 and in our broker', () => {
+describeUnless(skipReason, 'two data directories in Apache Kafka 4.3.1 and in our broker', () => {
   const root = mkdtempSync(join(tmpdir(), 'trunkline-two-dirs-'));
   let kafka: ApacheKafka | undefined;
   let broker: TestProcess | undefined;
-  let places: { readonly kafka: Place; readonly ours: Place };
+  let locations: { readonly kafka: BrokerLocation; readonly ours: BrokerLocation };
 
   beforeAll(async () => {
-    places = {
+    locations = {
       kafka: { port: await freePortPair(), root: join(root, 'kafka') },
       ours: { port: await freePort(), root: join(root, 'ours') },
     };
-    mkdirSync(places.kafka.root);
-    mkdirSync(places.ours.root);
-    const dirsOf = (place: Place): string => ['a', 'b'].map((name) => join(place.root, name)).join(',');
-    kafka = await startApacheKafka({ port: places.kafka.port, properties: { 'log.dirs': dirsOf(places.kafka) } });
-    broker = await startBrokerProcess(places.ours.port, dirsOf(places.ours), { 'http.listener': 'off' });
+    mkdirSync(locations.kafka.root);
+    mkdirSync(locations.ours.root);
+    const dirsOf = (location: BrokerLocation): string => ['a', 'b'].map((name) => join(location.root, name)).join(',');
+    kafka = await startApacheKafka({ port: locations.kafka.port, properties: { 'log.dirs': dirsOf(locations.kafka) } });
+    broker = await startBrokerProcess(locations.ours.port, dirsOf(locations.ours), { 'http.listener': 'off' });
   });
   afterAll(async () => {
     await broker?.kill();
@@ -98,7 +100,7 @@ describeUnless(leftOut, 'two data directories in Apache Kafka 4.3.1 and in our b
 
   it('responds identically to requests that move replicas', async () => {
     const run = Date.now().toString(36);
-    const [theirs, ours] = await Promise.all([story(places.kafka, run), story(places.ours, run)]);
+    const [theirs, ours] = await Promise.all([moveReplicas(locations.kafka, run), moveReplicas(locations.ours, run)]);
     expect(ours).toEqual(theirs);
     expect(ours.at(-1)).toBe('started in one directory: true, ended in b');
   });

@@ -10,7 +10,7 @@ import {
 } from '@trunkline/protocol';
 import type { RawClient } from '@trunkline/testing';
 import type { Conversation } from './conversation.js';
-import { makeGroup } from './topics.js';
+import { createGroup } from './topics.js';
 
 /** Encodes the JoinGroup metadata of a consumer that subscribes to these topics. */
 export const subscription = (...topics: string[]): Uint8Array => encodeSubscription(1, { topics, userData: null });
@@ -19,7 +19,7 @@ export const subscription = (...topics: string[]): Uint8Array => encodeSubscript
 export const assignment = (topic: string, ...partitions: number[]): Uint8Array =>
   encodeAssignment(1, { assignedPartitions: [{ topic, partitions }], userData: null });
 
-export interface JoinWish {
+export interface JoinOptions {
   readonly version?: number;
   readonly memberId?: string;
   readonly instanceId?: string | null;
@@ -38,85 +38,93 @@ export class Member {
   generationId = -1;
 
   private constructor(
-    private readonly on: Conversation,
+    private readonly conversation: Conversation,
     readonly client: RawClient,
     readonly groupId: string,
     readonly label: string,
     private readonly instanceId: string | null,
   ) {}
 
-  static async of(on: Conversation, groupId: string, label: string, instanceId: string | null = null): Promise<Member> {
-    return new Member(on, await on.connect(), groupId, label, instanceId);
+  static async of(
+    conversation: Conversation,
+    groupId: string,
+    label: string,
+    instanceId: string | null = null,
+  ): Promise<Member> {
+    return new Member(conversation, await conversation.connect(), groupId, label, instanceId);
   }
 
   /** The first member of a new group, joined and synced. */
-  static async alone(on: Conversation, base: string, wish: JoinWish = {}): Promise<Member> {
-    const groupId = await makeGroup(on, await on.connect(), base);
-    const member = await Member.of(on, groupId, 'first', wish.instanceId ?? null);
-    await member.join(wish);
+  static async alone(conversation: Conversation, base: string, options: JoinOptions = {}): Promise<Member> {
+    const groupId = await createGroup(conversation, await conversation.connect(), base);
+    const member = await Member.of(conversation, groupId, 'first', options.instanceId ?? null);
+    await member.join(options);
     await member.sync();
     return member;
   }
 
   /** Joins the group, with a second request if the version requires a member id first. */
-  async join(wish: JoinWish = {}): Promise<Decoded<(typeof JoinGroup)['response']> | undefined> {
-    const first = await this.joinOnce(wish);
-    return first?.errorCode === 79 ? this.joinOnce(wish) : first;
+  async join(options: JoinOptions = {}): Promise<Decoded<(typeof JoinGroup)['response']> | undefined> {
+    const first = await this.joinOnce(options);
+    return first?.errorCode === 79 ? this.joinOnce(options) : first;
   }
 
-  async joinOnce(wish: JoinWish = {}): Promise<Decoded<(typeof JoinGroup)['response']> | undefined> {
-    const version = wish.version ?? 5;
-    const protocols = (wish.protocols ?? [['range', subscription('t')]]).map(([name, metadata]) => ({
+  async joinOnce(options: JoinOptions = {}): Promise<Decoded<(typeof JoinGroup)['response']> | undefined> {
+    const version = options.version ?? 5;
+    const protocols = (options.protocols ?? [['range', subscription('t')]]).map(([name, metadata]) => ({
       name,
       metadata: typeof metadata === 'string' ? utf8(metadata) : metadata,
     }));
-    const answer = await this.on.ask(this.client, `${this.label} joins`, JoinGroup, version, {
+    const response = await this.conversation.send(this.client, `${this.label} joins`, JoinGroup, version, {
       groupId: this.groupId,
-      sessionTimeoutMs: wish.sessionTimeoutMs ?? 30_000,
-      rebalanceTimeoutMs: wish.rebalanceTimeoutMs ?? 30_000,
-      memberId: wish.memberId ?? this.memberId,
-      groupInstanceId: version < 5 ? null : wish.instanceId === undefined ? this.instanceId : wish.instanceId,
-      protocolType: wish.protocolType ?? 'consumer',
+      sessionTimeoutMs: options.sessionTimeoutMs ?? 30_000,
+      rebalanceTimeoutMs: options.rebalanceTimeoutMs ?? 30_000,
+      memberId: options.memberId ?? this.memberId,
+      groupInstanceId: version < 5 ? null : options.instanceId === undefined ? this.instanceId : options.instanceId,
+      protocolType: options.protocolType ?? 'consumer',
       protocols,
     });
-    if (answer?.errorCode === 0 || answer?.errorCode === 79) {
-      this.memberId = answer.memberId;
-      if (answer.errorCode === 0) this.generationId = answer.generationId;
+    if (response?.errorCode === 0 || response?.errorCode === 79) {
+      this.memberId = response.memberId;
+      if (response.errorCode === 0) this.generationId = response.generationId;
     }
-    return answer;
+    return response;
   }
 
   /** Sends SyncGroup. The leader passes each member's assignment in `assigned`. */
-  async sync(assigned: readonly (readonly [string, Uint8Array])[] = [], wish: SyncWish = {}) {
-    const version = wish.version ?? 3;
-    return this.on.ask(this.client, `${this.label} syncs`, SyncGroup, version, {
+  async sync(assigned: readonly (readonly [string, Uint8Array])[] = [], options: SyncOptions = {}) {
+    const version = options.version ?? 3;
+    return this.conversation.send(this.client, `${this.label} syncs`, SyncGroup, version, {
       groupId: this.groupId,
-      generationId: wish.generationId ?? this.generationId,
-      memberId: wish.memberId ?? this.memberId,
-      groupInstanceId: version < 3 ? null : (wish.instanceId ?? this.instanceId),
-      protocolType: wish.protocolType ?? null,
-      protocolName: wish.protocolName ?? null,
+      generationId: options.generationId ?? this.generationId,
+      memberId: options.memberId ?? this.memberId,
+      groupInstanceId: version < 3 ? null : (options.instanceId ?? this.instanceId),
+      protocolType: options.protocolType ?? null,
+      protocolName: options.protocolName ?? null,
       assignments: assigned.map(([memberId, bytes]) => ({ memberId, assignment: bytes })),
     });
   }
 
-  async heartbeat(label = 'heartbeats', wish: SyncWish = {}) {
-    const version = wish.version ?? 3;
-    return this.on.ask(this.client, `${this.label} ${label}`, Heartbeat, version, {
+  async heartbeat(label = 'heartbeats', options: SyncOptions = {}) {
+    const version = options.version ?? 3;
+    return this.conversation.send(this.client, `${this.label} ${label}`, Heartbeat, version, {
       groupId: this.groupId,
-      generationId: wish.generationId ?? this.generationId,
-      memberId: wish.memberId ?? this.memberId,
-      groupInstanceId: version < 3 ? null : (wish.instanceId ?? this.instanceId),
+      generationId: options.generationId ?? this.generationId,
+      memberId: options.memberId ?? this.memberId,
+      groupInstanceId: version < 3 ? null : (options.instanceId ?? this.instanceId),
     });
   }
 
   async leave(label = 'leaves') {
     const members = [{ memberId: this.memberId, groupInstanceId: this.instanceId }];
-    return this.on.ask(this.client, `${this.label} ${label}`, LeaveGroup, 3, { groupId: this.groupId, members });
+    return this.conversation.send(this.client, `${this.label} ${label}`, LeaveGroup, 3, {
+      groupId: this.groupId,
+      members,
+    });
   }
 }
 
-interface SyncWish {
+interface SyncOptions {
   readonly version?: number;
   readonly generationId?: number;
   readonly memberId?: string;

@@ -4,7 +4,7 @@ import { ZERO_UUID } from '@trunkline/kernel';
  * Fields that always differ between two brokers: identities, addresses, times and random values. Their presence is
  * still compared: a value that is empty, -1, the zero UUID or null on one broker must be the same on the other.
  */
-const BY_NATURE: ReadonlySet<string> = new Set(
+const ALWAYS_DIFFERENT: ReadonlySet<string> = new Set(
   [
     'throttleTimeMs host port clusterId nodeId brokerId controllerId leaderId rack topicId producerId logDir size',
     'totalBytes usableBytes memberId leader logAppendTimeMs lastTimestamp sessionId clientHost message',
@@ -12,17 +12,17 @@ const BY_NATURE: ReadonlySet<string> = new Set(
   ].flatMap((line) => line.split(' ')),
 );
 
-export interface Normalising {
+export interface NormaliseOptions {
   readonly differs?: readonly string[];
   readonly unordered?: readonly string[];
 }
 
 /** Replaces each field that may differ with a marker for whether it is present. */
-export function normalised(value: unknown, { differs = [], unordered = [] }: Normalising): unknown {
+export function normalised(value: unknown, { differs = [], unordered = [] }: NormaliseOptions): unknown {
   const ignored = new Set(differs);
   const walk = (name: string, at: unknown): unknown => {
     if (ignored.has(name)) return '(not compared)';
-    if (BY_NATURE.has(name)) return presence(at);
+    if (ALWAYS_DIFFERENT.has(name)) return presence(at);
     if (typeof at === 'bigint') return Number(at);
     if (at instanceof Uint8Array) return Buffer.from(at).toString('hex');
     if (Array.isArray(at)) {

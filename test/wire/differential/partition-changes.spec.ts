@@ -6,12 +6,15 @@ import {
   changePartition,
   type LeaderRecoveryState,
   type PartitionImage,
-  type PartitionWish,
+  type PartitionUpdate,
 } from '@trunkline/metadata';
 import { SimRandom, apacheKafkaJars, describeUnless, whyLeftOut } from '@trunkline/testing';
 
 const jars = apacheKafkaJars();
-const leftOut = jars === undefined ? 'its jars are missing: npm run kafka:jars' : whyLeftOut('Apache Kafka', '4.3.1');
+const skipReason =
+  jars === undefined
+    ? 'the Apache Kafka jars are missing: run npm run kafka:jars'
+    : whyLeftOut('Apache Kafka', '4.3.1');
 const SEED = Number(process.env['SEED'] ?? 1);
 const CASES = 10_000;
 const BROKERS = [1, 2, 3, 4, 5] as NodeId[];
@@ -24,7 +27,7 @@ interface Case {
   readonly partition: PartitionImage;
   readonly minIsr: number;
   readonly active: readonly NodeId[];
-  readonly wish: PartitionWish;
+  readonly update: PartitionUpdate;
 }
 
 class Cases {
@@ -52,27 +55,30 @@ class Cases {
       partitionEpoch: 9,
       directories: replicas.map(() => DIRECTORY),
     };
-    return { partition, minIsr, ...this.#asked(partition) };
+    return { partition, minIsr, ...this.#request(partition) };
   }
 
-  #asked({ replicas, isr, leader }: PartitionImage): Pick<Case, 'active' | 'wish'> {
+  #request({ replicas, isr, leader }: PartitionImage): Pick<Case, 'active' | 'update'> {
     const election = (['online', 'preferred', 'unclean'] as const)[this.#random.below(3)] ?? 'online';
     const active = this.#some(BROKERS, 65);
-    const [goes = leader] = this.#shuffled(replicas);
-    const without = { active: active.filter((id) => id !== goes), isr: isr.filter((id) => id !== goes) };
+    const [removed = leader] = this.#shuffled(replicas);
+    const without = { active: active.filter((id) => id !== removed), isr: isr.filter((id) => id !== removed) };
     switch (this.#random.below(4)) {
       case 0:
-        return { active: without.active, wish: { isr: without.isr, election } };
+        return { active: without.active, update: { isr: without.isr, election } };
       case 1:
-        return { active: without.active, wish: { isr: without.isr, unclean: new Set([goes]), election } };
+        return { active: without.active, update: { isr: without.isr, unclean: new Set([removed]), election } };
       case 2: {
-        if (leader === -1) return { active, wish: { election } };
-        const wanted = [leader, ...this.#some(replicas, 50).filter((id) => id !== leader)];
+        if (leader === -1) return { active, update: { election } };
+        const proposed = [leader, ...this.#some(replicas, 50).filter((id) => id !== leader)];
         // The leader that requests an ISR change is active.
-        return { active: [...new Set([...active, leader])], wish: { isr: wanted, leaderRecoveryState: 0, election } };
+        return {
+          active: [...new Set([...active, leader])],
+          update: { isr: proposed, leaderRecoveryState: 0, election },
+        };
       }
       default:
-        return { active, wish: { election } };
+        return { active, update: { election } };
     }
   }
 
@@ -86,21 +92,35 @@ class Cases {
   }
 }
 
-function told(ids: readonly number[] | undefined): string {
+function formatIds(ids: readonly number[] | undefined): string {
   if (ids === undefined) return '=';
   return ids.length === 0 ? '-' : ids.join();
 }
 
-function lineOf({ partition, minIsr, active, wish }: Case): string {
+function lineOf({ partition, minIsr, active, update }: Case): string {
   const { replicas, isr, elr, lastKnownElr, leader, leaderRecoveryState, addingReplicas, removingReplicas } = partition;
-  const state = [told(replicas), told(isr), told(elr), told(lastKnownElr), leader, leaderRecoveryState];
-  const around = [told(addingReplicas), told(removingReplicas), minIsr, told(active)];
-  const unclean = wish.unclean && [...wish.unclean];
-  return [...state, ...around, told(wish.isr), wish.leaderRecoveryState ?? '=', told(unclean), wish.election].join(' ');
+  const state = [
+    formatIds(replicas),
+    formatIds(isr),
+    formatIds(elr),
+    formatIds(lastKnownElr),
+    leader,
+    leaderRecoveryState,
+  ];
+  const around = [formatIds(addingReplicas), formatIds(removingReplicas), minIsr, formatIds(active)];
+  const unclean = update.unclean && [...update.unclean];
+  return [
+    ...state,
+    ...around,
+    formatIds(update.isr),
+    update.leaderRecoveryState ?? '=',
+    formatIds(unclean),
+    update.election,
+  ].join(' ');
 }
 
-function ours({ partition, minIsr, active, wish }: Case): readonly string[] {
-  const change = changePartition(ZERO_UUID, partition, wish, {
+function ours({ partition, minIsr, active, update }: Case): readonly string[] {
+  const change = changePartition(ZERO_UUID, partition, update, {
     minIsr,
     isActive: (id) => active.includes(id),
     hasDirectory: () => true,
@@ -108,39 +128,39 @@ function ours({ partition, minIsr, active, wish }: Case): readonly string[] {
   });
   const recovery: LeaderRecoveryState | undefined = change?.leaderRecoveryState;
   return [
-    told(change?.isr),
-    told(change?.eligibleLeaderReplicas),
-    told(change?.lastKnownElr),
+    formatIds(change?.isr),
+    formatIds(change?.eligibleLeaderReplicas),
+    formatIds(change?.lastKnownElr),
     String(change?.leader ?? '='),
     String(recovery ?? '='),
-    told(change?.replicas),
-    told(change?.addingReplicas),
-    told(change?.removingReplicas),
+    formatIds(change?.replicas),
+    formatIds(change?.addingReplicas),
+    formatIds(change?.removingReplicas),
   ];
 }
 
 /** Normalises a result: sorts the ELR and treats an ELR that equals the current one as unchanged. */
-function plain(answer: readonly string[], { partition }: Case): Readonly<Record<string, string>> {
-  const fields = Object.fromEntries(FIELDS.map((name, place) => [name, answer[place] ?? '=']));
+function normalise(response: readonly string[], { partition }: Case): Readonly<Record<string, string>> {
+  const fields = Object.fromEntries(FIELDS.map((name, index) => [name, response[index] ?? '=']));
   const sorted = (text: string): string => (text === '=' ? '=' : text.split(',').toSorted().join());
   const elr = sorted(fields['elr'] ?? '=');
-  return { ...fields, elr: elr === sorted(told(partition.elr)) ? '=' : elr };
+  return { ...fields, elr: elr === sorted(formatIds(partition.elr)) ? '=' : elr };
 }
 
 /**
  * Drops removed replicas from the ELR. Kafka keeps a replica eligible after a completed reassignment removed it; our
  * controller does not.
  */
-function withoutRemoved(answer: readonly string[], { partition }: Case): readonly string[] {
-  const [isr = '=', elr = '=', ...rest] = answer;
-  const replicas = rest[3] === '=' || rest[3] === undefined ? told(partition.replicas) : rest[3];
+function withoutRemoved(response: readonly string[], { partition }: Case): readonly string[] {
+  const [isr = '=', elr = '=', ...rest] = response;
+  const replicas = rest[3] === '=' || rest[3] === undefined ? formatIds(partition.replicas) : rest[3];
   const left = elr === '=' ? partition.elr.map(String) : elr.split(',');
   const kept = left.filter((id) => replicas.split(',').includes(id));
   return [isr, kept.length === 0 ? '-' : kept.join(), ...rest];
 }
 
-describeUnless(leftOut, 'partition changes compared with Apache Kafka’s controller', () => {
-  const answersOf = (cases: readonly Case[]): readonly (readonly string[])[] => {
+describeUnless(skipReason, 'partition changes compared with Apache Kafka’s controller', () => {
+  const kafkaResultsOf = (cases: readonly Case[]): readonly (readonly string[])[] => {
     const program = join(import.meta.dirname, 'controller', 'PartitionChanges.java');
     const input = `${cases.map(lineOf).join('\n')}\n`;
     const output = execFileSync('java', ['-cp', `${jars}/*`, program], { input, stdio: ['pipe', 'pipe', 'ignore'] });
@@ -154,12 +174,12 @@ describeUnless(leftOut, 'partition changes compared with Apache Kafka’s contro
   it('are identical for partitions without a reassignment', () => {
     const random = new Cases();
     const cases = Array.from({ length: CASES }, () => random.one(false));
-    const theirs = answersOf(cases);
+    const theirs = kafkaResultsOf(cases);
     expect(theirs).toHaveLength(CASES);
-    for (const [place, one] of cases.entries()) {
-      expect({ asked: lineOf(one), ...plain(ours(one), one) }).toEqual({
-        asked: lineOf(one),
-        ...plain(theirs[place] ?? [], one),
+    for (const [index, one] of cases.entries()) {
+      expect({ input: lineOf(one), ...normalise(ours(one), one) }).toEqual({
+        input: lineOf(one),
+        ...normalise(theirs[index] ?? [], one),
       });
     }
   });
@@ -167,14 +187,17 @@ describeUnless(leftOut, 'partition changes compared with Apache Kafka’s contro
   it('are identical during a reassignment, except where our controller completes it later', () => {
     const random = new Cases();
     const cases = Array.from({ length: CASES }, () => random.one(true));
-    const theirs = answersOf(cases);
+    const theirs = kafkaResultsOf(cases);
     let later = 0;
-    for (const [place, one] of cases.entries()) {
-      const [mine, kafkas] = [ours(one), theirs[place] ?? []];
+    for (const [index, one] of cases.entries()) {
+      const [mine, kafkas] = [ours(one), theirs[index] ?? []];
       if (kafkas[5] !== '=' && mine[5] === '=') later += 1;
       else {
         const [left, right] = [withoutRemoved(mine, one), withoutRemoved(kafkas, one)];
-        expect({ asked: lineOf(one), ...plain(left, one) }).toEqual({ asked: lineOf(one), ...plain(right, one) });
+        expect({ input: lineOf(one), ...normalise(left, one) }).toEqual({
+          input: lineOf(one),
+          ...normalise(right, one),
+        });
       }
     }
     expect(later).toBeLessThan(CASES / 20);

@@ -36,15 +36,21 @@ export const OTHER_CONFIGS = new Set(['trunkline.flush', 'min.insync.replicas'])
 export const ANY_ORDER = { unordered: ['configs'] };
 
 export const describe = (
-  on: Conversation,
+  conversation: Conversation,
   client: RawClient,
   type: number,
   name: string,
   keys: readonly string[] | null,
-) => on.ask(client, `configs of ${type}`, DescribeConfigs, 4, describeBody(type, name, keys), ANY_ORDER);
+) => conversation.send(client, `configs of ${type}`, DescribeConfigs, 4, describeBody(type, name, keys), ANY_ORDER);
 
 /** Waits, as test setup, until a config of the resource has the given value. */
-export async function reads(client: RawClient, type: number, name: string, key: string, value: string): Promise<void> {
+export async function waitForConfig(
+  client: RawClient,
+  type: number,
+  name: string,
+  key: string,
+  value: string,
+): Promise<void> {
   await until(`${name} has ${key}=${value}`, async () => {
     const { results } = await client.send(DescribeConfigs, 4, describeBody(type, name, [key]));
     return results[0]?.configs[0]?.value === value;

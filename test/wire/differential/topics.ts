@@ -9,7 +9,7 @@ export interface Topic {
   readonly id: Uuid;
 }
 
-export interface TopicWish {
+export interface TopicOptions {
   readonly partitions?: number;
   readonly configs?: Readonly<Record<string, string>>;
 }
@@ -18,37 +18,37 @@ export interface TopicWish {
 export const NO_TOPIC: Topic = { name: 'no-such-topic', id: 'BBBBBBBBBBBBBBBBBBBBBA' as Uuid };
 
 /** Creates a topic and waits until it is usable. Apache Kafka responds before that, so nothing here is recorded. */
-export async function makeTopic(
-  on: Conversation,
+export async function createTopic(
+  conversation: Conversation,
   client: RawClient,
   base: string,
-  wish: TopicWish = {},
+  options: TopicOptions = {},
 ): Promise<Topic> {
-  const name = on.name(base);
-  const configs = Object.entries(wish.configs ?? {}).map(([key, value]) => ({ name: key, value }));
-  const topic = { name, numPartitions: wish.partitions ?? 1, replicationFactor: 1, assignments: [], configs };
-  const answer = await client.send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
-  const [made] = answer.topics;
-  if (made === undefined || made.errorCode !== 0) {
-    throw new Error(`creating ${name} failed: ${made?.errorCode} ${made?.errorMessage}`);
+  const name = conversation.name(base);
+  const configs = Object.entries(options.configs ?? {}).map(([key, value]) => ({ name: key, value }));
+  const topic = { name, numPartitions: options.partitions ?? 1, replicationFactor: 1, assignments: [], configs };
+  const response = await client.send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
+  const [created] = response.topics;
+  if (created === undefined || created.errorCode !== 0) {
+    throw new Error(`creating ${name} failed: ${created?.errorCode} ${created?.errorMessage}`);
   }
   // A just-deleted topic with this name may still be in the metadata and would appear usable.
   await until(`${name} has its id`, async () => {
-    const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
-    const { topics } = await client.send(Metadata, 12, asked);
-    return topics[0]?.topicId === made.topicId;
+    const request = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
+    const { topics } = await client.send(Metadata, 12, request);
+    return topics[0]?.topicId === created.topicId;
   });
-  await usable(client, name);
-  return { name, id: made.topicId };
+  await waitUntilUsable(client, name);
+  return { name, id: created.topicId };
 }
 
 /** Waits until the topic has at least `minPartitions` partitions and each has a leader that responds. */
-export async function usable(client: RawClient, name: string, least = 1): Promise<void> {
+export async function waitUntilUsable(client: RawClient, name: string, minPartitions = 1): Promise<void> {
   await until(`${name} is usable`, async () => {
-    const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
-    const { topics } = await client.send(Metadata, 9, asked);
+    const request = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
+    const { topics } = await client.send(Metadata, 9, request);
     const partitions = topics[0]?.partitions ?? [];
-    if (partitions.length < least || partitions.some(({ leaderId }) => leaderId < 0)) return false;
+    if (partitions.length < minPartitions || partitions.some(({ leaderId }) => leaderId < 0)) return false;
     const offsets = await client.send(ListOffsets, 1, {
       replicaId: -1,
       topics: [{ name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, timestamp: -1n })) }],
@@ -58,23 +58,23 @@ export async function usable(client: RawClient, name: string, least = 1): Promis
 }
 
 /** Waits until the topic no longer exists. */
-export async function gone(client: RawClient, name: string): Promise<void> {
+export async function waitUntilDeleted(client: RawClient, name: string): Promise<void> {
   await until(`${name} no longer exists`, async () => {
-    const asked = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
-    const { topics } = await client.send(Metadata, 9, asked);
+    const request = { topics: [{ name, topicId: ZERO_UUID }], allowAutoTopicCreation: false };
+    const { topics } = await client.send(Metadata, 9, request);
     return topics[0]?.errorCode === 3;
   });
 }
 
 /** Returns an unused group id once its coordinator responds. Apache Kafka creates the offsets topic lazily. */
-export async function makeGroup(on: Conversation, client: RawClient, base: string): Promise<string> {
-  const groupId = on.name(base);
-  await coordinated(client, groupId);
+export async function createGroup(conversation: Conversation, client: RawClient, base: string): Promise<string> {
+  const groupId = conversation.name(base);
+  await waitForCoordinator(client, groupId);
   return groupId;
 }
 
 /** Waits until the group's coordinator responds. */
-export async function coordinated(client: RawClient, groupId: string): Promise<void> {
+export async function waitForCoordinator(client: RawClient, groupId: string): Promise<void> {
   await until(`the coordinator of ${groupId}`, async () => {
     const found = await client.send(FindCoordinator, 2, { key: groupId, keyType: 0 });
     if (found.errorCode !== 0) return false;

@@ -10,7 +10,7 @@ import {
   murmur2Lines,
   primitives,
   scram,
-} from './fact-checks.mjs';
+} from './misc-checks.mjs';
 import { parseLine } from './json-form.mjs';
 import {
   frames,
@@ -22,7 +22,7 @@ import {
   namedMessages,
   unknownTags,
 } from './message-checks.mjs';
-import { isOldMessageSet, isRounded, recordLines } from './record-checks.mjs';
+import { isLegacyMessageSet, isRounded, recordLines } from './record-checks.mjs';
 
 const MESSAGE_FOLDERS = ['messages', 'metadata-records', 'coordinator-records'];
 
@@ -90,7 +90,7 @@ function checkLines(result, file, path, check) {
       const vector = parseLine(line);
       const why = check(vector);
       if (why !== undefined) fail(result, file, index + 1, `${nameOf(vector)}${why}`);
-      if (file === 'records.jsonl' && isOldMessageSet(vector)) oldSets += 1;
+      if (file === 'records.jsonl' && isLegacyMessageSet(vector)) oldSets += 1;
       if (file === 'records.jsonl' && isRounded(vector)) roundedSets += 1;
     } catch (error) {
       fail(result, file, index + 1, error instanceof Error ? error.message : String(error));
@@ -104,8 +104,7 @@ function checkLines(result, file, path, check) {
     result.notes.push(
       `records.jsonl: ${roundedSets} sets have offsets or timestamps beyond 2^53, which are stored and compared rounded`,
     );
-  if (file === 'scram.jsonl')
-    result.notes.push('scram.jsonl: checked against node:crypto, not against our libs');
+  if (file === 'scram.jsonl') result.notes.push('scram.jsonl: checked against node:crypto, not against our libs');
 }
 
 function nameOf({ name, kind, version, variant }) {

@@ -22,8 +22,8 @@ export function fromJson(type, json) {
       return json.map((element) => fromJson(shape.of, element));
     case 'struct': {
       const known = Object.entries(shape.fields).filter(([name]) => name in json);
-      const strange = Object.keys(json).filter((name) => !(name in shape.fields));
-      if (strange.length > 0) throw new Error(`the table has no field ${strange.join(', ')}`);
+      const unknown = Object.keys(json).filter((name) => !(name in shape.fields));
+      if (unknown.length > 0) throw new Error(`the table has no field ${unknown.join(', ')}`);
       return Object.fromEntries(known.map(([name, field]) => [name, fromJson(field, json[name])]));
     }
     default:

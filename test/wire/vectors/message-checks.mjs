@@ -29,7 +29,7 @@ function bodyCheck(protocol, message, version, json, hex, { writes = true } = {}
     ['the decoded value', read],
   ]) {
     const written = toHex(joined(protocol.encodeBody(message, version, value)));
-    if (written !== hex) return `writing ${what}: ${place(written, hex)}`;
+    if (written !== hex) return `writing ${what}: ${firstByteDifference(written, hex)}`;
   }
   return undefined;
 }
@@ -38,7 +38,7 @@ function joined(chunks) {
   return new Uint8Array(Buffer.concat(chunks));
 }
 
-function place(written, hex) {
+function firstByteDifference(written, hex) {
   let at = 0;
   while (at < hex.length && written[at] === hex[at]) at += 1;
   const byte = at >> 1;
@@ -121,22 +121,22 @@ function requestFrame(protocol, api, { version, headerVersion, header, body, hex
   if (differs !== undefined) return `body: ${differs}`;
   if (received.body.remaining > 0) return 'bytes are left over';
   const written = protocol.encodeRequest(api, version, { correlationId, clientId }, fromJson(api.request.type, body));
-  return toHex(joined(written)) === hex ? undefined : `writing: ${place(toHex(joined(written)), hex)}`;
+  return toHex(joined(written)) === hex ? undefined : `writing: ${firstByteDifference(toHex(joined(written)), hex)}`;
 }
 
 function responseFrame(protocol, api, { version, headerVersion, header, body, hex }, frame) {
   if (protocol.responseHeaderVersion(api, version) !== headerVersion) return 'the header version differs';
-  const asked = body.errorCode === 35 && api.name === 'ApiVersions' ? [0, api.versions[1]] : [version];
-  for (const one of asked) {
+  const requestVersions = body.errorCode === 35 && api.name === 'ApiVersions' ? [0, api.versions[1]] : [version];
+  for (const one of requestVersions) {
     const { correlationId, body: read } = protocol.decodeResponse(api, one, frame);
     const wrong = difference({ correlationId, body: toJson(api.response.type, version, read) }, { ...header, body });
-    if (wrong !== undefined) return `read as answer to version ${one}: ${wrong}`;
+    if (wrong !== undefined) return `read as a response to version ${one}: ${wrong}`;
   }
   const written = protocol.encodeResponse(api, version, header.correlationId, fromJson(api.response.type, body));
-  return toHex(joined(written)) === hex ? undefined : `writing: ${place(toHex(joined(written)), hex)}`;
+  return toHex(joined(written)) === hex ? undefined : `writing: ${firstByteDifference(toHex(joined(written)), hex)}`;
 }
 
-/** What stands in front of the body in each kind of log. */
+/** The prefix before the body in each kind of log record. */
 const PREFIXES = {
   'metadata-record': {
     read: (reader) => [reader.unsignedVarint(), reader.unsignedVarint(), reader.unsignedVarint()],
@@ -164,7 +164,7 @@ export function logRecords(protocol) {
     if (message === undefined || prefix === undefined) return `no table for ${kind} ${name}`;
     if (message.key !== apiKey) return `the table's key is ${message.key}, not ${apiKey}`;
     const reader = new protocol.Reader(fromHex(hex));
-    if (!same(prefix.read(reader), prefix.values(line))) return 'another prefix';
+    if (!same(prefix.read(reader), prefix.values(line))) return 'the prefix differs';
     const wrong = difference(toJson(message.type, version, message.read(reader, version)), json);
     if (wrong !== undefined) return `reading: ${wrong}`;
     if (reader.remaining > 0) return 'bytes are left over';
@@ -173,14 +173,14 @@ export function logRecords(protocol) {
     prefix.write(writer, prefix.values(line));
     message.write(writer, version, fromJson(message.type, json));
     const written = toHex(joined(writer.finish()));
-    return written === hex ? undefined : `writing: ${place(written, hex)}`;
+    return written === hex ? undefined : `writing: ${firstByteDifference(written, hex)}`;
   };
 }
 
 const flat = (topics) =>
   topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })));
 
-/** Blobs of the group protocol: what comes out, and that writing it again gives the same bytes. */
+/** Checks that group protocol payloads decode to the expected values and encode back to the same bytes. */
 export function groupBlobs(protocol) {
   const { StickyUserData, CooperativeStickyUserData, ConsumerProtocolSubscription, ConsumerProtocolAssignment } =
     protocol;
@@ -212,27 +212,27 @@ export function groupBlobs(protocol) {
     };
   }
   return ({ kind, version, decoded, hex }) => {
-    const how = kinds[kind];
-    if (how === undefined) return `no table for ${kind}`;
-    const read = how.read(fromHex(hex), version);
-    const newest = how.message.versions[1];
-    const json = toJson(how.message.type, newest, read);
-    const wrong = difference(sorted(how.seen(json)), sorted(decoded));
+    const codec = kinds[kind];
+    if (codec === undefined) return `no table for ${kind}`;
+    const read = codec.read(fromHex(hex), version);
+    const newest = codec.message.versions[1];
+    const json = toJson(codec.message.type, newest, read);
+    const wrong = difference(sorted(codec.seen(json)), sorted(decoded));
     if (wrong !== undefined) return `reading: ${wrong}`;
     if (version > newest) return undefined;
-    const written = toHex(how.write(version, read));
-    return written === hex ? undefined : `writing: ${place(written, hex)}`;
+    const written = toHex(codec.write(version, read));
+    return written === hex ? undefined : `writing: ${firstByteDifference(written, hex)}`;
   };
 }
 
-/** Partitions in an order of their own: Kafka's writers group them by topic, and its maps give them as they like. */
+/** Sorts the partition lists, because Kafka's writers group them by topic and its maps have no defined order. */
 function sorted(value) {
-  const orderly = { ...value };
+  const copy = { ...value };
   for (const name of ['partitions', 'ownedPartitions', 'previousPartitions']) {
-    if (!(name in orderly)) continue;
-    orderly[name] = [...orderly[name]].sort((a, b) =>
+    if (!(name in copy)) continue;
+    copy[name] = [...copy[name]].sort((a, b) =>
       a.topic < b.topic ? -1 : a.topic > b.topic ? 1 : a.partition - b.partition,
     );
   }
-  return orderly;
+  return copy;
 }

@@ -1,11 +1,11 @@
-// records.jsonl: what stands in a `records` field, read by our records lib, and written again where the bytes must be equal.
+// Checks records.jsonl: our records lib reads each `records` field and, where the bytes must match, writes it back.
 import { difference, fromBase64, fromHex, toBase64, toHex } from './json-form.mjs';
 
 const isUnsafe = (value) => typeof value === 'bigint' || value > Number.MAX_SAFE_INTEGER;
 
 /**
- * Whether a set holds offsets or timestamps beyond 2^53. Ours are safe integers (see the kernel's ids): such a batch
- * passes through untouched, but what is read of it is rounded, and so it is compared, to 15 digits.
+ * Whether a vector has offsets or timestamps beyond 2^53. Our offsets and timestamps are safe integers, so such a batch
+ * passes through unchanged but its values are read rounded. They are therefore compared to 15 digits.
  */
 export const isRounded = ({ batches }) =>
   batches.some((batch) => [batch.baseOffset, batch.maxTimestamp, batch.baseTimestamp].some(isUnsafe));
@@ -18,12 +18,12 @@ function rounded(values) {
 }
 
 /** Whether a vector has legacy message sets (magic 0 and 1). Neither Kafka 4 nor our libs read or write them. */
-export const isOldMessageSet = ({ batches }) => batches.some(({ magic }) => magic < 2);
+export const isLegacyMessageSet = ({ batches }) => batches.some(({ magic }) => magic < 2);
 
 export function recordLines({ records, platform }) {
   return (line) => {
     const bytes = fromHex(line.hex);
-    if (isOldMessageSet(line)) return refusesOld(records, bytes);
+    if (isLegacyMessageSet(line)) return rejectsLegacy(records, bytes);
     const seen = [...records.batchesIn(bytes)];
     if (seen.length !== line.batches.length) return `${seen.length} batches, not ${line.batches.length}`;
     for (const [index, batch] of seen.entries()) {
@@ -34,7 +34,7 @@ export function recordLines({ records, platform }) {
   };
 }
 
-function refusesOld(records, bytes) {
+function rejectsLegacy(records, bytes) {
   try {
     const read = [...records.batchesIn(bytes)];
     return read.length === 0 ? undefined : 'a legacy message set was read as batches';
@@ -45,7 +45,7 @@ function refusesOld(records, bytes) {
 
 function batchCheck({ records, platform }, batch, expected) {
   const valid = batch.checksumHolds(platform.crc32c);
-  if (valid !== expected.valid) return `the checksum ${valid ? 'holds' : 'is wrong'}`;
+  if (valid !== expected.valid) return `the checksum ${valid ? 'is valid' : 'is invalid'}`;
   if (!valid)
     return difference({ magic: batch.magic, sizeInBytes: batch.sizeBytes }, pick(expected, ['magic', 'sizeInBytes']));
   const wrong = difference(rounded(headerOf(batch)), rounded(pick(expected, Object.keys(headerOf(batch)))));
@@ -60,9 +60,9 @@ function batchCheck({ records, platform }, batch, expected) {
     if (differs !== undefined) return `uncompressed ${differs}`;
   }
   const read = [...batch.records(platform.compression)];
-  const differs = difference(read.map(recordOf), expected.records.map(whole));
+  const differs = difference(read.map(recordOf), expected.records.map(expanded));
   if (differs !== undefined) return `records${differs}`;
-  return isRounded({ batches: [expected] }) ? undefined : written({ records, platform }, batch, read, plain);
+  return isRounded({ batches: [expected] }) ? undefined : checkRebuilt({ records, platform }, batch, read, plain);
 }
 
 function headerOf(batch) {
@@ -100,11 +100,11 @@ function recordOf({ offset, timestampMs, key, value, headers }) {
 }
 
 /** Returns the vector's record with its repeated values expanded. */
-function whole({ offset, timestamp, key, value, headers }) {
-  return rounded({ offset, timestamp, key: spelled(key), value: spelled(value), headers });
+function expanded({ offset, timestamp, key, value, headers }) {
+  return rounded({ offset, timestamp, key: expandValue(key), value: expandValue(value), headers });
 }
 
-function spelled(value) {
+function expandValue(value) {
   if (typeof value !== 'object' || value === null) return value;
   const one = Buffer.from(fromBase64(value.repeat));
   return toBase64(Buffer.concat(Array.from({ length: value.times }, () => one)));
@@ -115,7 +115,7 @@ function spelled(value) {
  * batch if it is not compressed; compressed bytes may differ. Batches that only the cleaner or the log produces are
  * skipped.
  */
-function written({ records, platform }, batch, read, plain) {
+function checkRebuilt({ records, platform }, batch, read, plain) {
   if (batch.recordCount === 0 || batch.deleteHorizonMs !== undefined || batch.timestampType === 'LogAppendTime')
     return undefined;
   const builder = new records.BatchBuilder({

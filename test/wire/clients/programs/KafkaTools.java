@@ -11,39 +11,39 @@ import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.utils.Exit;
 
 /**
- * Apache Kafka's command-line tools, many in one process: a start of Java costs more than most of them.
+ * Runs many of Apache Kafka's command-line tools in one process, because starting a JVM takes longer than most of them.
  *
- * Reads lines of a tool's class and its arguments, with tabs between; answers each with its exit code and, in base64,
- * what it printed on both streams.
+ * Each input line has a tool's class and its arguments, separated by tabs. Each output line has the tool's exit code and,
+ * in base64, what it printed to stdout and stderr.
  */
 public final class KafkaTools {
-    private static volatile CompletableFuture<Integer> ended;
+    private static volatile CompletableFuture<Integer> exitCode;
 
-    public static void main(String[] none) throws Exception {
-        Exit.setExitProcedure((code, message) -> end(code));
-        Exit.setHaltProcedure((code, message) -> end(code));
-        PrintStream answers = System.out;
+    public static void main(String[] ignored) throws Exception {
+        Exit.setExitProcedure((code, message) -> exit(code));
+        Exit.setHaltProcedure((code, message) -> exit(code));
+        PrintStream results = System.out;
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-            ByteArrayOutputStream said = new ByteArrayOutputStream();
-            PrintStream here = new PrintStream(said, true, StandardCharsets.UTF_8);
-            System.setOut(here);
-            System.setErr(here);
-            ended = new CompletableFuture<>();
+            ByteArrayOutputStream output = new ByteArrayOutputStream();
+            PrintStream capture = new PrintStream(output, true, StandardCharsets.UTF_8);
+            System.setOut(capture);
+            System.setErr(capture);
+            exitCode = new CompletableFuture<>();
             String[] words = line.split("\t");
             Thread tool = new Thread(() -> run(words));
             tool.setDaemon(true);
             tool.start();
-            int code = ended.get();
-            answers.println(code + " " + Base64.getEncoder().encodeToString(said.toByteArray()));
-            answers.flush();
+            int code = exitCode.get();
+            results.println(code + " " + Base64.getEncoder().encodeToString(output.toByteArray()));
+            results.flush();
         }
         Runtime.getRuntime().halt(0);
     }
 
-    /** What comes after an exit must not run: the tool's thread stands still for good. */
-    private static void end(int code) {
-        ended.complete(code);
+    /** Code after an exit call must not run, so the tool's thread is parked permanently. */
+    private static void exit(int code) {
+        exitCode.complete(code);
         while (true) LockSupport.park();
     }
 
@@ -51,13 +51,13 @@ public final class KafkaTools {
         try {
             String[] args = Arrays.copyOfRange(words, 1, words.length);
             Class.forName(words[0]).getMethod("main", String[].class).invoke(null, (Object) args);
-            ended.complete(0);
+            exitCode.complete(0);
         } catch (InvocationTargetException thrown) {
             thrown.getCause().printStackTrace();
-            ended.complete(1);
+            exitCode.complete(1);
         } catch (ReflectiveOperationException missing) {
             missing.printStackTrace();
-            ended.complete(127);
+            exitCode.complete(127);
         }
     }
 }

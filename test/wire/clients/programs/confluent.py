@@ -1,18 +1,18 @@
-# confluent-kafka (librdkafka) as a process; the same words as kafkajs.mjs.
+# Runs confluent-kafka (librdkafka) as a process, with the same arguments and output as kafkajs.mjs.
 import json
 import signal
 import sys
 
 from confluent_kafka import Consumer, Producer
 
-verb, broker, topic, *rest = sys.argv[1:]
+action, broker, topic, *rest = sys.argv[1:]
 
 
-def say(what):
-    print(json.dumps(what), flush=True)
+def emit(event):
+    print(json.dumps(event), flush=True)
 
 
-if verb == 'produce':
+if action == 'produce':
     count, prefix, codec = rest
     failed = []
     producer = Producer({
@@ -29,7 +29,7 @@ if verb == 'produce':
     left = producer.flush(30)
     if left or failed:
         sys.exit(f'{left} not delivered, {failed[:1]}')
-    say({'produced': int(count)})
+    emit({'produced': int(count)})
 else:
     running = True
 
@@ -49,11 +49,11 @@ else:
     })
     consumer.subscribe(
         [topic],
-        on_assign=lambda _consumer, partitions: say({'assigned': [one.partition for one in partitions]}),
+        on_assign=lambda _consumer, partitions: emit({'assigned': [one.partition for one in partitions]}),
     )
     while running:
         message = consumer.poll(0.1)
         if message is None or message.error():
             continue
-        say({'partition': message.partition(), 'offset': str(message.offset()), 'value': message.value().decode()})
+        emit({'partition': message.partition(), 'offset': str(message.offset()), 'value': message.value().decode()})
     consumer.close()

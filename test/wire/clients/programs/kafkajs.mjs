@@ -3,11 +3,11 @@
 import kafkajs from 'kafkajs';
 
 const { CompressionTypes, Kafka, logLevel } = kafkajs;
-const [verb, broker, topic, ...rest] = process.argv.slice(2);
+const [action, broker, topic, ...rest] = process.argv.slice(2);
 const kafka = new Kafka({ clientId: 'kafkajs', brokers: [broker], logLevel: logLevel.NOTHING, retry: { retries: 20 } });
-const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
+const emit = (event) => process.stdout.write(`${JSON.stringify(event)}\n`);
 
-if (verb === 'produce') {
+if (action === 'produce') {
   const [count, prefix, codec] = rest;
   const producer = kafka.producer({ idempotent: codec === 'none' });
   await producer.connect();
@@ -18,7 +18,7 @@ if (verb === 'produce') {
   }));
   await producer.send({ topic, messages, acks: -1, compression });
   await producer.disconnect();
-  say({ produced: messages.length });
+  emit({ produced: messages.length });
 } else {
   const consumer = kafka.consumer({
     groupId: rest[0],
@@ -26,13 +26,13 @@ if (verb === 'produce') {
     heartbeatInterval: 500,
     rebalanceTimeout: 10_000,
   });
-  consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => say({ assigned: payload.memberAssignment[topic] ?? [] }));
+  consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => emit({ assigned: payload.memberAssignment[topic] ?? [] }));
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
   await consumer.run({
     autoCommitInterval: 100,
     eachMessage: async ({ partition, message }) =>
-      say({ partition, offset: message.offset, value: String(message.value) }),
+      emit({ partition, offset: message.offset, value: String(message.value) }),
   });
   process.once('SIGTERM', async () => {
     await consumer.disconnect();

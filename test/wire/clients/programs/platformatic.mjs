@@ -8,11 +8,11 @@ import {
   stringSerializers,
 } from '@platformatic/kafka';
 
-const [verb, broker, topic, ...rest] = process.argv.slice(2);
-const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
+const [action, broker, topic, ...rest] = process.argv.slice(2);
+const emit = (event) => process.stdout.write(`${JSON.stringify(event)}\n`);
 const common = { clientId: 'platformatic', bootstrapBrokers: [broker], retries: 20, retryDelay: 100 };
 
-if (verb === 'produce') {
+if (action === 'produce') {
   const [count, prefix, codec] = rest;
   const producer = new Producer({
     ...common,
@@ -27,7 +27,7 @@ if (verb === 'produce') {
   }));
   await producer.send({ messages, acks: -1, compression: codec });
   await producer.close();
-  say({ produced: messages.length });
+  emit({ produced: messages.length });
 } else {
   const consumer = new Consumer({
     ...common,
@@ -42,7 +42,7 @@ if (verb === 'produce') {
     const mine = (assignments ?? [])
       .filter((assignment) => assignment.topic === topic)
       .flatMap(({ partitions }) => partitions);
-    say({ assigned: mine });
+    emit({ assigned: mine });
   });
   const stream = await consumer.consume({
     topics: [topic],
@@ -56,5 +56,5 @@ if (verb === 'produce') {
     await consumer.close(true);
     process.exit(0);
   });
-  for await (const { partition, offset, value } of stream) say({ partition, offset: String(offset), value });
+  for await (const { partition, offset, value } of stream) emit({ partition, offset: String(offset), value });
 }

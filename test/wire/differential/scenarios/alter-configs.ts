@@ -13,26 +13,32 @@ import {
   changeBody,
   describe,
   describeBody,
-  reads,
+  waitForConfig,
   setBody,
 } from '../resources.js';
-import { type Scenario, decided, everyVersion, scenarios } from '../scenario.js';
-import { NO_TOPIC, makeTopic } from '../topics.js';
+import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';
+import { NO_TOPIC, createTopic } from '../topics.js';
 
 const changes =
   (base: string, ...given: readonly (readonly Change[])[]) =>
-  async (on: Conversation): Promise<void> => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, base, { configs: { 'cleanup.policy': 'compact' } });
+  async (conversation: Conversation): Promise<void> => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, base, { configs: { 'cleanup.policy': 'compact' } });
     for (const one of given) {
-      await on.ask(client, JSON.stringify(one), IncrementalAlterConfigs, 1, changeBody(TOPIC, name, one, true));
+      await conversation.send(
+        client,
+        JSON.stringify(one),
+        IncrementalAlterConfigs,
+        1,
+        changeBody(TOPIC, name, one, true),
+      );
     }
   };
 
 const INCREMENTAL = scenarios('incremental alter configs', {
-  'append and subtract': async (on) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'append');
+  'append and subtract': async (conversation) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'append');
     const steps: readonly (readonly [Change, string])[] = [
       [['cleanup.policy', APPEND, 'compact'], 'delete,compact'],
       [['cleanup.policy', APPEND, 'compact'], 'delete,compact'],
@@ -42,8 +48,8 @@ const INCREMENTAL = scenarios('incremental alter configs', {
       [['cleanup.policy', DELETE, null], 'delete'],
     ];
     for (const [change, value] of steps) {
-      await on.ask(client, change.join(' '), IncrementalAlterConfigs, 1, changeBody(TOPIC, name, [change]));
-      await reads(client, TOPIC, name, 'cleanup.policy', value);
+      await conversation.send(client, change.join(' '), IncrementalAlterConfigs, 1, changeBody(TOPIC, name, [change]));
+      await waitForConfig(client, TOPIC, name, 'cleanup.policy', value);
     }
   },
   'invalid changes': changes(
@@ -70,8 +76,8 @@ const INCREMENTAL = scenarios('incremental alter configs', {
     [['', SET, '1']],
     [],
   ),
-  'unknown resources': async (on) => {
-    const client = await on.connect();
+  'unknown resources': async (conversation) => {
+    const client = await conversation.connect();
     const change: Change = ['retention.ms', SET, '1'];
     for (const [type, name] of [
       [TOPIC, NO_TOPIC.name],
@@ -83,89 +89,107 @@ const INCREMENTAL = scenarios('incremental alter configs', {
       [99, 'x'],
       [0, 'x'],
     ] as const) {
-      await on.ask(client, `${type} "${name}"`, IncrementalAlterConfigs, 1, changeBody(type, name, [change]));
+      await conversation.send(
+        client,
+        `${type} "${name}"`,
+        IncrementalAlterConfigs,
+        1,
+        changeBody(type, name, [change]),
+      );
     }
-    await on.ask(client, 'nothing', IncrementalAlterConfigs, 1, { resources: [], validateOnly: false });
+    await conversation.send(client, 'nothing', IncrementalAlterConfigs, 1, { resources: [], validateOnly: false });
   },
-  'a duplicate resource': async (on) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'alter-twice');
+  'a duplicate resource': async (conversation) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'alter-twice');
     const [one] = changeBody(TOPIC, name, [['retention.ms', SET, '7']]).resources;
-    const asked = { resources: [one!, one!], validateOnly: true };
-    await on.ask(client, 'twice', IncrementalAlterConfigs, 1, asked, { unordered: ['responses'] });
+    const request = { resources: [one!, one!], validateOnly: true };
+    await conversation.send(client, 'twice', IncrementalAlterConfigs, 1, request, { unordered: ['responses'] });
   },
-  'validate only': async (on) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'alter-validate');
+  'validate only': async (conversation) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'alter-validate');
     const change: Change = ['retention.ms', SET, '7'];
-    await on.ask(client, 'validate', IncrementalAlterConfigs, 1, changeBody(TOPIC, name, [change], true));
-    await describe(on, client, TOPIC, name, ['retention.ms']);
+    await conversation.send(client, 'validate', IncrementalAlterConfigs, 1, changeBody(TOPIC, name, [change], true));
+    await describe(conversation, client, TOPIC, name, ['retention.ms']);
   },
-  'broker configs': async (on) => {
-    const client = await on.connect();
-    const wishes: Change[] = [
+  'broker configs': async (conversation) => {
+    const client = await conversation.connect();
+    const variants: Change[] = [
       ['log.retention.ms', SET, '1000000'],
       ['node.id', SET, '7'],
       ['num.partitions', SET, '7'],
       ['advertised.listeners', SET, 'PLAINTEXT://a:1'],
       ['message.max.bytes', SET, 'many'],
     ];
-    for (const wish of wishes) {
-      await on.ask(client, wish[0], IncrementalAlterConfigs, 1, changeBody(BROKER, NODE_ID, [wish], true));
-      await on.ask(client, `${wish[0]}, cluster-wide`, IncrementalAlterConfigs, 1, changeBody(BROKER, '', [wish], true));
+    for (const change of variants) {
+      await conversation.send(
+        client,
+        change[0],
+        IncrementalAlterConfigs,
+        1,
+        changeBody(BROKER, NODE_ID, [change], true),
+      );
+      await conversation.send(
+        client,
+        `${change[0]}, cluster-wide`,
+        IncrementalAlterConfigs,
+        1,
+        changeBody(BROKER, '', [change], true),
+      );
     }
   },
-  'topics inherit a broker’s default': async (on) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'from-broker');
+  'topics inherit a broker’s default': async (conversation) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'from-broker');
     const key = 'log.flush.interval.messages';
     const set = async (at: string, operation: number, value: string | null) => {
-      const asked = changeBody(BROKER, at, [[key, operation, value]]);
-      await on.ask(client, `${at} ${operation}`, IncrementalAlterConfigs, 1, asked);
+      const request = changeBody(BROKER, at, [[key, operation, value]]);
+      await conversation.send(client, `${at} ${operation}`, IncrementalAlterConfigs, 1, request);
     };
     await set('', SET, '777');
-    await reads(client, TOPIC, name, 'flush.messages', '777');
-    await describe(on, client, TOPIC, name, ['flush.messages']);
-    await describe(on, client, BROKER, '', [key]);
+    await waitForConfig(client, TOPIC, name, 'flush.messages', '777');
+    await describe(conversation, client, TOPIC, name, ['flush.messages']);
+    await describe(conversation, client, BROKER, '', [key]);
     await set(NODE_ID, SET, '778');
-    await reads(client, TOPIC, name, 'flush.messages', '778');
-    await describe(on, client, TOPIC, name, ['flush.messages']);
-    await describe(on, client, BROKER, NODE_ID, [key]);
+    await waitForConfig(client, TOPIC, name, 'flush.messages', '778');
+    await describe(conversation, client, TOPIC, name, ['flush.messages']);
+    await describe(conversation, client, BROKER, NODE_ID, [key]);
     await set(NODE_ID, DELETE, null);
     await set('', DELETE, null);
-    await reads(client, TOPIC, name, 'flush.messages', '9223372036854775807');
-    await describe(on, client, TOPIC, name, ['flush.messages']);
+    await waitForConfig(client, TOPIC, name, 'flush.messages', '9223372036854775807');
+    await describe(conversation, client, TOPIC, name, ['flush.messages']);
   },
 });
 
 const ALTER = scenarios('alter configs', {
-  'replaces all configs': async (on) => {
-    const client = await on.connect();
+  'replaces all configs': async (conversation) => {
+    const client = await conversation.connect();
     const configs = { 'retention.ms': '5000', 'max.message.bytes': '2000' };
-    const { name } = await makeTopic(on, client, 'replaces', { configs });
-    await on.ask(client, 'one', AlterConfigs, 2, setBody(TOPIC, name, { 'retention.bytes': '9' }));
-    await reads(client, TOPIC, name, 'retention.bytes', '9');
-    await describe(on, client, TOPIC, name, Object.keys(configs));
-    await on.ask(client, 'none', AlterConfigs, 2, setBody(TOPIC, name, {}));
-    await reads(client, TOPIC, name, 'retention.bytes', '-1');
+    const { name } = await createTopic(conversation, client, 'replaces', { configs });
+    await conversation.send(client, 'one', AlterConfigs, 2, setBody(TOPIC, name, { 'retention.bytes': '9' }));
+    await waitForConfig(client, TOPIC, name, 'retention.bytes', '9');
+    await describe(conversation, client, TOPIC, name, Object.keys(configs));
+    await conversation.send(client, 'none', AlterConfigs, 2, setBody(TOPIC, name, {}));
+    await waitForConfig(client, TOPIC, name, 'retention.bytes', '-1');
   },
-  'invalid changes': async (on) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'alter-refused');
+  'invalid changes': async (conversation) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'alter-refused');
     for (const values of [{ 'no.such.config': '1' }, { 'retention.ms': 'soon' }, { 'retention.ms': null }]) {
-      await on.ask(client, JSON.stringify(values), AlterConfigs, 2, setBody(TOPIC, name, values));
+      await conversation.send(client, JSON.stringify(values), AlterConfigs, 2, setBody(TOPIC, name, values));
     }
-    await on.ask(client, 'unknown topic', AlterConfigs, 2, setBody(TOPIC, NO_TOPIC.name, {}));
-    await on.ask(client, 'unknown broker', AlterConfigs, 2, setBody(BROKER, '99', {}));
-    await on.ask(client, 'unknown type', AlterConfigs, 2, setBody(99, 'x', {}));
-    await describe(on, client, TOPIC, name, ['retention.ms']);
+    await conversation.send(client, 'unknown topic', AlterConfigs, 2, setBody(TOPIC, NO_TOPIC.name, {}));
+    await conversation.send(client, 'unknown broker', AlterConfigs, 2, setBody(BROKER, '99', {}));
+    await conversation.send(client, 'unknown type', AlterConfigs, 2, setBody(99, 'x', {}));
+    await describe(conversation, client, TOPIC, name, ['retention.ms']);
   },
-  'described configs can be written back': async (on) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, 'write-back');
+  'described configs can be written back': async (conversation) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, 'write-back');
     const { results } = await client.send(DescribeConfigs, 4, describeBody(TOPIC, name, null));
     const known = (results[0]?.configs ?? []).map((config) => [config.name, config.value] as const);
-    await on.ask(client, 'written back', AlterConfigs, 2, setBody(TOPIC, name, Object.fromEntries(known)));
+    await conversation.send(client, 'written back', AlterConfigs, 2, setBody(TOPIC, name, Object.fromEntries(known)));
   },
 });
 
@@ -174,22 +198,28 @@ const UNDEFINED = scenarios('incremental alter configs', {
 });
 
 export const ALTER_CONFIGS: readonly Scenario[] = [
-  ...everyVersion('incremental alter configs', IncrementalAlterConfigs, [0, 1], 'sets', async (on, version) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, `incremental-v${version}`);
-    const asked = changeBody(TOPIC, name, [['retention.ms', SET, '7777']]);
-    await on.ask(client, 'set', IncrementalAlterConfigs, version, asked);
-    await reads(client, TOPIC, name, 'retention.ms', '7777');
-  }),
+  ...everyVersion(
+    'incremental alter configs',
+    IncrementalAlterConfigs,
+    [0, 1],
+    'sets',
+    async (conversation, version) => {
+      const client = await conversation.connect();
+      const { name } = await createTopic(conversation, client, `incremental-v${version}`);
+      const request = changeBody(TOPIC, name, [['retention.ms', SET, '7777']]);
+      await conversation.send(client, 'set', IncrementalAlterConfigs, version, request);
+      await waitForConfig(client, TOPIC, name, 'retention.ms', '7777');
+    },
+  ),
   ...INCREMENTAL,
-  ...everyVersion('alter configs', AlterConfigs, [0, 2], 'sets', async (on, version) => {
-    const client = await on.connect();
-    const { name } = await makeTopic(on, client, `alter-v${version}`);
-    await on.ask(client, 'set', AlterConfigs, version, setBody(TOPIC, name, { 'retention.ms': '7777' }));
-    await reads(client, TOPIC, name, 'retention.ms', '7777');
+  ...everyVersion('alter configs', AlterConfigs, [0, 2], 'sets', async (conversation, version) => {
+    const client = await conversation.connect();
+    const { name } = await createTopic(conversation, client, `alter-v${version}`);
+    await conversation.send(client, 'set', AlterConfigs, version, setBody(TOPIC, name, { 'retention.ms': '7777' }));
+    await waitForConfig(client, TOPIC, name, 'retention.ms', '7777');
   }),
   ...ALTER,
   ...UNDEFINED.map((scenario) =>
-    decided(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
+    intentionalDifference(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
   ),
 ];

@@ -3,7 +3,7 @@ import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 
 /** ApiVersions fields that differ because Apache Kafka has APIs and features that our broker lacks. */
-const NOT_YET = ['apiKeys', 'supportedFeatures', 'finalizedFeatures', 'finalizedFeaturesEpoch'];
+const UNSUPPORTED_FIELDS = ['apiKeys', 'supportedFeatures', 'finalizedFeatures', 'finalizedFeaturesEpoch'];
 
 const software = { clientSoftwareName: 'differential', clientSoftwareVersion: '1.0' };
 
@@ -17,36 +17,40 @@ function framed(...bytes: number[]): Uint8Array {
 
 const closes =
   (bytes: Uint8Array) =>
-  async (on: Conversation): Promise<void> => {
-    await on.throws(await on.connect(), 'bytes', bytes);
+  async (conversation: Conversation): Promise<void> => {
+    await conversation.expectClose(await conversation.connect(), 'bytes', bytes);
   };
 
 export const CONNECTION: readonly Scenario[] = [
-  ...everyVersion('connection', ApiVersions, [0, 4], 'responds', async (on, version) => {
-    await on.ask(await on.connect(), 'versions', ApiVersions, version, software, { differs: NOT_YET });
+  ...everyVersion('connection', ApiVersions, [0, 4], 'responds', async (conversation, version) => {
+    await conversation.send(await conversation.connect(), 'versions', ApiVersions, version, software, {
+      differs: UNSUPPORTED_FIELDS,
+    });
   }),
   ...scenarios('connection', {
-    'ApiVersions advertises the same version range for every API that we implement': async (on) => {
-      const client = await on.connect();
-      const answer = await client.send(ApiVersions, 3, software);
+    'ApiVersions advertises the same version range for every API that we implement': async (conversation) => {
+      const client = await conversation.connect();
+      const response = await client.send(ApiVersions, 3, software);
       const ours = new Set([
         0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 18, 19, 20, 21, 22, 23, 32, 33, 35, 37, 42, 44, 47, 60, 61, 74,
         75,
       ]);
-      on.keep(
+      conversation.record(
         'ranges',
-        answer.apiKeys.filter(({ apiKey }) => ours.has(apiKey)).toSorted((a, b) => a.apiKey - b.apiKey),
+        response.apiKeys.filter(({ apiKey }) => ours.has(apiKey)).toSorted((a, b) => a.apiKey - b.apiKey),
       );
     },
-    'ApiVersions with an unknown version gets a v0 response with error 35': async (on) => {
-      const client = await on.connect();
+    'ApiVersions with an unknown version gets a v0 response with error 35': async (conversation) => {
+      const client = await conversation.connect();
       // Header version 2: key 18, version 99, correlation id 0, a null client id, no tags.
       client.sendBytes(framed(0, 18, 0, 99, 0, 0, 0, 0, 0xff, 0xff, 0));
-      on.keep('error response', await client.awaitAnswer(0, ApiVersions, 0));
+      conversation.record('error response', await client.awaitAnswer(0, ApiVersions, 0));
     },
-    'a client software name with an invalid character is INVALID_REQUEST': async (on) => {
+    'a client software name with an invalid character is INVALID_REQUEST': async (conversation) => {
       const wrong = { clientSoftwareName: '-differential-', clientSoftwareVersion: '1.0' };
-      await on.ask(await on.connect(), 'versions', ApiVersions, 3, wrong, { differs: NOT_YET });
+      await conversation.send(await conversation.connect(), 'versions', ApiVersions, 3, wrong, {
+        differs: UNSUPPORTED_FIELDS,
+      });
     },
     'a negative size closes the connection': closes(new Uint8Array([0xff, 0xff, 0xff, 0xff])),
     'a size above socket.request.max.bytes closes the connection': closes(new Uint8Array([0x7f, 0xff, 0xff, 0xff])),
@@ -64,19 +68,26 @@ export const CONNECTION: readonly Scenario[] = [
     'TLS bytes on a plaintext port close the connection': closes(
       new Uint8Array([0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3]),
     ),
-    'a null client id is accepted': async (on) => {
-      await on.ask(await on.connect(null), 'versions', ApiVersions, 0, {}, { differs: NOT_YET });
+    'a null client id is accepted': async (conversation) => {
+      await conversation.send(
+        await conversation.connect(null),
+        'versions',
+        ApiVersions,
+        0,
+        {},
+        { differs: UNSUPPORTED_FIELDS },
+      );
     },
-    'pipelined requests get their responses in order': async (on) => {
-      const client = await on.connect();
-      const answers = [
+    'pipelined requests get their responses in order': async (conversation) => {
+      const client = await conversation.connect();
+      const responses = [
         client.send(Heartbeat, 0, { groupId: 'nobody', generationId: 1, memberId: 'm' }),
         client.send(Metadata, 1, { topics: [] }),
         client.send(Heartbeat, 3, { groupId: 'nobody', generationId: 1, memberId: 'm' }),
       ];
       const order: number[] = [];
-      await Promise.all(answers.map((answer, index) => answer.then(() => order.push(index))));
-      on.keep('order', order);
+      await Promise.all(responses.map((response, index) => response.then(() => order.push(index))));
+      conversation.record('order', order);
     },
   }),
 ];

@@ -1,14 +1,14 @@
 import { DeleteRecords, ListOffsets, OffsetForLeaderEpoch } from '@trunkline/protocol';
-import { MOMENT_MS, batch, fill } from '../batches.js';
+import { BASE_TIMESTAMP_MS, batch, fill } from '../batches.js';
 import type { Conversation } from '../conversation.js';
-import { type Scenario, decided, everyVersion, scenarios } from '../scenario.js';
-import { NO_TOPIC, type Topic, makeGroup, makeTopic } from '../topics.js';
+import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';
+import { NO_TOPIC, type Topic, createGroup, createTopic } from '../topics.js';
 
 type Client = Awaited<ReturnType<Conversation['connect']>>;
 
-async function filled(on: Conversation, client: Client, base: string): Promise<Topic> {
-  const topic = await makeTopic(on, client, base);
-  const at = (...plus: number[]) => plus.map((ms) => ({ value: null, timestampMs: MOMENT_MS + ms }));
+async function filled(conversation: Conversation, client: Client, base: string): Promise<Topic> {
+  const topic = await createTopic(conversation, client, base);
+  const at = (...plus: number[]) => plus.map((ms) => ({ value: null, timestampMs: BASE_TIMESTAMP_MS + ms }));
   await fill(client, topic, [
     batch(at(0, 10, 20)),
     batch(at(100, 50, 200, 150), { compression: 'lz4' }),
@@ -25,92 +25,101 @@ function listBody({ name }: Topic, timestamps: readonly number[], currentLeaderE
 const SPECIAL = [-1, -2, -3, -4, -5, -6, -7];
 
 const LIST = scenarios('list offsets', {
-  'by timestamp, inside batches': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'by-time');
+  'by timestamp, inside batches': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'by-time');
     for (const plus of [-1000, 0, 1, 10, 15, 21, 50, 60, 100, 101, 120, 149, 150, 151, 200, 201, 9999]) {
-      await on.ask(client, `${plus} ms`, ListOffsets, 7, listBody(topic, [MOMENT_MS + plus]));
+      await conversation.send(client, `${plus} ms`, ListOffsets, 7, listBody(topic, [BASE_TIMESTAMP_MS + plus]));
     }
-    await on.ask(client, 'time 0', ListOffsets, 7, listBody(topic, [0]));
+    await conversation.send(client, 'time 0', ListOffsets, 7, listBody(topic, [0]));
   },
-  'an empty log': async (on) => {
-    const client = await on.connect();
-    const topic = await makeTopic(on, client, 'list-empty');
-    for (const at of [...SPECIAL, 0, MOMENT_MS]) await on.ask(client, `${at}`, ListOffsets, 11, listBody(topic, [at]));
+  'an empty log': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await createTopic(conversation, client, 'list-empty');
+    for (const at of [...SPECIAL, 0, BASE_TIMESTAMP_MS])
+      await conversation.send(client, `${at}`, ListOffsets, 11, listBody(topic, [at]));
   },
-  'the largest timestamp with LogAppendTime': async (on) => {
-    const client = await on.connect();
+  'the largest timestamp with LogAppendTime': async (conversation) => {
+    const client = await conversation.connect();
     const configs = { 'message.timestamp.type': 'LogAppendTime' };
-    const topic = await makeTopic(on, client, 'list-append-time', { configs });
+    const topic = await createTopic(conversation, client, 'list-append-time', { configs });
     await fill(client, topic, [batch(['a', 'b', 'c'])]);
-    await on.ask(client, 'largest', ListOffsets, 8, listBody(topic, [-3]), { differs: ['timestamp'] });
-    await on.ask(client, 'the first', ListOffsets, 8, listBody(topic, [MOMENT_MS]), { differs: ['timestamp'] });
+    await conversation.send(client, 'largest', ListOffsets, 8, listBody(topic, [-3]), { differs: ['timestamp'] });
+    await conversation.send(client, 'the first', ListOffsets, 8, listBody(topic, [BASE_TIMESTAMP_MS]), {
+      differs: ['timestamp'],
+    });
   },
-  'after records were deleted': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-deleted');
+  'after records were deleted': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-deleted');
     await client.send(DeleteRecords, 2, deleteBody(topic, [5]));
-    for (const at of [-1, -2, -3, -4, MOMENT_MS, MOMENT_MS + 121]) {
-      await on.ask(client, `${at - MOMENT_MS}`, ListOffsets, 8, listBody(topic, [at]));
+    for (const at of [-1, -2, -3, -4, BASE_TIMESTAMP_MS, BASE_TIMESTAMP_MS + 121]) {
+      await conversation.send(client, `${at - BASE_TIMESTAMP_MS}`, ListOffsets, 8, listBody(topic, [at]));
     }
   },
-  'a duplicate partition': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-twice');
-    await on.ask(client, 'twice', ListOffsets, 5, listBody(topic, [-1, -2]));
-    const [asked] = listBody(topic, [-1]).topics;
-    const body = { ...listBody(topic, []), topics: [asked!, asked!] };
-    await on.ask(client, 'duplicate topic', ListOffsets, 5, body);
+  'a duplicate partition': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-twice');
+    await conversation.send(client, 'twice', ListOffsets, 5, listBody(topic, [-1, -2]));
+    const [request] = listBody(topic, [-1]).topics;
+    const body = { ...listBody(topic, []), topics: [request!, request!] };
+    await conversation.send(client, 'duplicate topic', ListOffsets, 5, body);
   },
-  'unknown topics and partitions': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-unknown');
+  'unknown topics and partitions': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-unknown');
     for (const version of [1, 4, 11]) {
-      await on.ask(client, 'unknown topic', ListOffsets, version, listBody(NO_TOPIC, [-1]));
-      await on.ask(client, 'unknown partition', ListOffsets, version, listBody(topic, [-2], -1, 9));
+      await conversation.send(client, 'unknown topic', ListOffsets, version, listBody(NO_TOPIC, [-1]));
+      await conversation.send(client, 'unknown partition', ListOffsets, version, listBody(topic, [-2], -1, 9));
     }
-    await on.ask(client, 'nothing', ListOffsets, 5, { ...listBody(topic, []), topics: [] });
-    await on.ask(client, 'no partitions', ListOffsets, 5, listBody(topic, []));
-    await on.ask(client, 'invalid characters', ListOffsets, 5, listBody({ ...NO_TOPIC, name: 'a b' }, [-1]));
+    await conversation.send(client, 'nothing', ListOffsets, 5, { ...listBody(topic, []), topics: [] });
+    await conversation.send(client, 'no partitions', ListOffsets, 5, listBody(topic, []));
+    await conversation.send(client, 'invalid characters', ListOffsets, 5, listBody({ ...NO_TOPIC, name: 'a b' }, [-1]));
   },
-  'leader epochs': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-epochs');
+  'leader epochs': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-epochs');
     for (const epoch of [0, 1, -1, -2]) {
-      await on.ask(client, `epoch ${epoch}`, ListOffsets, 5, listBody(topic, [-1], epoch));
-      await on.ask(client, `epoch ${epoch}, by time`, ListOffsets, 5, listBody(topic, [MOMENT_MS], epoch));
+      await conversation.send(client, `epoch ${epoch}`, ListOffsets, 5, listBody(topic, [-1], epoch));
+      await conversation.send(
+        client,
+        `epoch ${epoch}, by time`,
+        ListOffsets,
+        5,
+        listBody(topic, [BASE_TIMESTAMP_MS], epoch),
+      );
     }
   },
-  'read_committed without transactions': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-committed');
-    for (const at of [-1, -2, -3, MOMENT_MS + 60]) {
-      await on.ask(client, `${at}`, ListOffsets, 8, { ...listBody(topic, [at]), isolationLevel: 1 });
+  'read_committed without transactions': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-committed');
+    for (const at of [-1, -2, -3, BASE_TIMESTAMP_MS + 60]) {
+      await conversation.send(client, `${at}`, ListOffsets, 8, { ...listBody(topic, [at]), isolationLevel: 1 });
     }
   },
-  'with a replica id and the debugging id': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-replica');
+  'with a replica id and the debugging id': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-replica');
     for (const replicaId of [1, 7, -2]) {
-      await on.ask(client, `replica ${replicaId}`, ListOffsets, 5, { ...listBody(topic, [-1]), replicaId });
+      await conversation.send(client, `replica ${replicaId}`, ListOffsets, 5, { ...listBody(topic, [-1]), replicaId });
     }
   },
 });
 
-const TIMELESS = scenarios('list offsets', {
-  'records without timestamps': async (on) => {
-    const client = await on.connect();
-    const topic = await makeTopic(on, client, 'list-timeless');
+const NO_TIMESTAMPS = scenarios('list offsets', {
+  'records without timestamps': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await createTopic(conversation, client, 'list-timeless');
     await fill(client, topic, [batch([{ value: null }, { value: null }])]);
-    for (const at of [-1, -3, 0, 5]) await on.ask(client, `${at}`, ListOffsets, 8, listBody(topic, [at]));
+    for (const at of [-1, -3, 0, 5]) await conversation.send(client, `${at}`, ListOffsets, 8, listBody(topic, [at]));
   },
 });
 
 const ISOLATION = scenarios('list offsets', {
-  'an undefined isolation level': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'list-level');
-    await on.ask(client, 'level 7', ListOffsets, 8, { ...listBody(topic, [-1]), isolationLevel: 7 });
+  'an undefined isolation level': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'list-level');
+    await conversation.send(client, 'level 7', ListOffsets, 8, { ...listBody(topic, [-1]), isolationLevel: 7 });
   },
 });
 
@@ -120,42 +129,44 @@ function deleteBody({ name }: Topic, offsets: readonly number[], partitionIndex 
 }
 
 const DELETE = scenarios('delete records', {
-  'below, at and beyond the log bounds': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'delete');
+  'below, at and beyond the log bounds': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'delete');
     for (const offset of [4, 2, 4, 0, 100, 10, -2, 9, 9, -1]) {
-      await on.ask(client, `to ${offset}`, DeleteRecords, 2, deleteBody(topic, [offset]));
+      await conversation.send(client, `to ${offset}`, DeleteRecords, 2, deleteBody(topic, [offset]));
     }
   },
-  '-1 is the high watermark': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'delete-all');
-    await on.ask(client, 'all', DeleteRecords, 1, deleteBody(topic, [-1]));
-    await on.ask(client, 'then', ListOffsets, 5, listBody(topic, [-2]));
+  '-1 is the high watermark': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'delete-all');
+    await conversation.send(client, 'all', DeleteRecords, 1, deleteBody(topic, [-1]));
+    await conversation.send(client, 'then', ListOffsets, 5, listBody(topic, [-2]));
     await fill(client, topic, [batch(['a'])]);
-    await on.ask(client, 'the new log end', ListOffsets, 5, listBody(topic, [-1]));
+    await conversation.send(client, 'the new log end', ListOffsets, 5, listBody(topic, [-1]));
   },
-  'unknown topics and partitions': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'delete-unknown');
-    await on.ask(client, 'unknown topic', DeleteRecords, 2, deleteBody(NO_TOPIC, [0]));
-    await on.ask(client, 'unknown partition', DeleteRecords, 2, deleteBody(topic, [0], 9));
-    await on.ask(client, 'nothing', DeleteRecords, 2, { topics: [], timeoutMs: 1000 });
-    await on.ask(client, 'no partitions', DeleteRecords, 2, deleteBody(topic, []));
+  'unknown topics and partitions': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'delete-unknown');
+    await conversation.send(client, 'unknown topic', DeleteRecords, 2, deleteBody(NO_TOPIC, [0]));
+    await conversation.send(client, 'unknown partition', DeleteRecords, 2, deleteBody(topic, [0], 9));
+    await conversation.send(client, 'nothing', DeleteRecords, 2, { topics: [], timeoutMs: 1000 });
+    await conversation.send(client, 'no partitions', DeleteRecords, 2, deleteBody(topic, []));
   },
-  'a compacted topic': async (on) => {
-    const client = await on.connect();
-    const compact = await makeTopic(on, client, 'delete-compact', { configs: { 'cleanup.policy': 'compact' } });
-    await on.ask(client, 'compact', DeleteRecords, 2, deleteBody(compact, [0]));
+  'a compacted topic': async (conversation) => {
+    const client = await conversation.connect();
+    const compact = await createTopic(conversation, client, 'delete-compact', {
+      configs: { 'cleanup.policy': 'compact' },
+    });
+    await conversation.send(client, 'compact', DeleteRecords, 2, deleteBody(compact, [0]));
     const configs = { 'cleanup.policy': 'compact,delete' };
-    const both = await makeTopic(on, client, 'delete-both', { configs });
-    await on.ask(client, 'compact and delete', DeleteRecords, 2, deleteBody(both, [0]));
+    const both = await createTopic(conversation, client, 'delete-both', { configs });
+    await conversation.send(client, 'compact and delete', DeleteRecords, 2, deleteBody(both, [0]));
   },
-  'the offsets topic': async (on) => {
+  'the offsets topic': async (conversation) => {
     const body = deleteBody({ ...NO_TOPIC, name: '__consumer_offsets' }, [0]);
-    const client = await on.connect();
-    await makeGroup(on, client, 'delete-internal');
-    await on.ask(client, 'internal', DeleteRecords, 2, body);
+    const client = await conversation.connect();
+    await createGroup(conversation, client, 'delete-internal');
+    await conversation.send(client, 'internal', DeleteRecords, 2, body);
   },
 });
 
@@ -165,70 +176,91 @@ function epochBody({ name }: Topic, epochs: readonly number[], currentLeaderEpoc
 }
 
 const EPOCHS = scenarios('epochs', {
-  'current, future and past': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'for-epoch');
+  'current, future and past': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'for-epoch');
     for (const epoch of [0, 1, 50, -1]) {
-      await on.ask(client, `epoch ${epoch}`, OffsetForLeaderEpoch, 4, epochBody(topic, [epoch]));
+      await conversation.send(client, `epoch ${epoch}`, OffsetForLeaderEpoch, 4, epochBody(topic, [epoch]));
     }
     for (const current of [0, 1, -1, -2]) {
-      await on.ask(client, `current ${current}`, OffsetForLeaderEpoch, 3, epochBody(topic, [0], current));
+      await conversation.send(client, `current ${current}`, OffsetForLeaderEpoch, 3, epochBody(topic, [0], current));
     }
   },
-  'an empty log': async (on) => {
-    const client = await on.connect();
-    const topic = await makeTopic(on, client, 'epoch-empty');
+  'an empty log': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await createTopic(conversation, client, 'epoch-empty');
     for (const epoch of [0, 1]) {
-      await on.ask(client, `epoch ${epoch}`, OffsetForLeaderEpoch, 4, epochBody(topic, [epoch]));
+      await conversation.send(client, `epoch ${epoch}`, OffsetForLeaderEpoch, 4, epochBody(topic, [epoch]));
     }
   },
-  'unknown topics and partitions': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'epoch-unknown');
-    await on.ask(client, 'unknown topic', OffsetForLeaderEpoch, 4, epochBody(NO_TOPIC, [0]));
-    await on.ask(client, 'unknown partition', OffsetForLeaderEpoch, 4, epochBody(topic, [0], -1, 9));
-    await on.ask(client, 'nothing', OffsetForLeaderEpoch, 4, { replicaId: -1, topics: [] });
-    await on.ask(client, 'as a replica', OffsetForLeaderEpoch, 3, { ...epochBody(topic, [0]), replicaId: 7 });
+  'unknown topics and partitions': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'epoch-unknown');
+    await conversation.send(client, 'unknown topic', OffsetForLeaderEpoch, 4, epochBody(NO_TOPIC, [0]));
+    await conversation.send(client, 'unknown partition', OffsetForLeaderEpoch, 4, epochBody(topic, [0], -1, 9));
+    await conversation.send(client, 'nothing', OffsetForLeaderEpoch, 4, { replicaId: -1, topics: [] });
+    await conversation.send(client, 'as a replica', OffsetForLeaderEpoch, 3, {
+      ...epochBody(topic, [0]),
+      replicaId: 7,
+    });
   },
 });
 
 const BELOW_ZERO = scenarios('epochs', {
-  'an epoch below -1': async (on) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, 'epoch-negative');
-    await on.ask(client, 'epoch -2', OffsetForLeaderEpoch, 4, epochBody(topic, [-2]));
+  'an epoch below -1': async (conversation) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, 'epoch-negative');
+    await conversation.send(client, 'epoch -2', OffsetForLeaderEpoch, 4, epochBody(topic, [-2]));
   },
 });
 
 export const OFFSETS: readonly Scenario[] = [
-  ...everyVersion('earliest, latest and by timestamp', ListOffsets, [1, 11], 'beginning, end and time', async (on, version) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, `list-v${version}`);
-    for (const at of [...SPECIAL, MOMENT_MS + 60]) {
-      await on.ask(client, `${at}`, ListOffsets, version, listBody(topic, [at]));
-    }
-  }),
+  ...everyVersion(
+    'list offsets',
+    ListOffsets,
+    [1, 11],
+    'earliest, latest and by timestamp',
+    async (conversation, version) => {
+      const client = await conversation.connect();
+      const topic = await filled(conversation, client, `list-v${version}`);
+      for (const at of [...SPECIAL, BASE_TIMESTAMP_MS + 60]) {
+        await conversation.send(client, `${at}`, ListOffsets, version, listBody(topic, [at]));
+      }
+    },
+  ),
   ...LIST,
-  ...TIMELESS.map((scenario) =>
-    decided(scenario, 'without timestamps our broker returns -1, -1 for the largest; Apache Kafka returns the first offset with timestamp -1'),
+  ...NO_TIMESTAMPS.map((scenario) =>
+    intentionalDifference(
+      scenario,
+      'without timestamps our broker returns -1, -1 for the largest; Apache Kafka returns the first offset with timestamp -1',
+    ),
   ),
   ...ISOLATION.map((scenario) =>
-    decided(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
+    intentionalDifference(scenario, 'Apache Kafka fails with UNKNOWN_SERVER_ERROR; our broker returns INVALID_REQUEST'),
   ),
-  ...everyVersion('advances the log start offset', DeleteRecords, [0, 2], 'moves the start', async (on, version) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, `delete-v${version}`);
-    await on.ask(client, 'two', DeleteRecords, version, deleteBody(topic, [2]));
-    await on.ask(client, 'start', ListOffsets, 5, listBody(topic, [-2]));
-  }),
+  ...everyVersion(
+    'delete records',
+    DeleteRecords,
+    [0, 2],
+    'advances the log start offset',
+    async (conversation, version) => {
+      const client = await conversation.connect();
+      const topic = await filled(conversation, client, `delete-v${version}`);
+      await conversation.send(client, 'two', DeleteRecords, version, deleteBody(topic, [2]));
+      await conversation.send(client, 'start', ListOffsets, 5, listBody(topic, [-2]));
+    },
+  ),
   ...DELETE,
-  ...everyVersion('epochs', OffsetForLeaderEpoch, [2, 4], 'returns the end offset', async (on, version) => {
-    const client = await on.connect();
-    const topic = await filled(on, client, `epoch-v${version}`);
-    await on.ask(client, 'current', OffsetForLeaderEpoch, version, epochBody(topic, [0]));
+  ...everyVersion('epochs', OffsetForLeaderEpoch, [2, 4], 'returns the end offset', async (conversation, version) => {
+    const client = await conversation.connect();
+    const topic = await filled(conversation, client, `epoch-v${version}`);
+    await conversation.send(client, 'current', OffsetForLeaderEpoch, version, epochBody(topic, [0]));
   }),
   ...EPOCHS,
   ...BELOW_ZERO.map((scenario) =>
-    decided(scenario, 'epochs are never negative; Apache Kafka treats -2 as an epoch before the first and echoes it'),
+    intentionalDifference(
+      scenario,
+      'epochs are never negative; Apache Kafka treats -2 as an epoch before the first and echoes it',
+    ),
   ),
 ];

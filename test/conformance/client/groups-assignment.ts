@@ -10,48 +10,48 @@ import {
 import { until } from '@trunkline/testing';
 import kafkajs from 'kafkajs';
 import { type TestedBroker, nodePorts } from './brokers.js';
-import { GroupWorld, type Probe, shared } from './groups-kit.js';
+import { GroupFixture, type RecordingMember, waitUntilAssigned } from './groups-fixture.js';
 
 /** Specs for partition assignment in classic groups. */
-export function describeSharing(tested: TestedBroker): void {
+export function describeAssignment(tested: TestedBroker): void {
   describe(`assignment in classic groups on ${tested.name}`, () => {
-    let world: GroupWorld;
+    let fixture: GroupFixture;
     beforeAll(async () => {
-      world = await GroupWorld.start(tested);
+      fixture = await GroupFixture.start(tested);
     });
-    afterAll(() => world?.close());
+    afterAll(() => fixture?.close());
 
     it.each([rangeAssignor, roundRobinAssignor, stickyAssignor, cooperativeStickyAssignor])(
       'rebalances with $name as members join and leave',
       async (assignor) => {
-        const topic = await world.topic(6);
+        const topic = await fixture.topic(6);
         const options = {
-          groupId: world.name(assignor.name),
+          groupId: fixture.name(assignor.name),
           topics: [topic],
           heartbeatMs: 200,
           assignors: [assignor],
         };
-        const members = [world.member(options), world.member(options)];
-        await shared(members, { [topic]: 6 });
-        const third = world.member(options);
-        await shared([...members, third], { [topic]: 6 });
+        const members = [fixture.member(options), fixture.member(options)];
+        await waitUntilAssigned(members, { [topic]: 6 });
+        const third = fixture.member(options);
+        await waitUntilAssigned([...members, third], { [topic]: 6 });
         expect(third.owned.size).toBe(2);
         await members[0]!.member.close();
-        await shared([members[1]!, third], { [topic]: 6 });
+        await waitUntilAssigned([members[1]!, third], { [topic]: 6 });
       },
     );
 
     it('uses range when it is the only assignor that all members support', async () => {
-      const topic = await world.topic(4);
-      const groupId = world.name('agree');
+      const topic = await fixture.topic(4);
+      const groupId = fixture.name('agree');
       const base = { groupId, topics: [topic], heartbeatMs: 200 };
-      const both = world.member({ ...base, assignors: [stickyAssignor, rangeAssignor] });
-      const one = world.member({ ...base, assignors: [rangeAssignor] });
-      await shared([both, one], { [topic]: 4 });
+      const both = fixture.member({ ...base, assignors: [stickyAssignor, rangeAssignor] });
+      const one = fixture.member({ ...base, assignors: [rangeAssignor] });
+      await waitUntilAssigned([both, one], { [topic]: 4 });
     });
 
     it('uses a custom assignor', async () => {
-      const topic = await world.topic(4);
+      const topic = await fixture.topic(4);
       const first: Assignor = {
         name: 'all-to-the-first',
         protocol: 'eager',
@@ -60,88 +60,88 @@ export function describeSharing(tested: TestedBroker): void {
           return new Map([[peers.map(({ memberId }) => memberId).toSorted()[0]!, all]]);
         },
       };
-      const options = { groupId: world.name('custom'), topics: [topic], heartbeatMs: 200, assignors: [first] };
-      const members = [world.member(options), world.member(options)];
-      await shared(members, { [topic]: 4 });
+      const options = { groupId: fixture.name('custom'), topics: [topic], heartbeatMs: 200, assignors: [first] };
+      const members = [fixture.member(options), fixture.member(options)];
+      await waitUntilAssigned(members, { [topic]: 4 });
       expect(members.map(({ owned }) => owned.size)).toContain(4);
     });
 
     it('rejects a member that has no assignor in common with the group, and reports the error', async () => {
-      const topic = await world.topic(1);
-      const base = { groupId: world.name('inconsistent'), topics: [topic], heartbeatMs: 200 };
-      await world.member({ ...base, assignors: [rangeAssignor] }).member.ready;
-      const other = world.member({ ...base, assignors: [stickyAssignor] });
-      await until('the error is reported', () => other.member.trouble?.includes('INCONSISTENT_GROUP_PROTOCOL'));
+      const topic = await fixture.topic(1);
+      const base = { groupId: fixture.name('inconsistent'), topics: [topic], heartbeatMs: 200 };
+      await fixture.member({ ...base, assignors: [rangeAssignor] }).member.ready;
+      const other = fixture.member({ ...base, assignors: [stickyAssignor] });
+      await until('the error is reported', () => other.member.lastError?.includes('INCONSISTENT_GROUP_PROTOCOL'));
     });
 
     it('assigns partitions among members with different subscriptions', async () => {
-      const [left, right] = [await world.topic(3), await world.topic(3)];
-      const groupId = world.name('different');
-      const both = world.member({ groupId, topics: [left, right], heartbeatMs: 200 });
-      const one = world.member({ groupId, topics: [right], heartbeatMs: 200 });
-      await shared([both, one], { [left]: 3, [right]: 3 });
+      const [left, right] = [await fixture.topic(3), await fixture.topic(3)];
+      const groupId = fixture.name('different');
+      const both = fixture.member({ groupId, topics: [left, right], heartbeatMs: 200 });
+      const one = fixture.member({ groupId, topics: [right], heartbeatMs: 200 });
+      await waitUntilAssigned([both, one], { [left]: 3, [right]: 3 });
       expect(one.owned.size).toBe(3);
     });
 
     it('reads partitions that are added to a topic', async () => {
-      const topic = await world.topic(2);
-      const groupId = world.name('growth');
+      const topic = await fixture.topic(2);
+      const groupId = fixture.name('growth');
       const members = [
-        world.member({ groupId, topics: [topic], heartbeatMs: 200 }),
-        world.member({ groupId, topics: [topic], heartbeatMs: 200 }),
+        fixture.member({ groupId, topics: [topic], heartbeatMs: 200 }),
+        fixture.member({ groupId, topics: [topic], heartbeatMs: 200 }),
       ];
-      await shared(members, { [topic]: 2 });
-      await world.grow(topic, 5);
-      await shared(members, { [topic]: 5 });
+      await waitUntilAssigned(members, { [topic]: 2 });
+      await fixture.addPartitions(topic, 5);
+      await waitUntilAssigned(members, { [topic]: 5 });
     });
 
     it('reads a topic that is created after the subscription', async () => {
-      const name = world.name('later');
-      const probe = world.member({ groupId: world.name('early'), topics: [name], heartbeatMs: 200 });
+      const name = fixture.name('later');
+      const probe = fixture.member({ groupId: fixture.name('early'), topics: [name], heartbeatMs: 200 });
       await probe.member.ready;
       expect(probe.names).toEqual([]);
-      await world.topic(2, name);
-      await shared([probe], { [name]: 2 });
+      await fixture.topic(2, name);
+      await waitUntilAssigned([probe], { [name]: 2 });
     });
 
     it('reads the topics that match a pattern, including ones created later', async () => {
-      const prefix = world.name('pattern');
-      await world.topic(2, `${prefix}-a`);
-      await world.topic(1, `not-${prefix}`);
+      const prefix = fixture.name('pattern');
+      await fixture.topic(2, `${prefix}-a`);
+      await fixture.topic(1, `not-${prefix}`);
       const options = {
-        groupId: world.name('matching'),
+        groupId: fixture.name('matching'),
         pattern: `${prefix}-.`,
         heartbeatMs: 200,
         patternRefreshMs: 300,
       };
-      const members = [world.member(options), world.member(options)];
-      await shared(members, { [`${prefix}-a`]: 2 });
-      await world.topic(3, `${prefix}-b`);
-      await shared(members, { [`${prefix}-a`]: 2, [`${prefix}-b`]: 3 });
+      const members = [fixture.member(options), fixture.member(options)];
+      await waitUntilAssigned(members, { [`${prefix}-a`]: 2 });
+      await fixture.topic(3, `${prefix}-b`);
+      await waitUntilAssigned(members, { [`${prefix}-a`]: 2, [`${prefix}-b`]: 3 });
     });
 
     it('stabilizes when 20 members join at the same time, and again when half of them leave', async () => {
-      const topic = await world.topic(40);
-      const groupId = world.name('storm');
+      const topic = await fixture.topic(40);
+      const groupId = fixture.name('storm');
       // The members share three clients, as they would in three processes.
-      const clients = [0, 1, 2].map(() => new KafkaClient({ bootstrap: world.bootstrap }, nodePorts()));
-      const members: Probe[] = Array.from({ length: 20 }, (_, index) =>
-        world.member({ groupId, topics: [topic], heartbeatMs: 500 }, {}, clients[index % 3]),
+      const clients = [0, 1, 2].map(() => new KafkaClient({ bootstrap: fixture.bootstrap }, nodePorts()));
+      const members: RecordingMember[] = Array.from({ length: 20 }, (_, index) =>
+        fixture.member({ groupId, topics: [topic], heartbeatMs: 500 }, {}, clients[index % 3]),
       );
-      await shared(members, { [topic]: 40 });
+      await waitUntilAssigned(members, { [topic]: 40 });
       expect(members.map(({ owned }) => owned.size)).toEqual(members.map(() => 2));
       const [leaving, staying] = [members.slice(0, 10), members.slice(10)];
       await Promise.all(leaving.map(({ member }) => member.close()));
-      await shared(staying, { [topic]: 40 });
+      await waitUntilAssigned(staying, { [topic]: 40 });
       expect(staying.map(({ owned }) => owned.size)).toEqual(staying.map(() => 4));
       await Promise.all(staying.map(({ member }) => member.close()));
       await Promise.all(clients.map((client) => client.close()));
     });
 
     it('shares a topic with a kafkajs member, whichever member leads', async () => {
-      const topic = await world.topic(4);
-      const groupId = world.name('kafkajs');
-      const kafka = new kafkajs.Kafka({ brokers: [world.bootstrap], logLevel: kafkajs.logLevel.NOTHING });
+      const topic = await fixture.topic(4);
+      const groupId = fixture.name('kafkajs');
+      const kafka = new kafkajs.Kafka({ brokers: [fixture.bootstrap], logLevel: kafkajs.logLevel.NOTHING });
       const { MemberAssignment, MemberMetadata } = kafkajs.AssignerProtocol;
       const range: kafkajs.PartitionAssigner = ({ cluster }) => ({
         name: 'range',
@@ -179,24 +179,24 @@ export function describeSharing(tested: TestedBroker): void {
           indexes.map((index) => `${name}/${index}`),
         );
       });
-      const first = world.member({ groupId, topics: [topic], heartbeatMs: 200, assignors: [rangeAssignor] });
-      await shared([first], { [topic]: 4 });
+      const first = fixture.member({ groupId, topics: [topic], heartbeatMs: 200, assignors: [rangeAssignor] });
+      await waitUntilAssigned([first], { [topic]: 4 });
       await consumer.connect();
       await consumer.subscribe({ topics: [topic] });
       await consumer.run({ eachMessage: async () => {} });
-      const sharedWithThem = (ours: readonly Probe[]): Promise<unknown> =>
+      const sharedWithThem = (ours: readonly RecordingMember[]): Promise<unknown> =>
         until('every partition has exactly one owner', () => {
           const all = [...theirs, ...ours.flatMap(({ names }) => names)].toSorted();
           return theirs.length > 0 && all.join() === [0, 1, 2, 3].map((index) => `${topic}/${index}`).join();
         });
       await sharedWithThem([first]);
       // Once the first member has left, kafkajs leads and reads our subscriptions.
-      const second = world.member({ groupId, topics: [topic], heartbeatMs: 200, assignors: [rangeAssignor] });
+      const second = fixture.member({ groupId, topics: [topic], heartbeatMs: 200, assignors: [rangeAssignor] });
       await second.member.ready;
       await first.member.close();
       await sharedWithThem([second]);
       await consumer.disconnect();
-      await shared([second], { [topic]: 4 });
+      await waitUntilAssigned([second], { [topic]: 4 });
     });
   });
 }

@@ -13,7 +13,7 @@ export function primitives({ Reader, Writer }) {
   return ({ type, value, hex, decodeOnly, left, error }) => {
     if (!(type in read)) return `unknown type ${type}`;
     const reader = new Reader(fromHex(hex));
-    if (error !== undefined) return refusal(() => read[type](reader));
+    if (error !== undefined) return expectMalformed(() => read[type](reader));
     const seen = read[type](reader);
     if (!(type === 'float64' ? Object.is(seen, Number(value)) : same(seen, value))) return `read ${seen}`;
     if (reader.remaining !== (left ?? 0)) return `${reader.remaining} bytes are left over`;
@@ -26,7 +26,7 @@ export function primitives({ Reader, Writer }) {
   };
 }
 
-function refusal(run) {
+function expectMalformed(run) {
   try {
     return `was read as ${run()} instead of being rejected`;
   } catch (error) {

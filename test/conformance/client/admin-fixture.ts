@@ -13,25 +13,25 @@ import { isDeepStrictEqual } from 'node:util';
 import { type RunningBroker, type TestedBroker, kafkaBrokers, nodePorts } from './brokers.js';
 
 /** An admin client for a running broker. `close()` removes the topics, producers and clients that the specs created. */
-export class AdminWorld {
+export class AdminFixture {
   readonly admin: Admin;
   readonly #topics: string[] = [];
   readonly #producers: Producer[] = [];
   readonly #clients: KafkaClient[] = [];
-  #names = 0;
+  #nameCount = 0;
 
   constructor(
     readonly running: RunningBroker,
     readonly tested: TestedBroker,
     sasl?: SaslOptions,
   ) {
-    this.admin = this.another({}, this.client(sasl));
+    this.admin = this.newAdmin({}, this.client(sasl));
   }
 
   /** Returns a unique name. */
-  name(about: string): string {
-    this.#names += 1;
-    return `admin-${about}-${process.pid}-${Date.now()}-${this.#names}`;
+  name(label: string): string {
+    this.#nameCount += 1;
+    return `admin-${label}-${process.pid}-${Date.now()}-${this.#nameCount}`;
   }
 
   client(sasl?: SaslOptions): KafkaClient {
@@ -41,7 +41,7 @@ export class AdminWorld {
     return client;
   }
 
-  another(options: AdminOptions = {}, client = this.#clients[0]!): Admin {
+  newAdmin(options: AdminOptions = {}, client = this.#clients[0]!): Admin {
     return new Admin(client.cluster, { timeoutMs: 15_000, unknownTopicWaitMs: 0, ...options });
   }
 
@@ -49,7 +49,7 @@ export class AdminWorld {
     const name = topic.name ?? this.name('topic');
     (await this.admin.topics.create([{ ...topic, name }])).check();
     this.#topics.push(name);
-    await usable(this.admin, name);
+    await waitUntilUsable(this.admin, name);
     return name;
   }
 
@@ -82,7 +82,7 @@ export class AdminWorld {
  * Waits until a new topic is usable. Apache Kafka responds as soon as its controller knows the topic; the brokers learn
  * of it later and then create the replicas.
  */
-export async function usable(admin: Admin, topic: string): Promise<void> {
+export async function waitUntilUsable(admin: Admin, topic: string): Promise<void> {
   await until(`${topic} is usable`, async () => {
     const { partitions } = (await admin.topics.describe([topic])).value(topic);
     (
@@ -94,18 +94,18 @@ export async function usable(admin: Admin, topic: string): Promise<void> {
 
 /** Runs the same specs against each broker. */
 export function describeAdmin(
-  about: string,
-  behaviours: (world: () => AdminWorld, tested: TestedBroker) => void,
+  label: string,
+  defineSpecs: (fixture: () => AdminFixture, tested: TestedBroker) => void,
   brokers: readonly TestedBroker[] = kafkaBrokers(),
 ): void {
   for (const tested of brokers) {
-    describe(`${about} on ${tested.name}`, () => {
-      let world: AdminWorld;
+    describe(`${label} on ${tested.name}`, () => {
+      let fixture: AdminFixture;
       beforeAll(async () => {
-        world = new AdminWorld(await tested.start(), tested);
+        fixture = new AdminFixture(await tested.start(), tested);
       });
-      afterAll(() => world?.close());
-      behaviours(() => world, tested);
+      afterAll(() => fixture?.close());
+      defineSpecs(() => fixture, tested);
     });
   }
 }

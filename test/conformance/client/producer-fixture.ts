@@ -4,7 +4,7 @@ import { compression } from '@trunkline/platform';
 import { Fetch, ListOffsets } from '@trunkline/protocol';
 import { RecordBatch, batchesIn } from '@trunkline/records';
 import { until } from '@trunkline/testing';
-import { ClientWorld, type LentBroker } from './client-kit.js';
+import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 /** A record as it is stored in a partition. */
 export interface StoredRecord {
@@ -17,10 +17,10 @@ export interface StoredRecord {
 }
 
 /** A client for a running broker, with its own topics and producers, for the producer and transaction specs. */
-export class ProducerKit extends ClientWorld {
+export class ProducerFixture extends ClientFixture {
   readonly #producers: Producer[] = [];
 
-  constructor(running: LentBroker) {
+  constructor(running: BorrowedBroker) {
     super(running, 'producer');
   }
 
@@ -64,9 +64,9 @@ export class ProducerKit extends ClientWorld {
         ],
         forgottenTopicsData: [],
       });
-      const answer = body.responses[0]?.partitions[0];
-      if (answer === undefined || answer.errorCode !== 0) throw new Error(`fetch: error ${answer?.errorCode}`);
-      const batches = [...batchesIn(answer.records ?? new Uint8Array(0))];
+      const result = body.responses[0]?.partitions[0];
+      if (result === undefined || result.errorCode !== 0) throw new Error(`fetch: error ${result?.errorCode}`);
+      const batches = [...batchesIn(result.records ?? new Uint8Array(0))];
       if (batches.length === 0) break;
       for (const batch of batches) if (batch.baseOffset >= fetchOffset) found.push(batch);
       fetchOffset = batches.at(-1)!.nextOffset;
@@ -108,7 +108,7 @@ export class ProducerKit extends ClientWorld {
     return (await this.records(topic, partition)).map(({ value }) => value);
   }
 
-  async known(topic: string, partitions: number): Promise<void> {
+  async waitForMetadata(topic: string, partitions: number): Promise<void> {
     await until('the topic is in the metadata', async () => {
       await this.client.cluster.refresh([topic]);
       return this.client.cluster.image.topics.get(topic)?.partitions.length === partitions;

@@ -4,23 +4,23 @@ import { type ApacheKafkaCluster, startApacheKafkaCluster, until } from '@trunkl
 import { nodePorts } from './brokers.js';
 
 /** Three partitions that are replicated on all nodes. Each node leads one. */
-export const THREE = [
+export const THREE_PARTITIONS = [
   [1, 2, 3],
   [2, 3, 1],
   [3, 1, 2],
 ];
 /** With this config, acknowledged records survive the loss of one node. */
-export const SAFE = { 'min.insync.replicas': '2' };
+export const MIN_ISR_2 = { 'min.insync.replicas': '2' };
 
-const WHOLE_MS = 60_000;
+const HEALTHY_TIMEOUT_MS = 60_000;
 /** The maximum number of unacknowledged records of a background producer. */
-const UNSETTLED_MAX = 200;
+const MAX_IN_FLIGHT = 200;
 
 /** A running three-node cluster, with the topics and clients of one spec file. */
 export class ThreeNodes {
   readonly #clients: KafkaClient[] = [];
   readonly #topics: string[] = [];
-  #names = 0;
+  #nameCount = 0;
 
   private constructor(
     readonly cluster: ApacheKafkaCluster,
@@ -32,7 +32,7 @@ export class ThreeNodes {
     const client = new KafkaClient({ bootstrap: cluster.bootstrap }, nodePorts());
     const nodes = new ThreeNodes(cluster, client);
     try {
-      await nodes.whole();
+      await nodes.waitUntilHealthy();
     } catch (reason) {
       await nodes.close();
       throw reason;
@@ -40,9 +40,9 @@ export class ThreeNodes {
     return nodes;
   }
 
-  name(about: string): string {
-    this.#names += 1;
-    return `three-${about}-${this.#names}`;
+  name(label: string): string {
+    this.#nameCount += 1;
+    return `three-${label}-${this.#nameCount}`;
   }
 
   /** Creates a client that is closed with the cluster. */
@@ -71,7 +71,7 @@ export class ThreeNodes {
   }
 
   /** Starts any stopped node and waits until all three brokers are registered and every replica is in sync. */
-  async whole(): Promise<void> {
+  async waitUntilHealthy(): Promise<void> {
     await this.cluster.startAll();
     const topics = [...this.#topics, '__consumer_offsets', '__transaction_state', '__share_group_state'];
     await until(
@@ -82,7 +82,7 @@ export class ThreeNodes {
         const ours = topics.flatMap((topic) => known.get(topic)?.partitions ?? []);
         return brokers.size === 3 && ours.every(({ isr, replicas }) => isr.length === replicas.length);
       },
-      WHOLE_MS,
+      HEALTHY_TIMEOUT_MS,
     );
   }
 
@@ -131,72 +131,72 @@ export class ThreeNodes {
 }
 
 /** Sends the values `0`, `1`, … to every partition of a topic until it is stopped. */
-export class Writing {
+export class BackgroundProducer {
   /** The number of acknowledged records across all partitions. */
   acknowledged = 0;
   readonly failures: Error[] = [];
-  readonly #ended: Promise<void>;
+  readonly #done: Promise<void>;
   #count = 0;
-  #unsettled = 0;
-  #isOver = false;
+  #inFlight = 0;
+  #isStopped = false;
 
   constructor(
     readonly producer: Producer,
     readonly topic: string,
     readonly partitions: number,
   ) {
-    this.#ended = this.#write();
+    this.#done = this.#write();
   }
 
   async #write(): Promise<void> {
-    while (!this.#isOver) {
-      if (this.#unsettled < UNSETTLED_MAX) {
+    while (!this.#isStopped) {
+      if (this.#inFlight < MAX_IN_FLIGHT) {
         for (let partition = 0; partition < this.partitions; partition++) this.#send(partition);
         this.#count += 1;
       }
       await new Promise((resolve) => setTimeout(resolve, 3));
     }
     await this.producer.flush();
-    await until('all sends have settled', () => this.#unsettled === 0, 60_000);
+    await until('all sends have settled', () => this.#inFlight === 0, 60_000);
   }
 
   #send(partition: number): void {
-    this.#unsettled += 1;
+    this.#inFlight += 1;
     this.producer.enqueue({ topic: this.topic, partition, value: `${this.#count}` }, (error) => {
-      this.#unsettled -= 1;
+      this.#inFlight -= 1;
       if (error === undefined) this.acknowledged += 1;
       else this.failures.push(error);
     });
   }
 
   /** Waits until `more` further records are acknowledged, which shows that the cluster accepts writes. */
-  async goesOn(more = 300): Promise<void> {
-    const aim = this.acknowledged + more;
-    await until(`${more} more records are acknowledged`, () => this.acknowledged >= aim, 60_000);
+  async waitForMoreAcks(more = 300): Promise<void> {
+    const target = this.acknowledged + more;
+    await until(`${more} more records are acknowledged`, () => this.acknowledged >= target, 60_000);
   }
 
   /** Stops sending and resolves, once all sends have settled, with the values that every partition must contain. */
   async stop(): Promise<string[]> {
-    this.#isOver = true;
-    await this.#ended;
+    this.#isStopped = true;
+    await this.#done;
     return Array.from({ length: this.#count }, (_, n) => `${n}`);
   }
 }
 
 /** Collects the values that consumers receive, by partition, until it is stopped. */
-export class Reading {
+export class BackgroundConsumer {
   readonly values: string[][] = [];
   failure: Error | undefined;
-  readonly #ended: Promise<unknown>;
-  #isOver = false;
+  readonly #done: Promise<unknown>;
+  #isStopped = false;
 
   constructor(readonly consumers: readonly Consumer[]) {
-    this.#ended = Promise.all(consumers.map((consumer) => this.#read(consumer)));
+    this.#done = Promise.all(consumers.map((consumer) => this.#read(consumer)));
   }
 
   async #read(consumer: Consumer): Promise<void> {
     try {
-      while (!this.#isOver) {
+      while (!this.#isStopped) {
         for (const { partition, value } of await consumer.poll(200))
           (this.values[partition] ??= []).push(fromUtf8(value!));
       }
@@ -206,7 +206,7 @@ export class Reading {
   }
 
   /** Waits until the last value of each partition is `value`. */
-  async reaches(value: string, partitions: number): Promise<void> {
+  async waitForValue(value: string, partitions: number): Promise<void> {
     await until(
       `${value} is read`,
       () => {
@@ -220,8 +220,8 @@ export class Reading {
   }
 
   async stop(): Promise<void> {
-    this.#isOver = true;
-    await this.#ended;
+    this.#isStopped = true;
+    await this.#done;
     await Promise.all(this.consumers.map((consumer) => consumer.close()));
     if (this.failure !== undefined) throw this.failure;
   }

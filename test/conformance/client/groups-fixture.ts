@@ -6,18 +6,18 @@ import {
   type KafkaClient,
 } from '@trunkline/client';
 import { until } from '@trunkline/testing';
-import { ClientWorld, type LentBroker } from './client-kit.js';
+import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 /** A client for a running broker, with its own topics and group members. */
-export class GroupWorld extends ClientWorld {
-  readonly #members: Probe[] = [];
+export class GroupFixture extends ClientFixture {
+  readonly #members: RecordingMember[] = [];
 
-  constructor(running: LentBroker) {
+  constructor(running: BorrowedBroker) {
     super(running, 'groups', { metadataMaxAgeMs: 500 });
   }
 
-  member(options: GroupOptions, listener: Partial<GroupListener> = {}, client = this.client): Probe {
-    const probe = new Probe(client, options, listener);
+  member(options: GroupOptions, listener: Partial<GroupListener> = {}, client = this.client): RecordingMember {
+    const probe = new RecordingMember(client, options, listener);
     this.#members.push(probe);
     return probe;
   }
@@ -29,11 +29,11 @@ export class GroupWorld extends ClientWorld {
 }
 
 /** A group member that records its rebalance callbacks. */
-export class Probe {
+export class RecordingMember {
   readonly member: GroupMember;
   readonly owned = new Set<string>();
   /** `+ t/0` assigned, `- t/0` revoked, `! t/0` lost. */
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   failure: string | undefined;
   /** The number of onRevoked calls in progress. */
   revoking = 0;
@@ -42,21 +42,21 @@ export class Probe {
     this.member = new GroupMember(client.cluster, options, {
       onAssigned: (partitions) => {
         for (const name of names(partitions)) {
-          this.told.push(`+ ${name}`);
+          this.events.push(`+ ${name}`);
           this.owned.add(name);
         }
         return listener.onAssigned?.(partitions);
       },
-      onRevoked: async (partitions, letGo) => {
-        for (const name of names(partitions)) this.told.push(`- ${name}`);
+      onRevoked: async (partitions, release) => {
+        for (const name of names(partitions)) this.events.push(`- ${name}`);
         this.revoking += 1;
-        await listener.onRevoked?.(partitions, letGo);
+        await listener.onRevoked?.(partitions, release);
         this.revoking -= 1;
         for (const name of names(partitions)) this.owned.delete(name);
       },
       onLost: (partitions) => {
         for (const name of names(partitions)) {
-          this.told.push(`! ${name}`);
+          this.events.push(`! ${name}`);
           this.owned.delete(name);
         }
         listener.onLost?.(partitions);
@@ -75,8 +75,11 @@ export class Probe {
 /**
  * Waits until every member is stable and the members own each partition of the topics exactly once, and nothing else.
  */
-export async function shared(probes: readonly Probe[], topics: Readonly<Record<string, number>>): Promise<void> {
-  const wanted = Object.entries(topics).flatMap(([topic, count]) =>
+export async function waitUntilAssigned(
+  probes: readonly RecordingMember[],
+  topics: Readonly<Record<string, number>>,
+): Promise<void> {
+  const expected = Object.entries(topics).flatMap(([topic, count]) =>
     Array.from({ length: count }, (_, partition) => `${topic}/${partition}`),
   );
   await until(
@@ -84,7 +87,7 @@ export async function shared(probes: readonly Probe[], topics: Readonly<Record<s
     () => {
       const owned = probes.flatMap(({ names: held }) => held).toSorted();
       const isStable = probes.every(({ member, revoking }) => member.state === 'stable' && revoking === 0);
-      if (isStable && owned.join() === wanted.toSorted().join()) return true;
+      if (isStable && owned.join() === expected.toSorted().join()) return true;
       throw new Error(probes.map(({ member, names: held }) => `${member.state} ${held.length}`).join(', '));
     },
     60_000,

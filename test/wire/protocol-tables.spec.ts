@@ -39,7 +39,7 @@ interface PublishedTable {
 }
 
 /** A field as it appears in one version. */
-type Laid =
+type FieldLayout =
   | { readonly name: string; readonly absent: true; readonly ignorable: boolean }
   | {
       readonly name: string;
@@ -48,7 +48,7 @@ type Laid =
       readonly tag: number | undefined;
       readonly fallback: string;
       readonly flexible: boolean;
-      readonly fields: readonly Laid[];
+      readonly fields: readonly FieldLayout[];
     };
 
 function span(text: string): readonly [number, number] {
@@ -73,7 +73,7 @@ class Published {
     this.#structs = new Map((table.commonStructs ?? []).map((struct) => [struct.name, struct]));
   }
 
-  lay(fields: readonly PublishedField[], flexible: boolean): readonly Laid[] {
+  layOut(fields: readonly PublishedField[], flexible: boolean): readonly FieldLayout[] {
     return fields.filter(isInAnyVersion(this.table)).map((field) => {
       const name = field.name.charAt(0).toLowerCase() + field.name.slice(1);
       if (!within(this.version, field.versions ?? field.taggedVersions)) {
@@ -88,7 +88,7 @@ class Published {
         tag: within(this.version, field.taggedVersions) ? field.tag : undefined,
         fallback: publishedDefault(field),
         flexible: flexible && field.flexibleVersions !== 'none',
-        fields: this.lay(nested, flexible),
+        fields: this.layOut(nested, flexible),
       };
     });
   }
@@ -109,7 +109,7 @@ function publishedDefault({ type, default: given }: PublishedField): string {
 
 const ZERO: Readonly<Record<string, string>> = { bool: 'false', string: '""' };
 
-function layOurs(fields: protocol.Fields, version: number, flexible: boolean): readonly Laid[] {
+function layOutOurs(fields: protocol.Fields, version: number, flexible: boolean): readonly FieldLayout[] {
   return Object.entries(fields).map(([name, field]) => {
     if (version < field.versions[0] || version > field.versions[1]) {
       return { name, absent: true, ignorable: field.ignorable };
@@ -125,7 +125,7 @@ function layOurs(fields: protocol.Fields, version: number, flexible: boolean): r
       tag: field.tag,
       fallback: ourDefault(field.fallback),
       flexible: flexible && !field.classic,
-      fields: inner.kind === 'struct' ? layOurs(inner.fields, version, flexible) : [],
+      fields: inner.kind === 'struct' ? layOutOurs(inner.fields, version, flexible) : [],
     };
   });
 }
@@ -137,13 +137,13 @@ function ourDefault(fallback: unknown): string {
 }
 
 /** Normalises a layout: an explicit default that equals the type's zero value is the same as no default. */
-function plain(laid: Laid): Laid {
-  if ('absent' in laid) return laid;
-  const zero = ZERO[laid.type] ?? '0';
+function normalise(layout: FieldLayout): FieldLayout {
+  if ('absent' in layout) return layout;
+  const zero = ZERO[layout.type] ?? '0';
   return {
-    ...laid,
-    fallback: laid.fallback === zero ? 'none' : laid.fallback,
-    fields: laid.fields.map(plain),
+    ...layout,
+    fallback: layout.fallback === zero ? 'none' : layout.fallback,
+    fields: layout.fields.map(normalise),
   };
 }
 
@@ -174,25 +174,25 @@ function versionsIn([first, last]: readonly [number, number]): readonly number[]
 }
 
 /** The layout of every version of a table. */
-type Layout = Readonly<Record<number, { readonly flexible: boolean; readonly fields: readonly Laid[] }>>;
+type Layout = Readonly<Record<number, { readonly flexible: boolean; readonly fields: readonly FieldLayout[] }>>;
 
 function publishedLayout(table: PublishedTable): Layout {
-  const laid = versionsOf(table).map((version) => {
+  const layout = versionsOf(table).map((version) => {
     const flexible = within(version, table.flexibleVersions);
-    const fields = new Published(table, version).lay(table.fields ?? [], flexible).map(plain);
+    const fields = new Published(table, version).layOut(table.fields ?? [], flexible).map(normalise);
     return [version, { flexible, fields }];
   });
-  return Object.fromEntries(laid) as Layout;
+  return Object.fromEntries(layout) as Layout;
 }
 
 function ourLayout({ type, versions, flexibleFrom }: protocol.Message): Layout {
   const { shape } = type;
   if (shape.kind !== 'struct') return {};
-  const laid = versionsIn(versions).map((version) => {
+  const layout = versionsIn(versions).map((version) => {
     const flexible = version >= flexibleFrom;
-    return [version, { flexible, fields: layOurs(shape.fields, version, flexible).map(plain) }];
+    return [version, { flexible, fields: layOutOurs(shape.fields, version, flexible).map(normalise) }];
   });
-  return Object.fromEntries(laid) as Layout;
+  return Object.fromEntries(layout) as Layout;
 }
 
 function differences(table: PublishedTable, message: protocol.Message): readonly string[] {
@@ -223,10 +223,10 @@ describe('protocol tables', () => {
   it('have golden bytes in their first and last version', () => {
     const lines = readFileSync(here('./golden/messages.jsonl'), 'utf8').trim().split('\n');
     const proven = new Set(lines.map((line) => JSON.parse(line) as { name: string; version: number }).map(keyOf));
-    const wanted = [...ours().values()]
+    const required = [...ours().values()]
       .filter(({ name }) => !OWN.includes(name) && !name.endsWith('Header'))
       .flatMap(({ name, versions }) => versions.map((version) => ({ name, version })));
-    expect(wanted.map(keyOf).filter((key) => !proven.has(key))).toEqual([]);
+    expect(required.map(keyOf).filter((key) => !proven.has(key))).toEqual([]);
   });
 
   itUnless(skipReason, 'equal the published ones in every version', () => {
@@ -236,7 +236,7 @@ describe('protocol tables', () => {
       .flatMap((table) => {
         const message = known.get(table.name);
         if (message === undefined) return [`${table.name} has no table`];
-        return differences(table, message).map((why) => `${table.name}: ${why}`);
+        return differences(table, message).map((reason) => `${table.name}: ${reason}`);
       });
     expect(wrong).toEqual([]);
   });
@@ -262,8 +262,8 @@ describe('protocol tables', () => {
           ? message.key
           : protocol.APIS.find((api) => message === api.request || message === api.response)?.key,
     }));
-    const strange = keys.filter(({ name, key }) => !OWN.includes(name) && all.get(name)?.apiKey !== key);
-    expect(strange).toEqual([]);
+    const unpublished = keys.filter(({ name, key }) => !OWN.includes(name) && all.get(name)?.apiKey !== key);
+    expect(unpublished).toEqual([]);
   });
 
   it('omit the removed APIs 4 to 7', () => {

@@ -27,18 +27,18 @@ it.each(HANDLERS.map((handler) => [handler.api.name, handler] as const))(
   'a failed %s has an error response in every served version',
   (name, handler) => {
     const [first, last] = servedVersions(handler);
-    const unanswered: string[] = [];
+    const failures: string[] = [];
     for (const { version, hex } of requests.filter((each) => each.name === `${name}Request`)) {
       if (version < first || version > last) continue;
       const request = decodeBody(handler.api.request, version, Buffer.from(hex, 'hex'));
       const error = new ApiError('UNKNOWN_SERVER_ERROR', 'the broker failed');
       try {
-        const answer = handler.failed(request, error, { ...context, apiVersion: version });
-        if (typeof answer === 'object') encodeResponse(handler.api, version, 1, answer as never);
+        const response = handler.failed(request, error, { ...context, apiVersion: version });
+        if (typeof response === 'object') encodeResponse(handler.api, version, 1, response as never);
       } catch (reason) {
-        unanswered.push(`v${version}: ${String(reason)}`);
+        failures.push(`v${version}: ${String(reason)}`);
       }
     }
-    expect(unanswered).toEqual([]);
+    expect(failures).toEqual([]);
   },
 );

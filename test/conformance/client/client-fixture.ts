@@ -6,42 +6,42 @@ import { type NewRecord, buildBatch } from '@trunkline/records';
 import { until } from '@trunkline/testing';
 import { type RunningBroker, type TestedBroker, nodePorts } from './brokers.js';
 
-const ANSWER_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 const CONTROLLER = { kind: 'controller' } as const;
 
 /** A running broker. If it has no `close`, the fixture does not own it and leaves it running. */
-export type LentBroker = Pick<RunningBroker, 'bootstrap'> & Partial<Pick<RunningBroker, 'close'>>;
+export type BorrowedBroker = Pick<RunningBroker, 'bootstrap'> & Partial<Pick<RunningBroker, 'close'>>;
 
 /** A client for a running broker. `close()` deletes the topics that were created through the fixture. */
-export class ClientWorld {
+export class ClientFixture {
   readonly client: KafkaClient;
-  readonly #running: LentBroker;
-  readonly #about: string;
+  readonly #running: BorrowedBroker;
+  readonly #prefix: string;
   readonly #topics = new Set<string>();
-  #names = 0;
+  #nameCount = 0;
 
   /** `prefix` starts every name that this fixture generates. */
-  constructor(running: LentBroker, about: string, options: Partial<ClientOptions> = {}) {
+  constructor(running: BorrowedBroker, prefix: string, options: Partial<ClientOptions> = {}) {
     this.#running = running;
-    this.#about = about;
+    this.#prefix = prefix;
     this.client = new KafkaClient({ bootstrap: running.bootstrap, ...options }, nodePorts());
   }
 
   /** Starts the broker. Closing the fixture stops it. */
-  static async start<World extends ClientWorld>(
-    this: new (running: LentBroker) => World,
+  static async start<World extends ClientFixture>(
+    this: new (running: BorrowedBroker) => World,
     tested: Pick<TestedBroker, 'start'>,
     config?: Readonly<Record<string, string>>,
   ): Promise<World> {
     const running = await tested.start(config);
-    const world = new this(running);
+    const fixture = new this(running);
     try {
-      await world.client.connect();
+      await fixture.client.connect();
     } catch (reason) {
-      await world.close();
+      await fixture.close();
       throw reason;
     }
-    return world;
+    return fixture;
   }
 
   get bootstrap(): string {
@@ -49,9 +49,9 @@ export class ClientWorld {
   }
 
   /** Returns a unique name. */
-  name(what = 'topic'): string {
-    this.#names += 1;
-    return `${this.#about}-${what}-${process.pid}-${Date.now()}-${this.#names}`;
+  name(label = 'topic'): string {
+    this.#nameCount += 1;
+    return `${this.#prefix}-${label}-${process.pid}-${Date.now()}-${this.#nameCount}`;
   }
 
   /** Creates a topic and waits until its partitions have leaders. */
@@ -76,18 +76,23 @@ export class ClientWorld {
   ): Promise<void> {
     const entries = Object.entries(configs).map(([key, value]) => ({ name: key, value }));
     const topics = [{ name, numPartitions, replicationFactor: 1, assignments: [], configs: entries }];
-    const { body } = await this.client.cluster.ask(CONTROLLER, CreateTopics, { topics, timeoutMs: ANSWER_MS });
+    const { body } = await this.client.cluster.ask(CONTROLLER, CreateTopics, { topics, timeoutMs: REQUEST_TIMEOUT_MS });
     const { errorCode, errorMessage } = body.topics[0]!;
     if (errorCode !== 0) throw new Error(`creating topic ${name} failed: error ${errorCode} ${errorMessage ?? ''}`);
     this.#topics.add(name);
   }
 
   /** Adds partitions to a topic until it has `count` in total. */
-  async grow(name: string, count: number): Promise<void> {
-    const ask = { topics: [{ name, count, assignments: null }], timeoutMs: ANSWER_MS, validateOnly: false };
-    const { body } = await this.client.cluster.ask(CONTROLLER, CreatePartitions, ask);
+  async addPartitions(name: string, count: number): Promise<void> {
+    const request = {
+      topics: [{ name, count, assignments: null }],
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      validateOnly: false,
+    };
+    const { body } = await this.client.cluster.ask(CONTROLLER, CreatePartitions, request);
     const { errorCode, errorMessage } = body.results[0]!;
-    if (errorCode !== 0) throw new Error(`adding partitions to ${name} failed: error ${errorCode} ${errorMessage ?? ''}`);
+    if (errorCode !== 0)
+      throw new Error(`adding partitions to ${name} failed: error ${errorCode} ${errorMessage ?? ''}`);
   }
 
   async deleteTopic(name: string): Promise<void> {
@@ -98,7 +103,7 @@ export class ClientWorld {
   async #delete(topicNames: readonly string[]): Promise<void> {
     const topics = topicNames.map((name) => ({ name, topicId: ZERO_UUID }));
     await this.client.cluster.ask(CONTROLLER, DeleteTopics, (version) =>
-      version >= 6 ? { topics, timeoutMs: ANSWER_MS } : { topicNames, timeoutMs: ANSWER_MS },
+      version >= 6 ? { topics, timeoutMs: REQUEST_TIMEOUT_MS } : { topicNames, timeoutMs: REQUEST_TIMEOUT_MS },
     );
   }
 
@@ -119,7 +124,7 @@ export class ClientWorld {
       const { body } = await this.client.cluster.ask(target, Produce, {
         transactionalId: null,
         acks: -1,
-        timeoutMs: ANSWER_MS,
+        timeoutMs: REQUEST_TIMEOUT_MS,
         topicData: [{ name: topic, topicId, partitionData: [{ index: partition, records: batch }] }],
       });
       const { errorCode, errorMessage, baseOffset } = body.responses[0]!.partitionResponses[0]!;
@@ -129,7 +134,12 @@ export class ClientWorld {
   }
 
   /** Writes the strings as the values of one batch and resolves with its base offset. */
-  async say(topic: string, partition: number, values: readonly string[], timestampMs = Date.now()): Promise<number> {
+  async writeValues(
+    topic: string,
+    partition: number,
+    values: readonly string[],
+    timestampMs = Date.now(),
+  ): Promise<number> {
     const records: NewRecord[] = values.map((value) => ({ value: utf8(value), timestampMs }));
     return await this.write(topic, partition, buildBatch(records, { crc32c }));
   }

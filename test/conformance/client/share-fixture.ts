@@ -8,16 +8,16 @@ import {
 import { IncrementalAlterConfigs } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { nodePorts } from './brokers.js';
-import { ClientWorld, type LentBroker } from './client-kit.js';
+import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 const GROUP_RESOURCE = 32;
 const SET = 0;
 
 /** A client for a running broker, with its own topics and share consumers. */
-export class ShareWorld extends ClientWorld {
+export class ShareFixture extends ClientFixture {
   readonly #consumers: { readonly consumer: ShareConsumer; readonly client: KafkaClient | undefined }[] = [];
 
-  constructor(running: LentBroker) {
+  constructor(running: BorrowedBroker) {
     super(running, 'share');
   }
 
@@ -27,8 +27,8 @@ export class ShareWorld extends ClientWorld {
     const all = { 'share.auto.offset.reset': 'earliest', ...configs };
     const entries = Object.entries(all).map(([name, value]) => ({ name, configOperation: SET, value }));
     const resources = [{ resourceType: GROUP_RESOURCE, resourceName, configs: entries }];
-    const ask = { resources, validateOnly: false };
-    const { body } = await this.client.cluster.ask({ kind: 'anyone' }, IncrementalAlterConfigs, ask);
+    const request = { resources, validateOnly: false };
+    const { body } = await this.client.cluster.ask({ kind: 'anyone' }, IncrementalAlterConfigs, request);
     const { errorCode, errorMessage } = body.responses[0]!;
     if (errorCode !== 0) throw new Error(`group ${resourceName}: ${errorMessage}`);
     // The controller responds before the broker has the configs. A group that started in between would use the
@@ -36,15 +36,15 @@ export class ShareWorld extends ClientWorld {
     const admin = this.client.admin();
     const resource = { type: 'group', name: resourceName } as const;
     await until(`${resourceName} has its configs`, async () => {
-      const shown = (await admin.configs.describe([resource])).value(resource);
-      return entries.every(({ name, value }) => shown.get(name)?.value === value);
+      const described = (await admin.configs.describe([resource])).value(resource);
+      return entries.every(({ name, value }) => described.get(name)?.value === value);
     });
     return resourceName;
   }
 
   /** Writes the values as one batch. */
   async produce(topic: string, values: readonly string[], partition = 0): Promise<void> {
-    await this.say(topic, partition, values);
+    await this.writeValues(topic, partition, values);
   }
 
   consumer(topics: readonly string[], options: ShareConsumerOptions, client?: KafkaClient): ShareConsumer {
@@ -55,7 +55,7 @@ export class ShareWorld extends ClientWorld {
   }
 
   /** Creates a consumer with its own client, so that a test can drop its connections. */
-  async apart(topics: readonly string[], options: ShareConsumerOptions) {
+  async isolatedConsumer(topics: readonly string[], options: ShareConsumerOptions) {
     const client = new KafkaClient({ bootstrap: this.bootstrap }, nodePorts());
     await client.connect();
     return { client, consumer: this.consumer(topics, options, client) };
@@ -81,7 +81,7 @@ export function valuesOf(records: readonly ShareRecord[]): string[] {
 }
 
 /** Formats each acknowledged range as `accept 0-2 ok`, with the error code in place of `ok` if it failed. */
-export function told(results: readonly AcknowledgeResult[]): string[] {
+export function summarize(results: readonly AcknowledgeResult[]): string[] {
   return results.flatMap(({ ranges, error }) =>
     ranges.map(({ type, firstOffset, lastOffset }) => `${type} ${firstOffset}-${lastOffset} ${error?.code ?? 'ok'}`),
   );
