@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { json, queue } from '@trunkline/bus';
 import { until } from '@trunkline/testing';
-import { EmbeddedWorld } from './embedded-world.js';
+import { EmbeddedFixture } from './embedded-fixture.js';
 
-let world: EmbeddedWorld;
+let fixture: EmbeddedFixture;
 beforeEach(async () => {
-  world = await EmbeddedWorld.start();
+  fixture = await EmbeddedFixture.start();
 });
-afterEach(() => world.close());
+afterEach(() => fixture.close());
 
 it('a job that blocks the event loop past the session timeout is counted, logged and dead-lettered', async () => {
   const Render = queue('render', json<number>(), { partitions: 1 });
-  const bus = world.bus('shop', { sessionTimeoutMs: 1_000 });
+  const bus = fixture.bus('shop', { sessionTimeoutMs: 1_000 });
   const attempts: number[] = [];
   bus.work(Render, async (_job, { attempt, signal }) => {
     attempts.push(attempt);
@@ -22,11 +22,11 @@ it('a job that blocks the event loop past the session timeout is counted, logged
   await bus.start();
   await bus.enqueue(Render, 1);
   await until(
-    'it has ended or run too often',
+    'the job is dead-lettered or has run too often',
     () => bus.health().lanes[0]!.deadLettered > 0 || attempts.length > 5,
     25_000,
   );
   expect(attempts).toEqual([1, 2, 3, 4, 5]);
-  const redeliveries = world.logged.filter((line) => /redelivering.*render\/0.*event loop was blocked/.test(line));
+  const redeliveries = fixture.logged.filter((line) => /redelivering.*render\/0.*event loop was blocked/.test(line));
   expect(redeliveries).toHaveLength(5);
 });

@@ -5,28 +5,28 @@ import { until } from '@trunkline/testing';
 import kafkajs from 'kafkajs';
 import { nodePorts } from './client/brokers.js';
 import { BackgroundConsumer, BackgroundProducer } from './client/three-nodes-fixture.js';
-import { startThree } from './cluster-world.js';
+import { startThreeBrokers } from './cluster-fixture.js';
 
 const PARTITIONS = 3;
 const WAIT_MS = 30_000;
 
 let cluster: EmbeddedCluster;
 const clients: KafkaClient[] = [];
-let names = 0;
+let topicCount = 0;
 
 beforeAll(async () => {
-  cluster = await startThree();
+  cluster = await startThreeBrokers();
 });
 beforeEach(async () => {
   for (const node of cluster.nodes) if (!cluster.running.includes(node)) await cluster.restart(node);
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
 });
 afterAll(async () => {
   await Promise.all(clients.map((client) => client.close({ timeoutMs: 3_000 })));
   await cluster?.close();
 });
 
-/** Over sockets, as another process would. */
+/** Creates a client that connects over sockets, as another process would. */
 function newClient(): KafkaClient {
   const client = new KafkaClient({ bootstrap: cluster.bootstrap.split(',') }, nodePorts());
   clients.push(client);
@@ -34,11 +34,11 @@ function newClient(): KafkaClient {
 }
 
 async function newTopic(): Promise<string> {
-  names += 1;
-  const name = `groups-${names}`;
+  topicCount += 1;
+  const name = `groups-${topicCount}`;
   const admin = newClient().admin();
   (await admin.topics.create([{ name, partitions: PARTITIONS, replicationFactor: 3 }])).check();
-  await until(`${name} is led`, () => cluster.leaderOf(name, PARTITIONS - 1) !== undefined);
+  await until(`${name} has a leader`, () => cluster.leaderOf(name, PARTITIONS - 1) !== undefined);
   return name;
 }
 
@@ -49,44 +49,55 @@ async function crashCoordinator(groupId: string): Promise<number> {
   return coordinator;
 }
 
-/** What the group's coordinator, whoever it is now, knows of its offsets. */
+/** Fetches the group's committed offsets from its current coordinator. */
 async function committed(groupId: string, topic: string): Promise<readonly number[]> {
   const client = newClient();
   const offsets = (await client.admin().groups.listOffsets([{ groupId }])).value(groupId);
   return Array.from({ length: PARTITIONS }, (_, partition) => offsets.get({ topic, partition })?.value?.offset ?? -1);
 }
 
-describe('the coordinator of a group dies', () => {
-  it('and its members stay what they are, get every record once, and their commits are taken', async () => {
+describe('after the group coordinator crashes', () => {
+  it('members keep their assignments, receive every record once and can commit', async () => {
     const topic = await newTopic();
     const groupId = `${topic}-g`;
     const lost: string[] = [];
     const consumers: Consumer[] = [];
     for (let member = 0; member < 2; member++) {
       const consumer = newClient().consumer({ reset: 'earliest', autoCommitIntervalMs: 200 });
-      const told = (): void => void lost.push(`member ${member}`);
-      await consumer.subscribe({ groupId, topics: [topic], protocol: 'classic' }, { onLost: told, onRevoked: told });
+      const recordLoss = (): void => void lost.push(`member ${member}`);
+      await consumer.subscribe(
+        { groupId, topics: [topic], protocol: 'classic' },
+        { onLost: recordLoss, onRevoked: recordLoss },
+      );
       consumers.push(consumer);
     }
     const reading = new BackgroundConsumer(consumers);
-    await until('they share', () => consumers.every(({ assignment }) => assignment.length > 0), WAIT_MS);
+    await until(
+      'both consumers have partitions',
+      () => consumers.every(({ assignment }) => assignment.length > 0),
+      WAIT_MS,
+    );
     lost.length = 0;
     const writing = new BackgroundProducer(newClient().producer(), topic, PARTITIONS);
     for (let round = 0; round < 3; round++) {
       await writing.waitForMoreAcks(100);
       const dead = await crashCoordinator(groupId);
       await writing.waitForMoreAcks(100);
-      await until('another coordinates', async () => (await cluster.coordinatorOf(groupId)) !== undefined, WAIT_MS);
+      await until(
+        'another broker is the coordinator',
+        async () => (await cluster.coordinatorOf(groupId)) !== undefined,
+        WAIT_MS,
+      );
       expect(await cluster.coordinatorOf(groupId)).not.toBe(dead);
       await cluster.restart(dead);
-      await cluster.whole();
+      await cluster.waitUntilHealthy();
     }
     const values = await writing.stop();
     await reading.waitForValue(values.at(-1) ?? '', PARTITIONS);
     expect(writing.failures).toEqual([]);
     expect(reading.values).toEqual([values, values, values]);
     await until(
-      'their commits are taken',
+      'all offsets are committed',
       async () => (await committed(groupId, topic)).every((offset) => offset === values.length),
       WAIT_MS,
     );
@@ -94,12 +105,12 @@ describe('the coordinator of a group dies', () => {
     await reading.stop();
   }, 90_000);
 
-  it('and what was committed is there at its successor', async () => {
+  it('the new coordinator has the committed offsets', async () => {
     const topic = await newTopic();
     const groupId = `${topic}-g`;
     const consumer = newClient().consumer({ reset: 'earliest' });
     await consumer.subscribe({ groupId, topics: [topic], protocol: 'classic' });
-    await until('it has all', () => consumer.assignment.length === PARTITIONS, WAIT_MS);
+    await until('the consumer has all partitions', () => consumer.assignment.length === PARTITIONS, WAIT_MS);
     const offsets = [7, 8, 9].map((offset, partition) => ({ topic, partition, offset }));
     await consumer.commit(offsets);
     await crashCoordinator(groupId);
@@ -107,7 +118,7 @@ describe('the coordinator of a group dies', () => {
     await consumer.close();
   }, 60_000);
 
-  it('and kafkajs goes on where it was', async () => {
+  it('kafkajs continues from its position', async () => {
     const topic = await newTopic();
     const groupId = `${topic}-g`;
     const seen: string[] = [];
@@ -121,19 +132,20 @@ describe('the coordinator of a group dies', () => {
     };
     const producer = newClient().producer();
     const send = async (from: number, to: number): Promise<void> => {
-      for (let at = from; at < to; at++) await producer.send({ topic, partition: at % PARTITIONS, value: `${at}` });
+      for (let index = from; index < to; index++)
+        await producer.send({ topic, partition: index % PARTITIONS, value: `${index}` });
     };
     const members = [await start(), await start()];
     await send(0, 60);
-    await until('all are read', () => new Set(seen).size === 60, WAIT_MS);
+    await until('the first records are consumed', () => new Set(seen).size === 60, WAIT_MS);
     await crashCoordinator(groupId);
     await send(60, 120);
-    await until('those after the death are read', () => new Set(seen).size === 120, WAIT_MS);
+    await until('the records sent after the crash are consumed', () => new Set(seen).size === 120, WAIT_MS);
     for (const member of members) await member.disconnect();
     const before = seen.length;
     const late = await start();
     await send(120, 150);
-    await until('the newest are read', () => new Set(seen).size === 150, WAIT_MS);
+    await until('the last records are consumed', () => new Set(seen).size === 150, WAIT_MS);
     expect(
       seen
         .slice(before)

@@ -25,9 +25,9 @@ beforeAll(async () => {
   app = await Test.createTestingModule({ imports, providers: [Mails] }).compile();
   await app.init();
 });
-afterAll(() => app.close()); // The cluster ends with the engine.
+afterAll(() => app.close()); // Closing the engine stops the cluster.
 
-it('sends every mail, whichever broker dies', async () => {
+it('a Nest application handles every event although the partition leader crashes', async () => {
   const { cluster } = engine;
   const bus = app.get(Bus);
   await bus.publish(OrderPlaced, { id: 1 });
@@ -35,7 +35,7 @@ it('sends every mail, whichever broker dies', async () => {
   await cluster.crash(leader);
   await bus.publish(OrderPlaced, { id: 2 });
   await cluster.restart(leader);
-  await cluster.whole();
+  await cluster.waitUntilHealthy();
   while (app.get(Mails).sent.size < 2) await new Promise((resolve) => setTimeout(resolve, 10));
   expect(app.get(Mails).sent).toEqual(new Set([1, 2]));
 });

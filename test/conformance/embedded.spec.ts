@@ -5,7 +5,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { describeEngine } from '@trunkline/testing';
 import { KAFKA_FEATURES } from './kafka-features.js';
 
-/** Some tests wait until a worker that died is missed. */
+/** Some tests wait for the session of a crashed worker to expire. */
 const SESSION_MS = 3_000;
 
 describeEngine('embedded, on disk', {

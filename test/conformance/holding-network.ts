@@ -1,10 +1,10 @@
 import type { Address, Link, LinkEvents, Network } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
 
-/** Keeps requests of some APIs until they are let go; what is behind them on their link waits, too. */
+/** A network that holds back the requests of chosen APIs until they are released. Other requests pass. */
 export class HoldingNetwork implements Network {
-  /** Keys of the APIs that were asked. */
-  readonly seen = new Set<number>();
+  /** The API keys of all requests written so far. */
+  readonly requestedApiKeys = new Set<number>();
   readonly #inner = new NodeNetwork();
   readonly #held = new Map<number, (() => void)[]>();
 
@@ -12,11 +12,11 @@ export class HoldingNetwork implements Network {
     this.#held.set(key, []);
   }
 
-  holds({ key }: { readonly key: number }): boolean {
+  isHolding({ key }: { readonly key: number }): boolean {
     return (this.#held.get(key)?.length ?? 0) > 0;
   }
 
-  letGo({ key }: { readonly key: number }): void {
+  release({ key }: { readonly key: number }): void {
     const waiting = this.#held.get(key) ?? [];
     this.#held.delete(key);
     for (const write of waiting) write();
@@ -34,7 +34,7 @@ export class HoldingNetwork implements Network {
         const bytes = Buffer.concat(chunks);
         const key = bytes.readInt16BE(SIZE_BYTES);
         const waiting = this.#held.get(key);
-        this.seen.add(key);
+        this.requestedApiKeys.add(key);
         if (waiting === undefined) link.write([bytes]);
         else waiting.push(() => link.write([bytes]));
       },

@@ -1,4 +1,4 @@
-/** What the Kafka engine claims, wherever its broker runs; Apache Kafka has transactions too. */
+/** The features of the Kafka engine on any broker. Apache Kafka also has transactions. */
 export const KAFKA_FEATURES = {
   durable: true,
   orderedByKey: true,

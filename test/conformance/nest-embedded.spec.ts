@@ -51,7 +51,7 @@ class Shop {
 
   @Respond(Count)
   async *count(to: number): AsyncGenerator<number> {
-    for (let at = 1; at <= to; at++) yield at;
+    for (let item = 1; item <= to; item++) yield item;
   }
 }
 
@@ -59,7 +59,7 @@ let app: TestingModule | undefined;
 afterEach(() => app?.close());
 
 describe('a Nest application on the embedded broker', () => {
-  it('publishes, works, asks and streams through the product itself', async () => {
+  it('handles events, jobs, requests and streams', async () => {
     app = await Test.createTestingModule({
       imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }) })],
       providers: [Shop],
@@ -68,7 +68,7 @@ describe('a Nest application on the embedded broker', () => {
     const bus = app.get(Bus);
     expect(app.get(TrunklineHealthIndicator).ready).toBe(true);
     for (const id of [1, 2, 3, 4]) await bus.publish(Placed, { id }, { key: String(id) });
-    await until('all e-mails', () => sent.length === 4);
+    await until('all emails are sent', () => sent.length === 4);
     expect(sent.toSorted((left, right) => left - right)).toEqual([1, 4, 9, 16]);
     const items: number[] = [];
     for await (const item of bus.requestStream(Count, 100)) items.push(item);

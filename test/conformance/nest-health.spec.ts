@@ -11,31 +11,31 @@ import { until } from '@trunkline/testing';
 
 const Placed = topic('orders.placed', json<number>());
 
-/** Node's network, with a plug to pull. */
-class Plug implements Network {
+/** Node's network, with a switch that drops all connections and refuses new ones. */
+class DisconnectableNetwork implements Network {
   readonly #network = new NodeNetwork();
   readonly #links = new Set<Link>();
-  #isPulled = false;
+  #isDisconnected = false;
 
   listen(address: Address, accept: (link: Link) => void): Promise<Listener> {
     return this.#network.listen(address, accept);
   }
 
   async connect(address: Address, timeoutMs: number): Promise<Link> {
-    if (this.#isPulled) throw Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
+    if (this.#isDisconnected) throw Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
     const link = await this.#network.connect(address, timeoutMs);
     this.#links.add(link);
     return link;
   }
 
-  pull(): void {
-    this.#isPulled = true;
+  disconnect(): void {
+    this.#isDisconnected = true;
     for (const link of this.#links) link.destroy();
     this.#links.clear();
   }
 
-  plugIn(): void {
-    this.#isPulled = false;
+  reconnect(): void {
+    this.#isDisconnected = false;
   }
 }
 
@@ -56,28 +56,30 @@ afterEach(async () => {
   await broker.close();
 });
 
-it('is red while the connection of a handler is gone, and green when it hears again', async () => {
+it('health is down while a handler is disconnected, and up after it reconnects', async () => {
   broker = embedded({ memory: true, set: { 'group.initial.rebalance.delay.ms': '0' } });
   await broker.start();
-  const plug = new Plug();
-  const engine = new KafkaEngine({ brokers: [broker.bootstrap!] }, { network: plug });
+  const network = new DisconnectableNetwork();
+  const engine = new KafkaEngine({ brokers: [broker.bootstrap!] }, { network: network });
   const imports = [TrunklineModule.forRoot({ service: 'shop', engine })];
   app = await Test.createTestingModule({ imports, providers: [Orders] }).compile();
   await app.init();
   const health = app.get(TrunklineHealthIndicator);
   expect(await health.check()).toMatchObject({ trunkline: { status: 'up' } });
 
-  plug.pull();
-  const red = async (): Promise<string | undefined> => {
+  network.disconnect();
+  const downMessage = async (): Promise<string | undefined> => {
     const { trunkline } = await health.check();
     return trunkline?.status === 'down' ? trunkline.message : undefined;
   };
-  // The bus's own channels may be the first to find out.
-  expect(await until('it is red', red)).toMatch(/ failed: \S/);
-  await until('it names the handler', async () => /subscribe orders\.placed is failed: \S/.test((await red()) ?? ''));
+  // The bus's internal subscriptions may notice first.
+  expect(await until('health is down', downMessage)).toMatch(/ failed: \S/);
+  await until('health names the handler', async () =>
+    /subscribe orders\.placed is failed: \S/.test((await downMessage()) ?? ''),
+  );
 
-  plug.plugIn();
-  await until('it is green again', () => health.ready);
+  network.reconnect();
+  await until('health is up', () => health.ready);
   await app.get(Bus).publish(Placed, 7);
-  await until('it hears', () => seen.includes(7));
+  await until('the event has arrived', () => seen.includes(7));
 });

@@ -11,7 +11,7 @@ import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
 import { until } from '@trunkline/testing';
 import { type Observable, from, lastValueFrom, toArray } from 'rxjs';
 
-/** The same controller for both transports: `prefix` keeps their topics apart. */
+/** Creates the controller for either transport. `prefix` keeps their topics apart. */
 function controller(prefix: string, seen: unknown[]) {
   @Controller()
   class Sums {
@@ -40,12 +40,12 @@ function controller(prefix: string, seen: unknown[]) {
 
 const PATTERNS = ['sum', 'count', 'fail', 'placed'];
 const seenByNest: unknown[] = [];
-const seenByUs: unknown[] = [];
+const seenByTrunkline: unknown[] = [];
 let broker: EmbeddedEngine;
 let nest: INestMicroservice;
-let ours: INestMicroservice;
+let trunkline: INestMicroservice;
 let nestClient: ClientKafka;
-let ourClient: TrunklineClient;
+let trunklineClient: TrunklineClient;
 
 async function serve(prefix: string, seen: unknown[], options: MicroserviceOptions): Promise<INestMicroservice> {
   const module = await Test.createTestingModule({ controllers: [controller(prefix, seen)] }).compile();
@@ -66,53 +66,53 @@ beforeAll(async () => {
     transport: Transport.KAFKA,
     options: { client, consumer: { groupId: 'nest' }, subscribe: { fromBeginning: true } },
   });
-  ours = await serve('ours', seenByUs, {
+  trunkline = await serve('ours', seenByTrunkline, {
     strategy: new TrunklineServer({ service: 'ours', engine: kafka({ brokers }) }),
   });
   nestClient = new ClientKafka({ client, consumer: { groupId: 'shop' } });
   for (const name of PATTERNS) nestClient.subscribeToResponseOf(`ours.${name}`);
   await nestClient.connect();
-  ourClient = new TrunklineClient({ service: 'shop', engine: kafka({ brokers }), timeoutMs: 15_000 });
+  trunklineClient = new TrunklineClient({ service: 'shop', engine: kafka({ brokers }), timeoutMs: 15_000 });
 }, 60_000);
 
 afterAll(async () => {
-  await Promise.all([nestClient?.close(), ourClient?.close()]);
-  await Promise.all([nest?.close(), ours?.close()]);
+  await Promise.all([nestClient?.close(), trunklineClient?.close()]);
+  await Promise.all([nest?.close(), trunkline?.close()]);
   await broker?.close();
 });
 
 describe.each([
-  ['a client of ours and a server of Nest', 'nest', () => ourClient, seenByNest],
-  ['a client of Nest and a server of ours', 'ours', () => nestClient, seenByUs],
-  ['a client and a server of ours', 'ours', () => ourClient, seenByUs],
+  ['a Trunkline client and a Nest Kafka server', 'nest', () => trunklineClient, seenByNest],
+  ['a Nest Kafka client and a Trunkline server', 'ours', () => nestClient, seenByTrunkline],
+  ['a Trunkline client and a Trunkline server', 'ours', () => trunklineClient, seenByTrunkline],
 ])('%s', (_name, prefix, client, seen) => {
-  const all = (name: string, data: unknown): Promise<unknown[]> =>
+  const collectReplies = (name: string, data: unknown): Promise<unknown[]> =>
     lastValueFrom(client().send<unknown>(`${prefix}.${name}`, data).pipe(toArray()));
 
-  it('ask and answer', async () => {
-    expect(await all('sum', [1, 2, 3])).toEqual([{ total: 6 }]);
-    expect(await all('count', { to: 3 })).toEqual([{ at: 0 }, { at: 1 }, { at: 2 }]);
+  it('exchange requests and replies', async () => {
+    expect(await collectReplies('sum', [1, 2, 3])).toEqual([{ total: 6 }]);
+    expect(await collectReplies('count', { to: 3 })).toEqual([{ at: 0 }, { at: 1 }, { at: 2 }]);
   });
 
-  it('tell errors', async () => {
-    await expect(all('fail', {})).rejects.toEqual({ code: 'NO_STOCK', message: 'sold out' });
+  it('propagate errors', async () => {
+    await expect(collectReplies('fail', {})).rejects.toEqual({ code: 'NO_STOCK', message: 'sold out' });
   });
 
-  it('hand over events', async () => {
+  it('deliver events', async () => {
     seen.length = 0;
     await lastValueFrom(client().emit(`${prefix}.placed`, { id: 7 }), { defaultValue: undefined });
-    await until('the event came', () => seen.length === 1);
+    await until('the event has arrived', () => seen.length === 1);
     expect(seen).toEqual([{ id: 7 }]);
   });
 });
 
-it('answers a caller of Spring: 16 bytes of correlation, the partition as an int32', async () => {
+it('replies to a Spring Kafka caller, which sends a 16-byte correlation id and an int32 reply partition', async () => {
   const correlationId = Uint8Array.from({ length: 16 }, (_, at) => 255 - at);
-  const answers: Delivery[] = [];
+  const replies: Delivery[] = [];
   const mode = { kind: 'broadcast', partition: 1 } as const;
   const subscription = await broker.subscribe(
     { channels: ['spring.replies'], mode, order: 'none', concurrency: 1, from: 'latest' },
-    async (answer) => void answers.push(answer),
+    async (reply) => void replies.push(reply),
   );
   const headers = new Map([
     ['kafka_correlationId', correlationId],
@@ -120,8 +120,8 @@ it('answers a caller of Spring: 16 bytes of correlation, the partition as an int
     ['kafka_replyPartition', Uint8Array.of(0, 0, 0, 1)],
   ]);
   await broker.publish([{ channel: 'ours.sum', value: Buffer.from('[4,5]'), headers }]);
-  await until('the answer came', () => answers.length === 1);
+  await until('the reply has arrived', () => replies.length === 1);
   await subscription.close(0);
-  expect(Buffer.from(answers[0]!.value!).toString()).toBe('{"total":9}');
-  expect([...answers[0]!.headers.get('kafka_correlationId')!]).toEqual([...correlationId]);
+  expect(Buffer.from(replies[0]!.value!).toString()).toBe('{"total":9}');
+  expect([...replies[0]!.headers.get('kafka_correlationId')!]).toEqual([...correlationId]);
 });

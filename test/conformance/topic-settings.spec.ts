@@ -3,45 +3,45 @@ import { type Bus, call, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
-import { EmbeddedWorld } from './embedded-world.js';
+import { EmbeddedFixture } from './embedded-fixture.js';
 
 const Double = call('double', { request: json<number>(), reply: json<number>() });
 const DAY_MS = 86_400_000;
 
-let world: EmbeddedWorld;
+let fixture: EmbeddedFixture;
 beforeEach(async () => {
-  world = await EmbeddedWorld.start();
+  fixture = await EmbeddedFixture.start();
 });
-afterEach(() => world.close());
+afterEach(() => fixture.close());
 
 it('callers use the partitions that an existing inbox has', async () => {
-  (await world.admin.topics.create([{ name: 'shop.inbox', partitions: 1 }])).check();
-  const responder = world.bus('math');
+  (await fixture.admin.topics.create([{ name: 'shop.inbox', partitions: 1 }])).check();
+  const responder = fixture.bus('math');
   responder.respond(Double, (number) => 2 * number);
-  const callers = [world.bus(), world.bus(), world.bus()];
+  const callers = [fixture.bus(), fixture.bus(), fixture.bus()];
   await Promise.all([responder, ...callers].map((bus) => bus.start()));
   expect(await Promise.all(callers.map((bus, index) => bus.request(Double, index)))).toEqual([0, 2, 4]);
 });
 
 it('callers move to another partition when their inbox is re-created with fewer', async () => {
-  const responder = world.bus('math');
+  const responder = fixture.bus('math');
   responder.respond(Double, (number) => 2 * number);
-  const callers = [world.bus(), world.bus(), world.bus()];
+  const callers = [fixture.bus(), fixture.bus(), fixture.bus()];
   await Promise.all([responder, ...callers].map((bus) => bus.start()));
   await Promise.all(callers.map((bus) => bus.request(Double, 1)));
-  (await world.admin.topics.delete(['shop.inbox'])).check();
-  (await world.admin.topics.create([{ name: 'shop.inbox', partitions: 1 }])).check();
+  (await fixture.admin.topics.delete(['shop.inbox'])).check();
+  (await fixture.admin.topics.create([{ name: 'shop.inbox', partitions: 1 }])).check();
   const hasMoved = (bus: Bus) => bus.health().inbox?.partition === 0 && bus.health().status === 'up';
   await until('all callers read the only partition', () => callers.every(hasMoved));
   expect(await Promise.all(callers.map((bus, index) => bus.request(Double, index)))).toEqual([0, 2, 4]);
 });
 
 it('a topic with a short retention rolls its segments as often', async () => {
-  const bus = world.bus();
+  const bus = fixture.bus();
   bus.declare([Double]);
   await bus.start();
   const resource = { type: 'topic', name: 'double' } as const;
-  const configs = (await world.admin.configs.describe([resource])).value(resource);
+  const configs = (await fixture.admin.configs.describe([resource])).value(resource);
   expect([configs.get('retention.ms')?.value, configs.get('segment.ms')?.value]).toEqual(['3600000', '3600000']);
 });
 
@@ -52,12 +52,12 @@ it('existing topics whose settings lose messages are reported', async () => {
     { name: 'prices', configs: { 'cleanup.policy': 'delete' } },
     { name: 'sound', configs: { 'retention.ms': '-1' } },
   ];
-  (await world.admin.topics.create(existing)).check();
-  const bus = world.bus();
+  (await fixture.admin.topics.create(existing)).check();
+  const bus = fixture.bus();
   const queues = ['brief', 'compacted', 'sound'].map((name) => queue(name, json()));
   bus.declare([...queues, topic('prices', json(), { compact: true })]);
   await bus.start();
-  expect(world.logged.toSorted()).toEqual([
+  expect(fixture.logged.toSorted()).toEqual([
     expect.stringMatching(/^topic brief has retention.ms=86400000/),
     expect.stringMatching(/^topic compacted has cleanup.policy=compact/),
     expect.stringMatching(/^topic prices has cleanup.policy=delete/),
@@ -66,7 +66,7 @@ it('existing topics whose settings lose messages are reported', async () => {
 
 it('workers without committed offsets warn that old jobs may run again', async () => {
   const Mail = queue('mail', json<number>(), { partitions: 1 });
-  const [sender, worker] = [world.bus(), world.bus()];
+  const [sender, worker] = [fixture.bus(), fixture.bus()];
   sender.declare([Mail]);
   await sender.start();
   const producer = sender.native(KafkaClient).producer();
@@ -74,8 +74,8 @@ it('workers without committed offsets warn that old jobs may run again', async (
   const seen: number[] = [];
   worker.work(Mail, (job) => void seen.push(job));
   await worker.start();
-  await until('the job has run and the warning is logged', () => seen.length === 1 && world.logged.length > 0);
-  expect(world.logged).toEqual([
+  await until('the job has run and the warning is logged', () => seen.length === 1 && fixture.logged.length > 0);
+  expect(fixture.logged).toEqual([
     expect.stringMatching(/mail.workers has no committed offset.*offsets.retention.minutes/),
   ]);
 });

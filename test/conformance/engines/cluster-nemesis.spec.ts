@@ -1,5 +1,9 @@
-import { startThree } from '../cluster-world.js';
-import { describeOnDyingCluster } from '../dying-cluster.js';
+import { startThreeBrokers } from '../cluster-fixture.js';
+import { describeWithBrokerCrashes } from '../broker-crashes.js';
 import { KAFKA_FEATURES } from '../kafka-features.js';
 
-describeOnDyingCluster('embedded, three brokers that are killed', { ...KAFKA_FEATURES, durable: false }, startThree);
+describeWithBrokerCrashes(
+  'embedded, three brokers that are killed',
+  { ...KAFKA_FEATURES, durable: false },
+  startThreeBrokers,
+);

@@ -1,11 +1,11 @@
 import { describeEngine } from '@trunkline/testing';
-import { startThree } from '../cluster-world.js';
+import { startThreeBrokers } from '../cluster-fixture.js';
 import { KAFKA_FEATURES } from '../kafka-features.js';
 
 describeEngine('embedded, three brokers in memory', {
   features: { ...KAFKA_FEATURES, durable: false },
   open: async () => {
-    const cluster = await startThree();
+    const cluster = await startThreeBrokers();
     return { engine: () => cluster.engine(), close: () => cluster.close() };
   },
 });

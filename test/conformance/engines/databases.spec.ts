@@ -23,7 +23,7 @@ import {
 
 const Greet = queue('greet', text());
 
-describeUnless(whyLeftOut('postgresql'), 'the libraries that the page of @trunkline/postgres names', () => {
+describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/postgres.md', () => {
   let server: PostgresServer;
   let pool: pg.Pool;
   let knex: Knex;
@@ -35,10 +35,10 @@ describeUnless(whyLeftOut('postgresql'), 'the libraries that the page of @trunkl
     knex = knexOf({ client: 'pg', connection: server.url });
     dataSource = await new DataSource({ type: 'postgres', url: server.url, entities, synchronize: true }).initialize();
     const transaction = onPg(pool);
-    await pool.query(new PostgresOutbox({ bus: busOf(), transaction }).definition);
+    await pool.query(new PostgresOutbox({ bus: createBus(), transaction }).definition);
     await pool.query(new PostgresInbox({ transaction }).definition);
   });
-  beforeEach(() => void (bus = busOf()));
+  beforeEach(() => void (bus = createBus()));
   afterEach(() => bus.close());
   afterAll(async () => {
     await dataSource?.destroy();
@@ -53,35 +53,36 @@ describeUnless(whyLeftOut('postgresql'), 'the libraries that the page of @trunkl
     Knex: () => onKnex(knex, bus).transaction,
     Drizzle: () => onDrizzle(drizzle({ client: pool })),
   };
-  it.each(Object.keys(transactions))('%s: sends what commits, and handles it once', async (name) => {
+  it.each(Object.keys(transactions))('%s: sends committed messages and handles each once', async (name) => {
     const transaction = transactions[name]!();
     const outbox = new PostgresOutbox({ bus, transaction, pollMs: 10 });
     const inbox = new PostgresInbox({ transaction });
     const greeted: string[] = [];
-    bus.work(Greet, async (who, message) => {
+    bus.work(Greet, async (person, message) => {
       for (let time = 0; time < 2; time++)
-        await inbox.once(`greet-${name}`, message, async () => void greeted.push(who));
+        await inbox.once(`greet-${name}`, message, async () => void greeted.push(person));
     });
     await bus.start();
-    const greet = (...all: string[]): Promise<void> =>
+    const greet = (...people: string[]): Promise<void> =>
       transaction(async (sql) => {
-        for (const who of all) await outbox.publish(sql, Greet, who, { key: 'one', dedupeId: `${name} ${who}` });
-        if (all.includes('nobody')) throw new Error('rolled back');
+        for (const person of people)
+          await outbox.publish(sql, Greet, person, { key: 'one', dedupeId: `${name} ${person}` });
+        if (people.includes('nobody')) throw new Error('rolled back');
       });
     await greet('ada?', 'grace $1');
     await expect(greet('eve', 'nobody')).rejects.toThrow('rolled back');
     await greet('last');
     outbox.start();
-    await until('the last one is greeted', () => greeted.includes('last'));
+    await until('the last job is handled', () => greeted.includes('last'));
     expect(greeted).toEqual(['ada?', 'grace $1', 'last']);
     await outbox.close();
     expect((await pool.query('SELECT * FROM trunkline_outbox')).rows).toEqual([]);
   });
 
-  const anvils = async (): Promise<number> =>
+  const anvilStock = async (): Promise<number> =>
     (await dataSource.getRepository(Product).findOneByOrFail({ id: 'anvil' })).stock;
 
-  it('keeps entities of TypeORM and messages together, as the page shows it', async () => {
+  it('the TypeORM example commits entities and messages atomically', async () => {
     await dataSource.getRepository(Product).save({ id: 'anvil', stock: 3 });
     const { outbox, inbox, place } = onTypeOrm(dataSource, bus);
     const stock = new Stock(inbox, outbox);
@@ -93,14 +94,14 @@ describeUnless(whyLeftOut('postgresql'), 'the libraries that the page of @trunkl
     bus.subscribe(StockTaken, (order) => void taken.push(order.id));
     await bus.start();
     await place(orderOf('7'));
-    await until('its stock is taken', () => taken.length > 0);
+    await until('the stock is taken', () => taken.length > 0);
     await outbox.close();
     expect(taken).toEqual(['7']);
-    expect(await anvils()).toBe(2);
+    expect(await anvilStock()).toBe(2);
     expect(await dataSource.getRepository(Order).countBy({ id: '7' })).toBe(1);
   });
 
-  it('keeps rows of Knex and messages together, as the page shows it', async () => {
+  it('the Knex example commits rows and messages atomically', async () => {
     await dataSource.getRepository(Product).save({ id: 'anvil', stock: 3 });
     const { outbox, place, take } = onKnex(knex, bus);
     const handled: string[] = [];
@@ -112,16 +113,16 @@ describeUnless(whyLeftOut('postgresql'), 'the libraries that the page of @trunkl
     await bus.start();
     outbox.start();
     await place(orderOf('8'));
-    await expect(place(orderOf('8'))).rejects.toThrow('duplicate key'); // and no message of it
+    await expect(place(orderOf('8'))).rejects.toThrow('duplicate key'); // Its message is rolled back too.
     await place(orderOf('9'));
-    await until('both are handled', () => handled.length >= 2);
+    await until('both orders are handled', () => handled.length >= 2);
     await outbox.close();
-    expect(handled.toSorted()).toEqual(['8', '9']); // Without a key there is no order.
-    expect(await anvils()).toBe(1);
+    expect(handled.toSorted()).toEqual(['8', '9']); // Messages without a key are unordered.
+    expect(await anvilStock()).toBe(1);
   });
 });
 
-function busOf(): Bus {
+function createBus(): Bus {
   return new Bus({ service: 'shop', engine: new MemoryEngine(), clock: nodeClock, random: nodeRandom });
 }
 

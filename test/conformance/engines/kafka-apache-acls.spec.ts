@@ -33,10 +33,10 @@ function acl(
   user: string,
   resourceType: 'topic' | 'group',
   resourceName: string,
-  more: Partial<AclBinding> = {},
+  overrides: Partial<AclBinding> = {},
 ): AclBinding {
-  const usual = { patternType: 'prefixed', host: '*', operation: 'all', permission: 'allow' } as const;
-  return { ...usual, principal: `User:${user}`, resourceType, resourceName, ...more };
+  const defaults = { patternType: 'prefixed', host: '*', operation: 'all', permission: 'allow' } as const;
+  return { ...defaults, principal: `User:${user}`, resourceType, resourceName, ...overrides };
 }
 
 describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs on Apache Kafka with ACLs', () => {
@@ -45,7 +45,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
   const buses: Bus[] = [];
   const logged: string[] = [];
 
-  function busOf(service: string): Bus {
+  function createBus(service: string): Bus {
     const sasl = { mechanism: 'PLAIN', username: service, password: service } as const;
     const engine = kafka({
       brokers: [server.bootstrap],
@@ -61,8 +61,8 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
     return bus;
   }
 
-  async function worker(service: string, name: string) {
-    const bus = busOf(service);
+  async function startWorker(service: string, name: string) {
+    const bus = createBus(service);
     const jobs = queue(`${service}.${name}`, json<number>());
     const seen = new Set<number>();
     bus.work(jobs, (job) => void seen.add(job));
@@ -73,26 +73,27 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
   const admin = () => operator.native(KafkaClient).admin();
 
   /** Adds or removes ACLs, and waits until the broker applies the change. */
-  async function change(how: 'create' | 'delete', bindings: readonly AclBinding[]): Promise<void> {
-    (await admin().acls[how](bindings)).check();
-    const isApplied = async () => (await admin().acls.describe(bindings.at(-1))).length === (how === 'create' ? 1 : 0);
+  async function changeAcls(action: 'create' | 'delete', bindings: readonly AclBinding[]): Promise<void> {
+    (await admin().acls[action](bindings)).check();
+    const isApplied = async () =>
+      (await admin().acls.describe(bindings.at(-1))).length === (action === 'create' ? 1 : 0);
     await until('the ACLs apply', isApplied, WAIT_MS);
   }
 
   beforeAll(async () => {
     server = await startApacheKafka({ port: PORT, properties: PROPERTIES });
-    operator = busOf('admin');
+    operator = createBus('admin');
     await operator.start();
     (
       await admin().topics.create([
         { name: 'trunkline.pauses', partitions: 1, configs: { 'cleanup.policy': 'compact' } },
       ])
     ).check();
-    const own = ['shop', 'mail', 'audit'].flatMap((user) => [
+    const ownNames = ['shop', 'mail', 'audit'].flatMap((user) => [
       acl(user, 'topic', `${user}.`),
       acl(user, 'group', `${user}.`),
     ]);
-    await change('create', [...own, acl('*', 'topic', 'trunkline.pauses', { operation: 'read' })]);
+    await changeAcls('create', [...ownNames, acl('*', 'topic', 'trunkline.pauses', { operation: 'read' })]);
   });
   afterEach(() => Promise.all(buses.splice(0).map((bus) => bus.close())));
   afterAll(async () => {
@@ -101,9 +102,9 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
   });
 
   it('arrive in two services that are limited to their own names, after their senders have exited', async () => {
-    const workers = await Promise.all([worker('shop', 'orders'), worker('mail', 'send')]);
+    const workers = await Promise.all([startWorker('shop', 'orders'), startWorker('mail', 'send')]);
     for (const { bus, jobs } of workers) {
-      const sender = busOf(bus.service);
+      const sender = createBus(bus.service);
       await sender.start();
       await Promise.all(Array.from({ length: 20 }, (_, job) => sender.enqueue(jobs, job, { delayMs: 1_500 })));
       await sender.close();
@@ -113,9 +114,9 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
   });
 
   it('are held, with health down, while their queue may not be written', async () => {
-    const { bus, jobs, seen } = await worker('audit', 'held');
+    const { bus, jobs, seen } = await startWorker('audit', 'held');
     const denial = acl('audit', 'topic', jobs.name, { patternType: 'literal', operation: 'write', permission: 'deny' });
-    await change('create', [denial]);
+    await changeAcls('create', [denial]);
     await bus.enqueue(jobs, 1, { delayMs: 100 });
     await until(
       'health is down',
@@ -123,13 +124,13 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
       WAIT_MS,
     );
     expect(bus.health().status).toBe('down');
-    await change('delete', [denial]);
+    await changeAcls('delete', [denial]);
     await until('the job has run', () => seen.has(1) && bus.health().status === 'up', WAIT_MS);
   });
 
   it('turn health down when the worker may not join the group that forwards them', async () => {
-    await change('create', [acl('audit', 'group', 'audit.stuck.tl-delays', { permission: 'deny' })]);
-    const { bus, jobs } = await worker('audit', 'stuck');
+    await changeAcls('create', [acl('audit', 'group', 'audit.stuck.tl-delays', { permission: 'deny' })]);
+    const { bus, jobs } = await startWorker('audit', 'stuck');
     await bus.enqueue(jobs, 1, { delayMs: 100 });
     await until('health is down', () => bus.health().status === 'down', WAIT_MS);
     expect(bus.health().reason).toMatch(/audit.stuck.tl-delays.*GROUP_AUTHORIZATION_FAILED/);
@@ -142,7 +143,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
         { name: 'mail.old', partitions: 1 },
       ])
     ).check();
-    await change('create', [acl('*', 'topic', SHARED), acl('*', 'group', SHARED)]);
+    await changeAcls('create', [acl('*', 'topic', SHARED), acl('*', 'group', SHARED)]);
     const producer = operator.native(KafkaClient).producer();
     const fields = {
       'content-type': 'application/json',
@@ -154,9 +155,9 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
       [0, 1, 20, 21].map((partition) => ({ topic: SHARED, partition, headers, value: utf8(String(partition)) })),
     );
 
-    const other = await worker('shop', 'orders');
+    const other = await startWorker('shop', 'orders');
     await until('the other service has tried', () => logged.some((line) => line.includes('mail.old')), WAIT_MS);
-    const { seen } = await worker('mail', 'old');
+    const { seen } = await startWorker('mail', 'old');
     await until('all jobs have run', () => seen.size === 4, WAIT_MS);
     expect(other.bus.health().status).toBe('up');
   });
@@ -165,13 +166,13 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'delayed jobs o
     const topics = ['legacy.jobs', 'legacy.jobs.workers.dead'].map((name) =>
       acl('legacy', 'topic', name, { patternType: 'literal' }),
     );
-    await change('create', [
+    await changeAcls('create', [
       ...topics,
       acl('legacy', 'group', 'legacy.jobs.workers'),
       acl('*', 'topic', SHARED),
       acl('*', 'group', SHARED),
     ]);
-    const { bus, jobs, seen } = await worker('legacy', 'jobs');
+    const { bus, jobs, seen } = await startWorker('legacy', 'jobs');
     await bus.enqueue(jobs, 1, { delayMs: 100 });
     await until('the job has run', () => seen.has(1), WAIT_MS);
     expect(bus.health().status).toBe('up');

@@ -13,7 +13,7 @@ import {
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 50;
 const USER = { username: 'bus', password: 'secret' };
 
-describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the engine kafka with TLS and SASL', () => {
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the Kafka engine with TLS and SASL', () => {
   let server: SecureApacheKafka;
   const sasl = { mechanism: 'PLAIN', ...USER } as const;
   beforeAll(async () => {
@@ -21,7 +21,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the engine kaf
   });
   afterAll(() => server?.close());
 
-  it('publishes and reads', async () => {
+  it('publishes and consumes', async () => {
     const engine = kafka({ brokers: [server.bootstrap], tls: { ca: server.certificate }, sasl });
     await engine.start();
     try {
@@ -31,8 +31,8 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the engine kaf
         { channels: ['secret'], mode: { kind: 'group', group: 'g' }, order: 'key', concurrency: 1, from: 'earliest' },
         async ({ value }) => void seen.push(fromUtf8(value ?? new Uint8Array())),
       );
-      await engine.publish([{ channel: 'secret', value: utf8('told'), headers: new Map() }]);
-      await until('it comes', () => seen.includes('told'), 30_000);
+      await engine.publish([{ channel: 'secret', value: utf8('hello'), headers: new Map() }]);
+      await until('the message arrives', () => seen.includes('hello'), 30_000);
     } finally {
       await engine.close();
     }
@@ -40,11 +40,11 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the engine kaf
 
   it.each([
     ['a wrong password', () => ({ tls: { ca: server.certificate }, sasl: { ...sasl, password: 'guess' } }), /SASL/],
-    ['no certificate to trust', () => ({ tls: {}, sasl }), /certificate/],
+    ['an untrusted certificate', () => ({ tls: {}, sasl }), /certificate/],
     ['no TLS', () => ({ sasl }), /TLS|closed|reset/],
-  ])('is refused with %s, and says why', async (_what, options, said) => {
+  ])('fails to start with %s, and reports the reason', async (_what, options, expected) => {
     const engine = kafka({ brokers: [server.bootstrap], connectTimeoutMs: 3_000, ...options() });
-    await expect(engine.start()).rejects.toThrow(said);
+    await expect(engine.start()).rejects.toThrow(expected);
     await engine.close();
   });
 });

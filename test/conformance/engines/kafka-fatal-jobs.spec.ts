@@ -18,18 +18,18 @@ import { startTrunkline } from './trunkline-process.js';
 const WORKER = 'test/conformance/engines/kafka-worker.mjs';
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 120;
 const WAIT_MS = 120_000;
-/** One that nobody recorded, one among others, and those that count. */
-const DEATHS_MAX = 8;
+/** Covers one unrecorded crash, one while the job runs among others, and the crashes that count as its attempts. */
+const MAX_CRASHES = 8;
 const SHORT_SESSIONS = { 'group.min.session.timeout.ms': '1000', 'group.initial.rebalance.delay.ms': '0' };
 
 interface Outcome {
-  /** Workers that died. */
-  readonly deaths: number;
+  /** The number of workers that crashed. */
+  readonly crashes: number;
   readonly deadLetters: readonly (readonly [job: string, code: string])[];
 }
 
-/** Two workers, each of which is started again when it has died, until the fatal job is given up and all others are done. */
-async function workThrough(bootstrap: string, mode = ''): Promise<Outcome> {
+/** Runs two workers, replacing each one that crashes, until the fatal job is dead-lettered and the rest are done. */
+async function runWorkers(bootstrap: string, mode = ''): Promise<Outcome> {
   const Jobs = queue(`fatal${mode}`, text(), { partitions: 2 });
   const bus = new Bus({
     service: 'front',
@@ -38,10 +38,11 @@ async function workThrough(bootstrap: string, mode = ''): Promise<Outcome> {
     random: nodeRandom,
   });
   const workers: TestProcess[] = [];
-  const work = async (): Promise<void> => void workers.push(await startProcess(WORKER, [bootstrap, Jobs.name, mode]));
-  const hasDied = ({ child }: TestProcess): boolean => child.exitCode !== null || child.signalCode !== null;
+  const startWorker = async (): Promise<void> =>
+    void workers.push(await startProcess(WORKER, [bootstrap, Jobs.name, mode]));
+  const hasExited = ({ child }: TestProcess): boolean => child.exitCode !== null || child.signalCode !== null;
   const isDone = (job: string): boolean => workers.some(({ lines }) => lines.includes(`done ${job}`));
-  const letters = async (): Promise<DeadLetter[]> => {
+  const listDeadLetters = async (): Promise<DeadLetter[]> => {
     const found = [];
     for await (const letter of bus.deadLetters(`${Jobs.name}.workers`).list()) found.push(letter);
     return found;
@@ -50,44 +51,44 @@ async function workThrough(bootstrap: string, mode = ''): Promise<Outcome> {
     await bus.start();
     const jobs = Array.from({ length: 40 }, (_, index) => (index === 20 ? 'fatal' : `good-${index}`));
     for (const job of jobs) await bus.enqueue(Jobs, job, { key: job });
-    await Promise.all([work(), work()]);
-    let deaths = 0;
+    await Promise.all([startWorker(), startWorker()]);
+    let crashes = 0;
     await until(
-      'the fatal one is given up, and all others are done',
+      'the fatal job is dead-lettered and all others are done',
       async () => {
-        for (const dead = workers.filter(hasDied).length; deaths < dead; deaths++) await work();
-        return jobs.every((job) => job === 'fatal' || isDone(job)) && (await letters()).length > 0;
+        for (const dead = workers.filter(hasExited).length; crashes < dead; crashes++) await startWorker();
+        return jobs.every((job) => job === 'fatal' || isDone(job)) && (await listDeadLetters()).length > 0;
       },
       WAIT_MS,
     );
-    const told = (await letters()).map(
+    const summaries = (await listDeadLetters()).map(
       ({ value, error }) => [Buffer.from(value ?? []).toString(), error.code] as const,
     );
-    return { deaths, deadLetters: told };
+    return { crashes, deadLetters: summaries };
   } finally {
     await Promise.all(workers.map((worker) => worker.kill()));
     await bus.close();
   }
 }
 
-function expectGivenUp({ deaths, deadLetters }: Outcome): void {
+function expectDeadLettered({ crashes, deadLetters }: Outcome): void {
   expect(deadLetters).toEqual([['fatal', 'HANDLER_FAILED']]);
-  expect(deaths).toBeGreaterThanOrEqual(5);
-  expect(deaths).toBeLessThanOrEqual(DEATHS_MAX);
+  expect(crashes).toBeGreaterThanOrEqual(5);
+  expect(crashes).toBeLessThanOrEqual(MAX_CRASHES);
 }
 
-const WHAT = 'a job that kills whoever works on it is given up, and none of those beside it';
+const TITLE = 'only the job that crashes its workers is dead-lettered';
 
-it(`${WHAT}: Trunkline`, async () => {
+it(`${TITLE}: Trunkline`, async () => {
   const server = await startTrunkline(await freePort(), SHORT_SESSIONS);
   try {
-    expectGivenUp(await workThrough(server.bootstrap));
+    expectDeadLettered(await runWorkers(server.bootstrap));
   } finally {
     await server.close();
   }
 }, 200_000);
 
-describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), `${WHAT}: Apache Kafka`, () => {
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), `${TITLE}: Apache Kafka`, () => {
   let server: ApacheKafka;
   beforeAll(async () => {
     server = await startApacheKafka({ port: PORT, properties: SHORT_SESSIONS });
@@ -96,7 +97,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), `${WHAT}: Apach
 
   it.each(['', 'transactional'])(
     '%s',
-    async (mode) => expectGivenUp(await workThrough(server.bootstrap, mode)),
+    async (mode) => expectDeadLettered(await runWorkers(server.bootstrap, mode)),
     200_000,
   );
 });

@@ -24,13 +24,13 @@ interface Order {
 const Ordered = topic('ordered', json<Order>(), { partitions: 4 });
 const Booked = topic('booked', json<Order>(), { partitions: 4 });
 
-it('a broker without transactions is named at the start', async () => {
+it('start() rejects a transactional handler when the broker has no transactions', async () => {
   const broker = await startTrunkline(PORT + 5);
   const engine = kafka({ brokers: [broker.bootstrap] });
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
   bus.subscribe(Ordered, () => {}, { transactional: true });
-  const said = '[UNSUPPORTED] subscribe ordered: the engine kafka, or its broker, has no transactions';
-  await expect(bus.start()).rejects.toThrow(said);
+  const expected = '[UNSUPPORTED] subscribe ordered: the engine kafka, or its broker, has no transactions';
+  await expect(bus.start()).rejects.toThrow(expected);
   await bus.close();
   await broker.close();
 });
@@ -46,43 +46,43 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'transactional 
   }, WAIT_MS);
   afterAll(() => server?.close(), WAIT_MS);
 
-  function busOf(service: string): Bus {
+  function createBus(service: string): Bus {
     const engine = kafka({ brokers: [server.bootstrap] });
     const bus = new Bus({ service, engine, clock: nodeClock, random: nodeRandom });
     open.push(bus);
     return bus;
   }
 
-  it('pass each message on once while members are killed, and while one stands still and comes back', async () => {
-    const member = (): Promise<TestProcess> =>
+  it('forward each message exactly once while members are killed, suspended and resumed', async () => {
+    const startMember = (): Promise<TestProcess> =>
       startProcess('test/conformance/engines/transactional-member.mjs', [server.bootstrap]);
-    const members = [await member(), await member()];
+    const members = [await startMember(), await startMember()];
     open.push({ close: () => Promise.all(members.map((each) => each.kill())) });
-    const bus = busOf('watch');
+    const bus = createBus('watch');
     const booked: Order[] = [];
-    bus.subscribe(Booked, (order) => void booked.push(order));
+    bus.subscribe(Booked, (publishOrders) => void booked.push(publishOrders));
     await bus.start();
     const accounts = Array.from({ length: 12 }, (_, index) => `account-${index}`);
     const steps = 60;
     const total = accounts.length * steps;
-    const order = async (from: number, to: number): Promise<void> => {
+    const publishOrders = async (from: number, to: number): Promise<void> => {
       for (let step = from; step < to; step++) {
         await Promise.all(accounts.map((account) => bus.publish(Ordered, { account, step }, { key: account })));
       }
     };
-    await order(0, 20);
-    await until('some are booked', () => booked.length > total * 0.1, WAIT_MS);
-    await members.shift()?.kill(); // In the middle of a transaction, or between two.
-    members.push(await member());
-    await order(20, 40);
-    await until('more are booked', () => booked.length > total * 0.4, WAIT_MS);
+    await publishOrders(0, 20);
+    await until('some orders are booked', () => booked.length > total * 0.1, WAIT_MS);
+    await members.shift()?.kill(); // The member dies inside a transaction or between two.
+    members.push(await startMember());
+    await publishOrders(20, 40);
+    await until('more orders are booked', () => booked.length > total * 0.4, WAIT_MS);
     const [zombie] = members;
-    zombie?.child.kill('SIGSTOP'); // Its partitions go to the other, who fences it.
-    await order(40, steps);
-    await until('all are booked', () => booked.length >= total, WAIT_MS);
+    zombie?.child.kill('SIGSTOP'); // The other member takes over its partitions and fences it.
+    await publishOrders(40, steps);
+    await until('all orders are booked', () => booked.length >= total, WAIT_MS);
     zombie?.child.kill('SIGCONT');
-    await order(steps, steps + 1);
-    await until('the last are booked', () => booked.length >= total + accounts.length, WAIT_MS);
+    await publishOrders(steps, steps + 1);
+    await until('the last orders are booked', () => booked.length >= total + accounts.length, WAIT_MS);
     for (const account of accounts) {
       const passed = booked.filter((each) => each.account === account).map(({ step }) => step);
       expect(passed).toEqual(Array.from({ length: steps + 1 }, (_, step) => step));

@@ -1,4 +1,5 @@
-// A worker that jobs named `fatal…` kill. `kafka-worker.mjs BOOTSTRAP QUEUE [transactional]`
+// A worker that crashes on any job whose name starts with `fatal`.
+// Usage: kafka-worker.mjs BOOTSTRAP QUEUE [transactional]
 import { Bus, queue, text } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -10,12 +11,12 @@ const bus = new Bus({ service: 'worker', engine, clock: nodeClock, random: nodeR
 bus.work(
   queue(name, text()),
   async (job) => {
-    console.log(`begun ${job}`);
+    console.log(`started ${job}`);
     if (job.startsWith('fatal')) process.kill(process.pid, 'SIGKILL');
     await new Promise((resolve) => setTimeout(resolve, JOB_MS));
     console.log(`done ${job}`);
   },
   { concurrency: 8, transactional: mode === 'transactional' },
 );
-console.log('ready'); // It may die before it has started.
+console.log('ready'); // Printed early, because a job can kill the process before start() resolves.
 await bus.start();

@@ -1,5 +1,5 @@
-// A process that sends what waits in an outbox, until it is killed.
-// `outbox-relay.mjs DATABASE_URL BROKER`
+// An outbox relay that runs until it is killed.
+// Usage: outbox-relay.mjs DATABASE_URL BROKER
 import pg from 'pg';
 import { Bus } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';

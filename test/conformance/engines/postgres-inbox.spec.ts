@@ -34,10 +34,10 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
     await server?.close();
   });
 
-  function inboxOf(on = pool) {
+  function createInbox(database = pool) {
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_: string, fields = {}) => void warnings.push(JSON.stringify(fields)) };
-    const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(on), logger });
+    const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(database), logger });
     const once = (id: string, source?: string) => inbox.once('stock', messageOf(id, source), async () => {});
     return { close: () => inbox.close(), definition: inbox.definition, once, warnings };
   }
@@ -51,12 +51,12 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
   const timeIndexes = async () =>
     (await pool.query(`SELECT 1 FROM pg_indexes WHERE indexdef LIKE '%trunkline_inbox USING btree (handled_at%'`))
       .rowCount;
-  const releasedClaim = async (id: string, on: pg.Pool | pg.PoolClient = pool) =>
-    (await on.query(RELEASED.claim, [id])).rowCount === 1;
+  const releasedClaim = async (id: string, database: pg.Pool | pg.PoolClient = pool) =>
+    (await database.query(RELEASED.claim, [id])).rowCount === 1;
 
   describe('cleanup', () => {
     it('deletes every expired entry of a new table, which has an index for it', async () => {
-      const { definition, once } = inboxOf();
+      const { definition, once } = createInbox();
       await pool.query(definition);
       expect(await timeIndexes()).toBe(1);
       await addExpired(20_001);
@@ -84,7 +84,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
     });
 
     it('stops after the current batch when the inbox is closed', async () => {
-      const { definition, once, close } = inboxOf();
+      const { definition, once, close } = createInbox();
       await pool.query(definition);
       await addExpired(10_002);
       await once('new');
@@ -97,7 +97,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       await pool.query(RELEASED.definition);
       await addExpired(3);
       expect(await releasedClaim('handled')).toBe(true);
-      const inboxes = [inboxOf(), inboxOf()];
+      const inboxes = [createInbox(), createInbox()];
       expect(await Promise.all(inboxes.map(({ once }) => once('handled')))).toEqual([false, false]);
       await cleanedUp();
       await until('the index exists', async () => (await timeIndexes()) === 1);
@@ -111,7 +111,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       try {
         await other.query('BEGIN');
         await releasedClaim('running', other);
-        const { once, warnings } = inboxOf();
+        const { once, warnings } = createInbox();
         await once('new');
         await cleanedUp();
         expect(warnings).toEqual([expect.stringContaining('lock timeout')]);
@@ -126,7 +126,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       await addExpired(10_001);
       const restricted = new pg.Pool({ connectionString: server.url.replace('postgres@', 'app@') });
       try {
-        const { once, warnings } = inboxOf(restricted);
+        const { once, warnings } = createInbox(restricted);
         await once('new');
         await cleanedUp();
         expect(warnings).toEqual([expect.stringContaining('must be owner')]);
@@ -140,7 +140,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
 
   describe('events of different sources with the same id', () => {
     it('are each handled once', async () => {
-      const { definition, once } = inboxOf();
+      const { definition, once } = createInbox();
       await pool.query(definition);
       const sources = ['/billing', '/shipping', '/billing', '/shipping'];
       const results = await Promise.all(sources.map((source) => once('1', source)));
@@ -150,7 +150,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
 
     it('are not repeated while 0.1.0 runs on the same table', async () => {
       await pool.query(RELEASED.definition);
-      const { once } = inboxOf();
+      const { once } = createInbox();
       expect([await releasedClaim('1'), await once('1', '/billing')]).toEqual([true, false]);
       expect([await once('2', '/billing'), await releasedClaim('2')]).toEqual([true, false]);
     });

@@ -49,10 +49,10 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     };
     return { bus, outbox, write, sent, errors };
   }
-  async function setUpRedis(...rights: string[]) {
+  async function setUpRedis(...permissions: string[]) {
     const store = await startRedis();
     open.push(store);
-    store.cli('acl', 'setuser', 'shop', 'on', '>secret', '+@all', '&*', ...rights);
+    store.cli('acl', 'setuser', 'shop', 'on', '>secret', '+@all', '&*', ...permissions);
     return { store, ...(await setUp(redis({ url: store.url, username: 'shop', password: 'secret' }))) };
   }
   const rows = async () => (await pool.query('SELECT channel, refused FROM trunkline_outbox ORDER BY position')).rows;
@@ -66,8 +66,12 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     store.cli('acl', 'setuser', 'shop', 'off');
     store.cli('client', 'kill', 'user', 'shop');
     await write(Orders, range(1, 13));
-    await until('the login fails', async () => outbox.trouble ?? (await rows()).find(({ refused }) => refused), 60_000);
-    expect(outbox.trouble).toMatch(/WRONGPASS|NOAUTH/);
+    await until(
+      'the login fails',
+      async () => outbox.lastError ?? (await rows()).find(({ refused }) => refused),
+      60_000,
+    );
+    expect(outbox.lastError).toMatch(/WRONGPASS|NOAUTH/);
     store.cli('acl', 'setuser', 'shop', 'on');
     await write(Orders, [13]);
     await drained();
@@ -90,7 +94,7 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     store.cli('acl', 'setuser', 'shop', '~*');
     await drained();
     expect(await sent(Audit)).toEqual(range(when === 'after' ? -1 : 0, 12));
-    await until('the bus is healthy', () => bus.health().status === 'up' && outbox.trouble === undefined);
+    await until('the bus is healthy', () => bus.health().status === 'up' && outbox.lastError === undefined);
   });
 
   it('recovers when the held rows are deleted', async () => {
@@ -100,14 +104,14 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     await until('the bus is unhealthy', () => bus.health().status === 'down');
     await pool.query('DELETE FROM trunkline_outbox');
     await until('the bus is healthy', () => bus.health().status === 'up');
-    expect(outbox.trouble).toBeUndefined();
+    expect(outbox.lastError).toBeUndefined();
   });
 
   it('reports a database error in health', async () => {
     const { bus, outbox } = await setUp(new MemoryEngine());
     await pool.query('DROP TABLE trunkline_outbox');
     outbox.start();
-    await until('the relay fails', () => outbox.trouble);
+    await until('the relay fails', () => outbox.lastError);
     expect(bus.health()).toMatchObject({ status: 'down', reason: expect.stringContaining('does not exist') });
     await outbox.close();
     expect(bus.health().status).toBe('up');

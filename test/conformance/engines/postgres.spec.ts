@@ -35,7 +35,7 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
   beforeAll(async () => {
     server = await startPostgres();
     pool = new pg.Pool({ connectionString: server.url, max: 20 });
-    pool.on('error', () => {}); // Connections that end with the server.
+    pool.on('error', () => {}); // Idle connections fail when the server stops.
   });
   afterEach(async () => {
     for (const each of open.splice(0).toReversed()) await each.close();
@@ -47,31 +47,31 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
   });
 
   const transaction = () => pgTransactions<pg.PoolClient>(pool);
-  async function busOf(engine: Engine): Promise<Bus> {
+  async function createBus(engine: Engine): Promise<Bus> {
     const bus = new Bus({ service: 'bank', engine, clock: nodeClock, random: nodeRandom });
     open.push(bus);
     return bus;
   }
-  async function outboxOf(bus: Bus, batchSize = 500): Promise<PostgresOutbox> {
+  async function createOutbox(bus: Bus, batchSize = 500): Promise<PostgresOutbox> {
     const outbox = new PostgresOutbox({ bus, transaction: transaction(), pollMs: 10, batchSize });
     await pool.query(outbox.definition);
     open.push(outbox);
     return outbox;
   }
-  async function inboxOf(): Promise<PostgresInbox<pg.PoolClient>> {
+  async function createInbox(): Promise<PostgresInbox<pg.PoolClient>> {
     const inbox = new PostgresInbox({ transaction: transaction() });
     await pool.query(inbox.definition);
     await pool.query('CREATE TABLE ledger (entry bigserial PRIMARY KEY, account text, step int)');
     return inbox;
   }
-  const waiting = async (): Promise<number> => {
+  const pendingRows = async (): Promise<number> => {
     const { rows } = await pool.query<{ count: string }>('SELECT count(*) AS count FROM trunkline_outbox');
     return Number(rows[0]?.count);
   };
 
-  it('sends what was committed, in its order, and nothing that was rolled back', async () => {
-    const bus = await busOf(new MemoryEngine());
-    const outbox = await outboxOf(bus, 7);
+  it('sends committed messages in order, and none that was rolled back', async () => {
+    const bus = await createBus(new MemoryEngine());
+    const outbox = await createOutbox(bus, 7);
     const seen: number[] = [];
     const reminded: number[] = [];
     bus.subscribe(Stepped, ({ step }) => void seen.push(step));
@@ -82,47 +82,50 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
         if (fails) throw new Error('changed my mind');
       });
     };
-    await write([1, 2, 3]); // Before the bus has started: a database is all it takes.
+    await write([1, 2, 3]); // Writing needs only the database, so it works before the bus has started.
     await expect(write([4, 5], true)).rejects.toThrow('changed my mind');
     outbox.start();
     await bus.start();
     await write(Array.from({ length: 30 }, (_, index) => 6 + index));
     await transaction()((sql) => outbox.publish(sql, Remind, { account: 'ada', step: 99 }, { delayMs: 300 }));
-    await until('all came', () => seen.length === 33 && reminded.length === 1);
+    await until('all messages have arrived', () => seen.length === 33 && reminded.length === 1);
     expect(seen).toEqual([1, 2, 3, ...Array.from({ length: 30 }, (_, index) => 6 + index)]);
-    await until('the table is clean', async () => (await waiting()) === 0);
+    await until('the outbox is empty', async () => (await pendingRows()) === 0);
   });
 
-  it('keeps what cannot be sent, and lets what follows pass one that is refused for good', async () => {
-    class Moody extends MemoryEngine {
+  it('keeps a message that cannot be sent, and lets later ones pass one that is permanently rejected', async () => {
+    class FailingEngine extends MemoryEngine {
       code: 'ENGINE_UNAVAILABLE' | 'MESSAGE_TOO_LARGE' | undefined = 'ENGINE_UNAVAILABLE';
-      override async publish(...given: Parameters<MemoryEngine['publish']>): Promise<void> {
-        if (this.code !== undefined) throw new TrunklineError(this.code, 'not today');
-        await super.publish(...given);
+      override async publish(...args: Parameters<MemoryEngine['publish']>): Promise<void> {
+        if (this.code !== undefined) throw new TrunklineError(this.code, 'simulated failure');
+        await super.publish(...args);
       }
     }
-    const engine = new Moody();
-    const bus = await busOf(engine);
-    const outbox = await outboxOf(bus, 1);
+    const engine = new FailingEngine();
+    const bus = await createBus(engine);
+    const outbox = await createOutbox(bus, 1);
     const seen: number[] = [];
     bus.subscribe(Stepped, ({ step }) => void seen.push(step));
     await bus.start();
     await transaction()((sql) => outbox.publish(sql, Stepped, { account: 'ada', step: 1 }));
     outbox.start();
-    await until('it says why', () => outbox.trouble === '[ENGINE_UNAVAILABLE] not today');
-    expect(await waiting()).toBe(1);
+    await until('the outbox reports the error', () => outbox.lastError === '[ENGINE_UNAVAILABLE] simulated failure');
+    expect(await pendingRows()).toBe(1);
     engine.code = 'MESSAGE_TOO_LARGE';
     const refused = () => pool.query('SELECT refused FROM trunkline_outbox');
-    await until('it is refused', async () => (await refused()).rows[0]?.refused === '[MESSAGE_TOO_LARGE] not today');
+    await until(
+      'the row is marked as refused',
+      async () => (await refused()).rows[0]?.refused === '[MESSAGE_TOO_LARGE] simulated failure',
+    );
     engine.code = undefined;
     await transaction()((sql) => outbox.publish(sql, Stepped, { account: 'ada', step: 2 }));
-    await until('the second came', () => seen.length === 1);
+    await until('the second message has arrived', () => seen.length === 1);
     await outbox.retryRefused();
-    await until('the first came', () => seen.length === 2);
+    await until('the first message has arrived', () => seen.length === 2);
     expect(seen).toEqual([2, 1]);
   });
 
-  it('starts and ends with a Nest application', async () => {
+  it('starts and stops with a Nest application', async () => {
     const seen: number[] = [];
     const outbox = {
       provide: PostgresOutbox,
@@ -131,25 +134,25 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
     };
     const bank = TrunklineModule.forRoot({ service: 'bank', engine: new MemoryEngine(), logger: silentLogger });
     const app = await Test.createTestingModule({ imports: [bank], providers: [outbox] }).compile();
-    const made = app.get(PostgresOutbox);
-    await pool.query(made.definition);
+    const instance = app.get(PostgresOutbox);
+    await pool.query(instance.definition);
     app.get(Bus).subscribe(Stepped, ({ step }) => void seen.push(step));
     await app.init();
-    await transaction()((sql) => made.publish(sql, Stepped, { account: 'ada', step: 7 }));
-    await until('it came', () => seen.length === 1);
+    await transaction()((sql) => instance.publish(sql, Stepped, { account: 'ada', step: 7 }));
+    await until('the message has arrived', () => seen.length === 1);
     await app.close();
-    await transaction()((sql) => made.publish(sql, Stepped, { account: 'ada', step: 8 }));
-    expect(await waiting()).toBe(1);
+    await transaction()((sql) => instance.publish(sql, Stepped, { account: 'ada', step: 8 }));
+    expect(await pendingRows()).toBe(1);
   });
 
-  it('runs a handler once for messages that come at the same time, and again when it failed', async () => {
-    const inbox = await inboxOf();
-    const bus = await busOf(new MemoryEngine());
+  it('runs a handler once for concurrent duplicates, and again after it failed', async () => {
+    const inbox = await createInbox();
+    const bus = await createBus(new MemoryEngine());
     const messages: Message[] = [];
     bus.work(Remind, (_, message) => void messages.push(message));
     await bus.start();
     await bus.enqueue(Remind, { account: 'ada', step: 1 }, { dedupeId: 'x'.repeat(256) });
-    const message = await until('the message came', () => messages[0]);
+    const message = await until('the message has arrived', () => messages[0]);
     const add = (fails: boolean) => () =>
       inbox.once('steps', message, async (sql) => {
         await sql.query(`INSERT INTO ledger (account, step) VALUES ('ada', 1)`);
@@ -165,9 +168,9 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
   it('loses nothing and handles nothing twice while relays are killed', async () => {
     const broker = await startTrunkline(PORT);
     open.push(broker);
-    const bus = await busOf(kafka({ brokers: [broker.bootstrap] }));
-    const outbox = await outboxOf(bus);
-    const inbox = await inboxOf();
+    const bus = await createBus(kafka({ brokers: [broker.bootstrap] }));
+    const outbox = await createOutbox(bus);
+    const inbox = await createInbox();
     let deliveries = 0;
     bus.subscribe(Stepped, async ({ account, step }, message) => {
       deliveries += 1;
@@ -176,9 +179,9 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
       });
     });
     await bus.start();
-    const relay = (): Promise<TestProcess> =>
+    const startRelay = (): Promise<TestProcess> =>
       startProcess('test/conformance/engines/outbox-relay.mjs', [server.url, broker.bootstrap]);
-    const relays = await Promise.all([relay(), relay()]);
+    const relays = await Promise.all([startRelay(), startRelay()]);
     open.push({ close: async () => void (await Promise.all(relays.map((each) => each.kill()))) });
     const steps = 400;
     const accounts = Array.from({ length: 8 }, (_, index) => `account-${index}`);
@@ -191,21 +194,25 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
     );
     const ledger = async (): Promise<number> =>
       Number((await pool.query('SELECT count(*) FROM ledger')).rows[0]?.count);
-    for (const part of [0.1, 0.3, 0.5, 0.7]) {
-      await until('some of it is handled', async () => (await ledger()) > steps * accounts.length * part, 60_000);
+    for (const fraction of [0.1, 0.3, 0.5, 0.7]) {
+      await until(
+        'more messages are handled',
+        async () => (await ledger()) > steps * accounts.length * fraction,
+        60_000,
+      );
       await relays.shift()?.kill();
-      relays.push(await relay());
+      relays.push(await startRelay());
     }
     await writing;
-    await until('all is handled', async () => (await ledger()) >= steps * accounts.length, 60_000);
-    await until('the table is clean', async () => (await waiting()) === 0);
+    await until('all messages are handled', async () => (await ledger()) >= steps * accounts.length, 60_000);
+    await until('the outbox is empty', async () => (await pendingRows()) === 0);
     const { rows } = await pool.query<Step>('SELECT account, step FROM ledger ORDER BY entry');
     for (const account of accounts) {
       const handled = rows.filter((row) => row.account === account).map(({ step }) => step);
       expect(handled).toEqual(Array.from({ length: steps }, (_, step) => step));
     }
-    // Each relay that was killed had one batch under way, and no other relay sent anything meanwhile.
+    // Each killed relay had at most one batch in flight, and no other relay was sending at the time.
     expect(deliveries - rows.length).toBeLessThanOrEqual(4 * 40);
-    process.stdout.write(`${rows.length} handled once, ${deliveries - rows.length} came again\n`);
+    process.stdout.write(`${rows.length} handled once, ${deliveries - rows.length} redelivered\n`);
   });
 });

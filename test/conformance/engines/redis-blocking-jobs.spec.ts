@@ -14,16 +14,16 @@ describeUnless(whyLeftOut('redis-server'), 'a job on Redis that outlasts its lea
     const server = await fixture.server();
     const bus = fixture.bus({ url: server.url, leaseMs: 1_000 });
     const attempts: number[] = [];
-    const lane = bus.work(Jobs, async (_job, { attempt }): Promise<void> => {
+    const handler = bus.work(Jobs, async (_job, { attempt }): Promise<void> => {
       attempts.push(attempt);
-      if (attempts.length > 2) return lane.pause();
+      if (attempts.length > 2) return handler.pause();
       await yieldFor(20);
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
       await yieldFor(20); // Lets the overdue renewal run before the job is finished.
     });
     await bus.start();
     await bus.enqueue(Jobs, 'report');
-    await until('the job is committed', async () => (await bus.figures().handlers[0]?.lag()) === 0);
+    await until('the job is committed', async () => (await bus.metrics().handlers[0]?.lag()) === 0);
     expect(attempts).toEqual([1]);
     expect(fixture.warnings).toContain('event loop was blocked');
   });
@@ -32,15 +32,15 @@ describeUnless(whyLeftOut('redis-server'), 'a job on Redis that outlasts its lea
     const server = await fixture.server();
     const bus = fixture.bus({ url: server.url, leaseMs: 1_000 });
     const attempts: number[] = [];
-    const lane = bus.work(Jobs, async (_job, { attempt, signal }) => {
+    const handler = bus.work(Jobs, async (_job, { attempt, signal }) => {
       attempts.push(attempt);
-      // The lease as a worker leaves it that took the partition and then stalled too.
+      // Simulates a worker that took the lease and then stalled too.
       server.cli('hset', LEASE, 'member', 'other', 'fence', '1', 'untilMs', '1');
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
     });
     await bus.start();
     await bus.enqueue(Jobs, 'report');
-    await until('the job is a dead letter', () => lane.health().deadLettered === 1);
+    await until('the job is a dead letter', () => handler.health().deadLettered === 1);
     expect(attempts).toEqual([1, 2, 3, 4, 5]);
     expect(fixture.warnings).toContain('another member took it over');
     expect(fixture.warnings).toMatch(/delivering renders\/0 offset 0 as attempt 5: .*lease expired/);

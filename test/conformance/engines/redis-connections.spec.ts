@@ -98,11 +98,11 @@ describeUnless(whyLeftOut('redis-server'), 'connecting to Redis', () => {
   it('prefers the username and password options to those in the URL', async () => {
     const server = await fixture.server();
     server.cli('acl', 'setuser', 'a@pp', 'on', '>p@ss', '~*', '&*', '+@all');
-    const at = `127.0.0.1:${server.port}`;
+    const address = `127.0.0.1:${server.port}`;
     for (const options of [
-      { url: `redis://a%40pp:outdated@${at}`, password: 'p@ss' },
-      { url: `redis://a%40pp@${at}`, password: 'p@ss' },
-      { url: `redis://other:p%40ss@${at}`, username: 'a@pp' },
+      { url: `redis://a%40pp:outdated@${address}`, password: 'p@ss' },
+      { url: `redis://a%40pp@${address}`, password: 'p@ss' },
+      { url: `redis://other:p%40ss@${address}`, username: 'a@pp' },
     ]) {
       expect(await (await fixture.engine(options)).native().call('acl', 'whoami')).toBe('a@pp');
     }

@@ -5,13 +5,13 @@ import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 
-/** Renewed after a third: the rest is longer than a busy machine stalls. */
+/** The lease is renewed after a third of this time. The remainder outlasts the stalls of a busy machine. */
 const LEASE_MS = 4_500;
-/** For those that are to find Redis away. */
-const HASTY = { requestTimeoutMs: 1_000 };
+/** For stores that are expected to find Redis down. */
+const SHORT_TIMEOUT = { requestTimeoutMs: 1_000 };
 const TTL_MS = 60_000;
 
-describeUnless(whyLeftOut('redis-server'), 'what was handled, in Redis', () => {
+describeUnless(whyLeftOut('redis-server'), 'the Redis dedupe store', () => {
   let server: RedisServer;
   let closing: { close(): Promise<void> }[] = [];
   beforeAll(async () => {
@@ -23,53 +23,53 @@ describeUnless(whyLeftOut('redis-server'), 'what was handled, in Redis', () => {
   });
   afterAll(() => server.close());
 
-  /** As each process of a service has one. */
+  /** Creates a store, as each process of a service would. */
   const store = (options: { leaseMs?: number; requestTimeoutMs?: number } = {}): RedisDedupeStore => {
-    const made = redisDedupeStore({ url: server.url, leaseMs: LEASE_MS, ...options });
-    closing.push(made);
-    return made;
+    const created = redisDedupeStore({ url: server.url, leaseMs: LEASE_MS, ...options });
+    closing.push(created);
+    return created;
   };
 
-  it('is known to all processes, for as long as it is to be', async () => {
+  it('shares claims between processes until their TTL expires', async () => {
     const [one, other] = [store(), store()];
     const claims = await Promise.all([one.claim('a', TTL_MS), other.claim('a', TTL_MS), one.claim('a', TTL_MS)]);
     expect(claims.toSorted()).toEqual(['new', 'running', 'running']);
     await (claims[0] === 'new' ? one : other).done('a', TTL_MS);
     expect([await one.claim('a', TTL_MS), await other.claim('a', TTL_MS)]).toEqual(['done', 'done']);
     await one.done('a', 400);
-    await until('it is forgotten', async () => (await other.claim('a', TTL_MS)) === 'new');
+    await until('the entry has expired', async () => (await other.claim('a', TTL_MS)) === 'new');
     await other.release('a');
     expect(await one.claim('a', TTL_MS)).toBe('new');
   });
 
-  it('is kept by who still handles it, and left by who died', async () => {
-    const [one, other, dying] = [store(), store(), store({ leaseMs: 600 })];
+  it('renews the lease of a running handler, and lets that of a crashed process expire', async () => {
+    const [one, other, crashed] = [store(), store(), store({ leaseMs: 600 })];
     expect(await one.claim('long', TTL_MS)).toBe('new');
-    const endMs = (): number => Number(server.cli('pexpiretime', 'tl:handled:long'));
-    for (let beat = 0; beat < 2; beat++) {
-      const beforeMs = endMs();
-      await until('its lease is renewed', () => endMs() > beforeMs);
+    const expiresAtMs = (): number => Number(server.cli('pexpiretime', 'tl:handled:long'));
+    for (let renewal = 0; renewal < 2; renewal++) {
+      const beforeMs = expiresAtMs();
+      await until('the lease is renewed', () => expiresAtMs() > beforeMs);
       expect(await other.claim('long', TTL_MS)).toBe('running');
     }
-    expect(await dying.claim('left', TTL_MS)).toBe('new');
-    await dying.close(); // Nothing is released: as if the process had ended.
-    await until('it is free', async () => (await other.claim('left', TTL_MS)) === 'new');
+    expect(await crashed.claim('left', TTL_MS)).toBe('new');
+    await crashed.close(); // Closing releases nothing, so it is equivalent to a crash.
+    await until('the key can be claimed', async () => (await other.claim('left', TTL_MS)) === 'new');
   });
 
-  it('is told to Redis once that is back', async () => {
-    const [one, other] = [store(HASTY), store(HASTY)];
+  it('records a completion once Redis is back', async () => {
+    const [one, other] = [store(SHORT_TIMEOUT), store(SHORT_TIMEOUT)];
     expect(await one.claim('b', TTL_MS)).toBe('new');
     await server.kill();
     await one.done('b', TTL_MS);
     expect(await one.claim('b', TTL_MS)).toBe('done');
     await expect(other.claim('b', TTL_MS)).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
     await server.start();
-    // Who asks before, and after the lease, has the key for itself.
-    await until('Redis knows', () => server.cli('get', 'tl:handled:b').trim() === 'done');
-    await until('others know', async () => (await other.claim('b', TTL_MS)) === 'done');
+    // A claim between the end of the lease and this write would win the key, so the test waits for the write.
+    await until('Redis has the completion', () => server.cli('get', 'tl:handled:b').trim() === 'done');
+    await until('the other store sees the completion', async () => (await other.claim('b', TTL_MS)) === 'done');
   });
 
-  it('costs no message while Redis is away, and nobody handles one twice', async () => {
+  it('loses no message and handles none twice during a Redis outage', async () => {
     const messages = new MemoryStore();
     const jobs = queue('jobs', json<number>(), { partitions: 4 });
     const seen: number[] = [];
@@ -79,20 +79,25 @@ describeUnless(whyLeftOut('redis-server'), 'what was handled, in Redis', () => {
       closing.push(bus);
       return {
         bus,
-        lane: bus.work(jobs, (job) => void seen.push(job), { idempotent: { ttlMs: TTL_MS, store: store(HASTY) } }),
+        handler: bus.work(jobs, (job) => void seen.push(job), {
+          idempotent: { ttlMs: TTL_MS, store: store(SHORT_TIMEOUT) },
+        }),
       };
     });
     await Promise.all(workers.map(({ bus }) => bus.start()));
     await server.kill();
     const numbers = Array.from({ length: 20 }, (_, index) => index);
-    // Each twice, with keys that may lead to different workers.
+    // Each job is sent twice, with keys that may route it to different workers.
     const send = (job: number, key: string): Promise<void> =>
       workers[0]!.bus.enqueue(jobs, job, { key: `${key}${job}`, dedupeId: String(job) });
     await Promise.all(numbers.flatMap((job) => [send(job, 'a'), send(job, 'b')]));
-    await until('they have tried', () => workers.every(({ lane }) => lane.health().retried > 10));
+    await until('both workers have retried', () => workers.every(({ handler }) => handler.health().retried > 10));
     await server.start();
-    await until('all are through', () => workers.reduce((sum, { lane }) => sum + lane.health().handled, 0) === 40);
+    await until(
+      'all jobs are handled',
+      () => workers.reduce((sum, { handler }) => sum + handler.health().handled, 0) === 40,
+    );
     expect(seen.toSorted((a, b) => a - b)).toEqual(numbers);
-    expect(workers.map(({ lane }) => lane.health().deadLettered)).toEqual([0, 0]);
+    expect(workers.map(({ handler }) => handler.health().deadLettered)).toEqual([0, 0]);
   });
 });

@@ -7,7 +7,7 @@ import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut 
 const WAIT_MS = 60_000;
 const PARTITIONS = 12;
 
-describeUnless(whyLeftOut('redis-server'), 'the engine redis on a cluster with replicas', () => {
+describeUnless(whyLeftOut('redis-server'), 'the Redis engine on a cluster with replicas', () => {
   let servers: readonly RedisServer[] = [];
   let engine: Engine;
   beforeAll(async () => {
@@ -36,30 +36,30 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis on a cluster with r
     );
     return seen;
   };
-  /** Whether the replica of a master has all that the master has. */
-  const isCopied = (master: RedisServer): boolean => {
+  /** Whether the master's replica has caught up with it. */
+  const isReplicated = (master: RedisServer): boolean => {
     const text = master.cli('info', 'replication');
     return /master_repl_offset:(\d+)/.exec(text)?.[1] === /slave0:.*,offset=(\d+)/.exec(text)?.[1];
   };
 
-  it('goes on with all that its replicas had when a master dies for good', async () => {
+  it('continues with all replicated messages after a master fails permanently', async () => {
     await engine.ensure([{ channel: 'orders', partitions: PARTITIONS }]);
-    const values = (when: string): readonly string[] => Array.from({ length: 300 }, (_, at) => `${when} ${at}`);
+    const values = (when: string): readonly string[] => Array.from({ length: 300 }, (_, index) => `${when} ${index}`);
     const early = await read('early');
     await publish(values('before'));
-    await until('they are read', () => early.size === 300, WAIT_MS);
+    await until('the first messages are consumed', () => early.size === 300, WAIT_MS);
     const masters = servers.filter((server) => server.cli('role').startsWith('master'));
-    await until('the replicas have them, too', () => masters.every(isCopied), WAIT_MS);
+    await until('the replicas have caught up', () => masters.every(isReplicated), WAIT_MS);
     await masters[0]?.kill();
-    const isTaken = (): Promise<boolean> =>
+    const isAccepted = (): Promise<boolean> =>
       publish(values('after')).then(
         () => true,
         () => false,
       );
-    await until('every partition takes messages', isTaken, WAIT_MS);
-    await until('they are read', () => early.size === 600, WAIT_MS);
+    await until('every partition accepts messages', isAccepted, WAIT_MS);
+    await until('the later messages are consumed', () => early.size === 600, WAIT_MS);
     const late = await read('late');
-    await until('who comes later reads all', () => late.size === 600, WAIT_MS);
+    await until('a new group has consumed all messages', () => late.size === 600, WAIT_MS);
     expect(masters).toHaveLength(3);
   });
 });

@@ -19,10 +19,10 @@ const message = (channel: string, value: string, key = value) => ({
 });
 const valueOf = ({ value }: Delivery): string => fromUtf8(value ?? new Uint8Array());
 
-/** The time of a process that may stand still without knowing it. */
+/** A clock that can be stopped, to simulate a process that is suspended without noticing. */
 class StoppableClock implements Clock {
   #stoppedMs: number | undefined;
-  #lostMs = 0;
+  #pausedForMs = 0;
   #waiting: (() => void)[] = [];
 
   nowMs(): number {
@@ -30,7 +30,7 @@ class StoppableClock implements Clock {
   }
 
   monotonicMs(): number {
-    return this.#stoppedMs ?? nodeClock.monotonicMs() - this.#lostMs;
+    return this.#stoppedMs ?? nodeClock.monotonicMs() - this.#pausedForMs;
   }
 
   after(delayMs: number, run: () => void): Timer {
@@ -52,8 +52,8 @@ class StoppableClock implements Clock {
     this.#stoppedMs = this.monotonicMs();
   }
 
-  goOn(): void {
-    this.#lostMs = nodeClock.monotonicMs() - (this.#stoppedMs ?? 0);
+  resume(): void {
+    this.#pausedForMs = nodeClock.monotonicMs() - (this.#stoppedMs ?? 0);
     this.#stoppedMs = undefined;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -61,10 +61,10 @@ class StoppableClock implements Clock {
   }
 }
 
-describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () => {
+describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
   let server: RedisServer;
   let engines: Engine[] = [];
-  let names = 0;
+  let channelCount = 0;
   beforeAll(async () => {
     server = await startRedis();
   }, WAIT_MS);
@@ -75,14 +75,14 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
   }, WAIT_MS);
   afterAll(() => server.close());
 
-  const started = async (options: Partial<RedisOptions> = {}): Promise<Engine> => {
+  const startEngine = async (options: Partial<RedisOptions> = {}): Promise<Engine> => {
     const engine = redis({ url: server.url, leaseMs: LEASE_MS, ...options });
     engines.push(engine);
     await engine.start();
     return engine;
   };
-  const channelOf = async (engine: Engine, partitions: number): Promise<string> => {
-    const channel = `failures-${++names}`;
+  const createChannel = async (engine: Engine, partitions: number): Promise<string> => {
+    const channel = `failures-${++channelCount}`;
     await engine.ensure([{ channel, partitions }]);
     return channel;
   };
@@ -95,25 +95,25 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
       { channels: [channel], mode: { kind: 'group', group: 'g' }, order: 'key', concurrency: 8, from: 'earliest' },
       deliver,
     );
-  /** Waits, and asks the server meanwhile, past the engine, whether it runs. */
-  const watched = async (what: string, condition: () => boolean): Promise<Elapsed> => {
-    const witness = new Redis(server.url);
+  /** Waits for the condition, and pings the server on a separate connection meanwhile to detect stalls. */
+  const waitWithoutStalls = async (what: string, condition: () => boolean): Promise<Elapsed> => {
+    const probe = new Redis(server.url);
     try {
-      return await withoutStalls(until(what, condition, WAIT_MS), () => witness.ping());
+      return await withoutStalls(until(what, condition, WAIT_MS), () => probe.ping());
     } finally {
-      witness.disconnect();
+      probe.disconnect();
     }
   };
 
-  it('writes every acknowledged message once and in order, and reads on, while its server is killed and begins again', async () => {
-    const engine = await started();
-    const channel = await channelOf(engine, 2);
+  it('writes every acknowledged message once and in order, and keeps consuming, across server crashes', async () => {
+    const engine = await startEngine();
+    const channel = await createChannel(engine, 2);
     const seen: string[] = [];
     const subscription = await read(engine, channel, async (delivery) => void seen.push(valueOf(delivery)));
-    let isOver = false;
+    let isStopped = false;
     const acknowledged: string[] = [];
     const publishing = (async () => {
-      for (let at = 0; !isOver; at++) {
+      for (let at = 0; !isStopped; at++) {
         await engine.publish([message(channel, String(at), 'a'), message(channel, `b${at}`, 'b')]);
         acknowledged.push(String(at), `b${at}`);
       }
@@ -122,16 +122,16 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
       const before = acknowledged.length;
       await until('messages flow', () => acknowledged.length > before + 200 && seen.length > before, WAIT_MS);
       await server.kill();
-      await until('it says that it cannot read', () => subscription.status().state === 'failed', WAIT_MS);
+      await until('the subscription reports the failure', () => subscription.status().state === 'failed', WAIT_MS);
       expect(subscription.status().reason).toContain(`127.0.0.1:${server.port}`);
       await server.start();
-      await until('it reads again', () => subscription.status().state === 'running', WAIT_MS);
+      await until('the subscription has recovered', () => subscription.status().state === 'running', WAIT_MS);
     }
     const before = acknowledged.length;
     await until('messages flow again', () => acknowledged.length > before + 200, WAIT_MS);
-    isOver = true;
+    isStopped = true;
     await publishing;
-    await until('all came', () => new Set(seen).size >= acknowledged.length, WAIT_MS);
+    await until('all messages have arrived', () => new Set(seen).size >= acknowledged.length, WAIT_MS);
     const written: string[] = [];
     const history = await engine.subscribe(
       { channels: [channel], mode: { kind: 'history' }, order: 'partition', concurrency: 2, from: 'earliest' },
@@ -139,173 +139,197 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
     );
     await history.ended;
     expect(written.toSorted()).toEqual(acknowledged.toSorted());
-    const ofA = written.filter((value) => !value.startsWith('b')).map(Number);
-    expect(ofA).toEqual(ofA.toSorted((left, right) => left - right));
+    const valuesOfKeyA = written.filter((value) => !value.startsWith('b')).map(Number);
+    expect(valuesOfKeyA).toEqual(valuesOfKeyA.toSorted((left, right) => left - right));
   }, 180_000);
 
-  it('gives what a member that died had not finished to another in the time of a lease, and nothing that it had', async () => {
-    const survivor = await started();
-    const channel = await channelOf(survivor, 4);
+  it('redelivers only the unfinished messages of a crashed member, within one lease period', async () => {
+    const survivor = await startEngine();
+    const channel = await createChannel(survivor, 4);
     const seen: Delivery[] = [];
     const first = await read(survivor, channel, async (delivery) => void seen.push(delivery));
     const victim = await startProcess(MEMBER, [server.url, channel, 'g', String(LEASE_MS)]);
-    const saidBy = (word: string): string[] =>
+    const printed = (word: string): string[] =>
       victim.lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
     try {
-      await until('both have partitions', () => first.status().assigned.length === 2, WAIT_MS);
+      await until('both members have partitions', () => first.status().assigned.length === 2, WAIT_MS);
       const jobs = Array.from({ length: 12 }, (_, at) => [
         message(channel, `slow${at}`),
         message(channel, `quick${at}`),
       ]);
       await survivor.publish(jobs.flat());
-      await until('each job was begun', () => new Set([...seen.map(valueOf), ...saidBy('begun')]).size === 24, WAIT_MS);
-      expect(saidBy('finished').length).toBeGreaterThan(0);
-      const open = (): number => 24 - seen.length - saidBy('finished').length;
-      await until('what is finished is noted', async () => (await survivor.lag(channel, 'g')) === open(), WAIT_MS);
+      await until(
+        'every job has started',
+        () => new Set([...seen.map(valueOf), ...printed('started')]).size === 24,
+        WAIT_MS,
+      );
+      expect(printed('finished').length).toBeGreaterThan(0);
+      const open = (): number => 24 - seen.length - printed('finished').length;
+      await until(
+        'the finished jobs are committed',
+        async () => (await survivor.lag(channel, 'g')) === open(),
+        WAIT_MS,
+      );
     } finally {
       await victim.kill();
     }
     const killedMs = Date.now();
-    const isDone = (): boolean => new Set([...seen.map(valueOf), ...saidBy('finished')]).size === 24;
-    const elapsed = await watched('all were done', isDone);
+    const isDone = (): boolean => new Set([...seen.map(valueOf), ...printed('finished')]).size === 24;
+    const elapsed = await waitWithoutStalls('all jobs are done', isDone);
     expect(elapsed(killedMs, Date.now())).toBeLessThan(LEASE_MS + 1_000);
     expect(first.status()).toMatchObject({ state: 'running' });
-    await until('it has all partitions', () => first.status().assigned.length === 4, WAIT_MS);
+    await until('the survivor has all partitions', () => first.status().assigned.length === 4, WAIT_MS);
     expect(new Set(seen.map(valueOf)).size).toBe(seen.length);
     expect(seen.some(({ attempt }) => attempt === 2)).toBe(true);
   }, 120_000);
 
-  it('reads a partition that it took while it could not hear of it yet', async () => {
-    const [engine, other] = [await started(), await started()];
-    const channel = await channelOf(engine, 4);
+  it('consumes a partition that it took over before it could subscribe to its notifications', async () => {
+    const [engine, other] = [await startEngine(), await startEngine()];
+    const channel = await createChannel(engine, 4);
     const seen: string[] = [];
     const first = await read(engine, channel, async (delivery) => void seen.push(valueOf(delivery)));
     const second = await read(other, channel, async () => {});
-    await until('each has two', () => [first, second].every((each) => each.status().assigned.length === 2), WAIT_MS);
-    server.cli('acl', 'setuser', 'default', '-subscribe'); // As while one of its connections is back, and another not.
+    await until(
+      'each member has two partitions',
+      () => [first, second].every((each) => each.status().assigned.length === 2),
+      WAIT_MS,
+    );
+    server.cli('acl', 'setuser', 'default', '-subscribe'); // Simulates that only one of the two connections is back.
     try {
       await second.close(0);
-      await until('it says so', () => first.status().reason?.includes('subscribe') === true, WAIT_MS);
+      await until(
+        'the subscription reports the error',
+        () => first.status().reason?.includes('subscribe') === true,
+        WAIT_MS,
+      );
     } finally {
       server.cli('acl', 'setuser', 'default', '+subscribe');
     }
     const values = ['0', '1', '2', '3'];
     await engine.publish(values.map((value, partition) => ({ ...message(channel, value), partition })));
-    await until('all come', () => seen.length === 4, WAIT_MS);
+    await until('all messages have arrived', () => seen.length === 4, WAIT_MS);
     expect(seen.toSorted()).toEqual(values);
   }, 120_000);
 
-  it('fences a member that was paused: what it finishes late counts for nothing', async () => {
-    const engine = await started();
-    const channel = await channelOf(engine, 1);
+  it('fences a suspended member, so that its late acknowledgement is ignored', async () => {
+    const engine = await startEngine();
+    const channel = await createChannel(engine, 1);
     const paused = await startProcess(MEMBER, [server.url, channel, 'g', String(LEASE_MS)]);
-    const begun: string[] = [];
+    const startedJobs: string[] = [];
     try {
       await engine.publish([message(channel, 'job')]);
-      await until('it has begun', () => paused.lines.includes('begun job'), WAIT_MS);
+      await until('the job has started', () => paused.lines.includes('started job'), WAIT_MS);
       process.kill(paused.child.pid!, 'SIGSTOP');
       const next = await read(engine, channel, async (delivery) => {
-        begun.push(valueOf(delivery));
+        startedJobs.push(valueOf(delivery));
         await new Promise(() => {});
       });
-      await until('another has the job', () => begun.length === 1, WAIT_MS);
+      await until('another member has the job', () => startedJobs.length === 1, WAIT_MS);
       process.kill(paused.child.pid!, 'SIGUSR2');
       process.kill(paused.child.pid!, 'SIGCONT');
-      await until('it finishes late', () => paused.lines.includes('finished job'), WAIT_MS);
-      await until('it learns that the partition is gone', () => paused.lines.includes('has nothing'), WAIT_MS);
+      await until('the resumed member finishes the job', () => paused.lines.includes('finished job'), WAIT_MS);
+      await until(
+        'the resumed member notices that it lost the partition',
+        () => paused.lines.includes('lost all partitions'),
+        WAIT_MS,
+      );
       await paused.kill();
       await next.close(0);
     } finally {
       await paused.kill();
     }
-    await read(engine, channel, async (delivery) => void begun.push(valueOf(delivery)));
-    await until('the job is still to be done', () => begun.length === 2, WAIT_MS);
+    await read(engine, channel, async (delivery) => void startedJobs.push(valueOf(delivery)));
+    await until('the job is redelivered', () => startedJobs.length === 2, WAIT_MS);
   }, 120_000);
 
-  it('refuses the acknowledgement of a member that does not know that its time is over', async () => {
+  it('rejects the acknowledgement of a member that has not noticed that its lease expired', async () => {
     const clock = new StoppableClock();
-    const engine = await started({ clock });
-    const channel = await channelOf(engine, 1);
-    const begun: string[] = [];
+    const engine = await startEngine({ clock });
+    const channel = await createChannel(engine, 1);
+    const startedJobs: string[] = [];
     let finish = (): void => {};
     const held = new Promise<void>((resolve) => (finish = resolve));
     const first = await read(engine, channel, async () => {
-      begun.push('first');
+      startedJobs.push('first');
       await held;
     });
     await engine.publish([message(channel, 'job')]);
-    await until('it has begun', () => begun.length === 1, WAIT_MS);
+    await until('the job has started', () => startedJobs.length === 1, WAIT_MS);
     clock.stop();
-    const other = await started();
+    const other = await startEngine();
     const second = await read(other, channel, async () => {
-      begun.push('second');
+      startedJobs.push('second');
       await new Promise(() => {});
     });
-    await until('another has the job', () => begun.length === 2, WAIT_MS);
+    await until('another member has the job', () => startedJobs.length === 2, WAIT_MS);
     finish();
-    clock.goOn();
-    await until('the first learns that it is not its own', () => first.status().assigned.length === 0, WAIT_MS);
+    clock.resume();
+    await until(
+      'the first member notices that it lost the partition',
+      () => first.status().assigned.length === 0,
+      WAIT_MS,
+    );
     await first.close(0);
     await second.close(0);
-    await read(other, channel, async () => void begun.push('third'));
-    await until('the job is still to be done', () => begun.length === 3, WAIT_MS);
+    await read(other, channel, async () => void startedJobs.push('third'));
+    await until('the job is redelivered', () => startedJobs.length === 3, WAIT_MS);
   }, 60_000);
 
-  it('says within its deadline that a message was not taken, whether the server is gone or silent', async () => {
-    const engine = await started({ requestTimeoutMs: 500, deliveryTimeoutMs: 1_500 });
-    const channel = await channelOf(engine, 1);
+  it('rejects a publish within its deadline, whether the server is down or unresponsive', async () => {
+    const engine = await startEngine({ requestTimeoutMs: 500, deliveryTimeoutMs: 1_500 });
+    const channel = await createChannel(engine, 1);
     const subscription = await read(engine, channel, async () => {});
-    const refused = async (): Promise<TrunklineError> => {
-      const beganMs = Date.now();
-      const refusal = engine.publish([message(channel, 'x')]).then(
+    const publishError = async (): Promise<TrunklineError> => {
+      const startedMs = Date.now();
+      const rejection = engine.publish([message(channel, 'x')]).then(
         () => undefined,
         (reason: unknown) => (reason instanceof TrunklineError ? reason : undefined),
       );
-      const elapsed = await withoutStalls(refusal);
-      const error = await refusal;
-      expect(elapsed(beganMs, Date.now())).toBeLessThan(2_500);
+      const elapsed = await withoutStalls(rejection);
+      const error = await rejection;
+      expect(elapsed(startedMs, Date.now())).toBeLessThan(2_500);
       expect(error).toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
       return error!;
     };
     process.kill(server.pid, 'SIGSTOP');
     try {
-      expect((await refused()).message).toContain(`127.0.0.1:${server.port}`);
-      await until('it says that it is deaf', () => subscription.status().state === 'failed', WAIT_MS);
+      expect((await publishError()).message).toContain(`127.0.0.1:${server.port}`);
+      await until('the subscription reports the failure', () => subscription.status().state === 'failed', WAIT_MS);
     } finally {
       process.kill(server.pid, 'SIGCONT');
     }
-    await until('it hears again', () => subscription.status().state === 'running', WAIT_MS);
+    await until('the subscription has recovered', () => subscription.status().state === 'running', WAIT_MS);
     await server.kill();
-    expect((await refused()).message).toContain('ECONNREFUSED');
+    expect((await publishError()).message).toContain('ECONNREFUSED');
     await server.start();
-    await until('it can write again', () => engine.publish([message(channel, 'y')]).then(() => true), WAIT_MS);
+    await until('publishing works again', () => engine.publish([message(channel, 'y')]).then(() => true), WAIT_MS);
   }, 120_000);
 
-  it('brings delayed messages in time, also over a crash of the server', async () => {
-    const engine = await started();
-    const channel = await channelOf(engine, 2);
-    const came: { readonly dueMs: number; readonly atMs: number }[] = [];
+  it('delivers delayed messages on time across a server crash', async () => {
+    const engine = await startEngine();
+    const channel = await createChannel(engine, 2);
+    const arrivals: { readonly dueMs: number; readonly atMs: number }[] = [];
     await read(
       engine,
       channel,
-      async (delivery) => void came.push({ dueMs: Number(valueOf(delivery)), atMs: Date.now() }),
+      async (delivery) => void arrivals.push({ dueMs: Number(valueOf(delivery)), atMs: Date.now() }),
     );
     const now = Date.now();
     const times = Array.from({ length: 500 }, (_, at) => now + 3_000 + 4 * at);
     await engine.publish(times.map((at) => ({ ...message(channel, String(at)), notBeforeMs: at })));
     await server.kill();
     await server.start();
-    const backMs = Date.now();
-    const elapsed = await watched('all came', () => came.length >= 500);
-    expect(came.length).toBe(500);
-    expect(came.filter(({ dueMs, atMs }) => atMs < dueMs)).toEqual([]);
-    const inTime = came.filter(({ dueMs, atMs }) => elapsed(Math.max(dueMs, backMs), atMs) <= 150);
-    expect(inTime.length).toBeGreaterThan(450); // The others fell on a busy moment of the machine.
+    const restartedMs = Date.now();
+    const elapsed = await waitWithoutStalls('all messages have arrived', () => arrivals.length >= 500);
+    expect(arrivals.length).toBe(500);
+    expect(arrivals.filter(({ dueMs, atMs }) => atMs < dueMs)).toEqual([]);
+    const onTime = arrivals.filter(({ dueMs, atMs }) => elapsed(Math.max(dueMs, restartedMs), atMs) <= 150);
+    expect(onTime.length).toBeGreaterThan(450); // The rest may have been due while the machine was busy.
   }, 120_000);
 
-  it('drops what every group has, and nothing that one of them lacks', async () => {
-    const engine = await started({ replayMs: 0, replayMessagesMax: 0 });
-    const channel = await channelOf(engine, 1);
+  it('trims only the messages that every group has consumed', async () => {
+    const engine = await startEngine({ replayMs: 0, maxReplayMessages: 0 });
+    const channel = await createChannel(engine, 1);
     const seen: string[] = [];
     const length = (): number => Number(server.cli('xlen', `tl:{${channel}/0}:log`));
     const slow = await engine.subscribe(
@@ -320,14 +344,14 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
       }
     };
     await publish(12_000);
-    await until('all came', () => seen.length === 12_000, WAIT_MS);
+    await until('all messages have arrived', () => seen.length === 12_000, WAIT_MS);
     expect(length()).toBe(12_000);
     server.cli('xgroup', 'destroy', `tl:{${channel}/0}:log`, 'slow');
-    await until('they are dropped', () => length() === 0, WAIT_MS);
+    await until('the stream is trimmed', () => length() === 0, WAIT_MS);
   }, 120_000);
 
-  it('keeps no more of what is read within moments than fits into its share of the memory', async () => {
-    const engine = await started();
+  it('trims a channel of short-lived messages to its memory budget', async () => {
+    const engine = await startEngine();
     const channel = `parts-${Date.now()}`;
     await engine.ensure([{ channel, partitions: 1, flush: 'os' }]);
     let seen = 0;
@@ -337,9 +361,9 @@ describeUnless(whyLeftOut('redis-server'), 'the engine redis over failures', () 
     );
     const part = { channel, value: new Uint8Array(1_000_000), headers: new Map() };
     for (let round = 0; round < 25; round++) await engine.publish(Array.from({ length: 20 }, () => part));
-    await until('all came in their order', () => seen === 500, WAIT_MS);
+    await until('all messages have arrived in order', () => seen === 500, WAIT_MS);
     const length = (): number => Number(server.cli('xlen', `tl:{${channel}/0}:log`));
-    await until('the oldest are dropped', () => length() <= 268 + 32, WAIT_MS);
+    await until('the oldest messages are trimmed', () => length() <= 268 + 32, WAIT_MS);
     expect(length()).toBeGreaterThan(200);
   }, 120_000);
 });

@@ -5,11 +5,11 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/testing';
 
 const WORKER = 'test/conformance/engines/redis-worker.mjs';
-const WORKERS_MAX = 12;
+const MAX_WORKERS = 12;
 const WAIT_MS = 60_000;
 const Jobs = queue('fatal', text(), { partitions: 1 });
 
-describeUnless(whyLeftOut('redis-server'), 'a job that kills whoever works on it, on Redis', () => {
+describeUnless(whyLeftOut('redis-server'), 'a job on Redis that crashes its workers', () => {
   let server: RedisServer;
   let bus: Bus;
   beforeAll(async () => {
@@ -23,25 +23,25 @@ describeUnless(whyLeftOut('redis-server'), 'a job that kills whoever works on it
   });
 
   it(
-    'is with the dead letters after five of them, and the next jobs are done',
+    'is dead-lettered after five crashes, and later jobs are done',
     async () => {
       await bus.enqueue(Jobs, 'fatal', { key: 'a' });
       await bus.enqueue(Jobs, 'good', { key: 'a' });
       let killed = 0;
-      for (let left = WORKERS_MAX; left > 0; left--) {
+      for (let left = MAX_WORKERS; left > 0; left--) {
         const worker = await startProcess(WORKER, [server.url, Jobs.name]);
         const isDone = (): boolean => worker.lines.includes('done good');
-        const hasEnded = (): boolean => worker.child.exitCode !== null || worker.child.signalCode !== null;
-        await until('it is through, or dead', () => isDone() || hasEnded(), WAIT_MS);
+        const hasExited = (): boolean => worker.child.exitCode !== null || worker.child.signalCode !== null;
+        await until('the worker has finished or crashed', () => isDone() || hasExited(), WAIT_MS);
         const wasDone = isDone();
         await worker.kill();
         if (wasDone) break;
         killed += 1;
       }
-      const letters = [];
-      for await (const letter of bus.deadLetters(`${Jobs.name}.workers`).list()) letters.push(letter);
-      expect([killed, letters.length]).toEqual([5, 1]);
-      expect(letters[0]).toMatchObject({ error: { code: 'HANDLER_FAILED' } });
+      const deadLetters = [];
+      for await (const letter of bus.deadLetters(`${Jobs.name}.workers`).list()) deadLetters.push(letter);
+      expect([killed, deadLetters.length]).toEqual([5, 1]);
+      expect(deadLetters[0]).toMatchObject({ error: { code: 'HANDLER_FAILED' } });
     },
     WAIT_MS * 2,
   );

@@ -1,4 +1,4 @@
-/** What the Redis engine claims, on one server and on a cluster. */
+/** The features of the Redis engine, both on one server and on a cluster. */
 export const REDIS_FEATURES = {
   durable: true,
   orderedByKey: true,

@@ -11,7 +11,7 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis partition that is idle for i
   /** Leaves two groups without members on a stream that has expired. */
   const expired = async (beforeExpiry: readonly string[] = ['ping']) => {
     const server = await fixture.server();
-    const options = { url: server.url, replayMs: 0, replayMessagesMax: 0 };
+    const options = { url: server.url, replayMs: 0, maxReplayMessages: 0 };
     const engine = await fixture.engine(options);
     await engine.ensure([{ channel: 'orders' }]);
     const readers = [

@@ -7,18 +7,18 @@ import { RedisFixture, collect, numbered, publish } from './redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1 });
 /** A rejected send is not retried for long. */
-const IMPATIENT = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 };
+const SHORT_TIMEOUTS = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 };
 
 function usedBytes(server: RedisServer): number {
   return Number(/used_memory:(\d+)/.exec(server.cli('info', 'memory'))?.[1]);
 }
 
-describeUnless(whyLeftOut('redis-server'), 'the memory of Redis', () => {
+describeUnless(whyLeftOut('redis-server'), 'Redis memory', () => {
   const fixture = new RedisFixture();
 
   it('when full, rejects senders while new workers drain the queue and dead-letter jobs', async () => {
     const server = await fixture.server();
-    const sender = fixture.bus({ url: server.url, ...IMPATIENT });
+    const sender = fixture.bus({ url: server.url, ...SHORT_TIMEOUTS });
     await sender.start();
     const jobs = numbered('x'.repeat(100_000), 100);
     await Promise.all(['bad', ...jobs].map((job) => sender.enqueue(Jobs, job)));
@@ -36,9 +36,9 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis', () => {
       if (job === 'bad') throw new Reject('cannot be rendered');
       done += 1;
     };
-    const lane = worker.work(Jobs, handle, { idempotent: { ttlMs: 60_000, store } });
+    const handler = worker.work(Jobs, handle, { idempotent: { ttlMs: 60_000, store } });
     await worker.start();
-    await until('the queue is drained', () => done === 101 && lane.health().deadLettered === 1);
+    await until('the queue is drained', () => done === 101 && handler.health().deadLettered === 1);
     await until('sending works again', () => sender.enqueue(Jobs, 'later').then(() => true));
     await until('the new job is done', () => done === 102);
   });
@@ -51,7 +51,7 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis', () => {
 
   it('keeps every message of a compacted topic, also when a group has read it', async () => {
     const server = await fixture.server();
-    const engine = await fixture.engine({ url: server.url, replayMs: 0, replayMessagesMax: 0 });
+    const engine = await fixture.engine({ url: server.url, replayMs: 0, maxReplayMessages: 0 });
     await engine.ensure([{ channel: 'prices', compact: true }]);
     const { values } = await collect(engine, 'prices', { kind: 'group', group: 'audit' });
     await publish(engine, 'prices', ['tea', 'coffee']);

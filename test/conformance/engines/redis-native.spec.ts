@@ -5,8 +5,8 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
 import { Cluster, Redis } from 'ioredis';
 
-describeUnless(whyLeftOut('redis-server'), 'the client of the engine', () => {
-  it('is the one of ioredis that it stands on', async () => {
+describeUnless(whyLeftOut('redis-server'), 'bus.native() on Redis', () => {
+  it("returns the engine's ioredis client", async () => {
     const server = await startRedis();
     const bus = new Bus({ service: 'shop', engine: redis({ url: server.url }), clock: nodeClock, random: nodeRandom });
     try {

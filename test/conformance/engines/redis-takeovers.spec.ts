@@ -17,7 +17,7 @@ describeUnless(whyLeftOut('redis-server'), 'takeovers of a partition on Redis', 
       attempts[job]!.push(attempt);
       if (job === 'postponed') throw new RetryLater(3_600_000);
       if (job !== 'poison') return;
-      // The lease as a worker leaves it that took the partition and then crashed.
+      // Simulates a worker that took the lease and then crashed.
       server.cli('hset', LEASE, 'member', 'other', 'fence', '1', 'untilMs', '1');
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
     });

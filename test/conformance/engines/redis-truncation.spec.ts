@@ -65,7 +65,7 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
     const prices = bus.table(Prices);
     bus.respond(Echo, (request) => request);
     const Jobs = queue('jobs', text());
-    const lane = bus.work(Jobs, () => {});
+    const handler = bus.work(Jobs, () => {});
     await bus.start();
     await prices.ready();
     for (const price of numbered('old', 5)) {
@@ -73,12 +73,12 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
       await bus.request(Echo, price);
     }
     await bus.group(Jobs).pause();
-    await until('both are applied', () => prices.get('tea') === 'old 4' && lane.health().state === 'paused');
+    await until('both are applied', () => prices.get('tea') === 'old 4' && handler.health().state === 'paused');
     await rollBack(server);
     await bus.publish(Prices, 'new', { key: 'tea' });
     await bus.group(Jobs).resume();
     await until('the table has the new value', () => prices.get('tea') === 'new');
-    await until('the group runs again', () => lane.health().state === 'running');
+    await until('the group runs again', () => handler.health().state === 'running');
     expect(await bus.request(Echo, 'again', { timeoutMs: 20_000 })).toBe('again');
   });
 });

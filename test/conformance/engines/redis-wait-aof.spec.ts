@@ -6,14 +6,14 @@ import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from
 
 const Noted = topic('noted', text());
 
-describeUnless(whyLeftOut('valkey-server'), 'messages on the disks of two servers (waitAof)', () => {
+describeUnless(whyLeftOut('valkey-server'), 'messages published with waitAof: 2', () => {
   let [first, second]: RedisServer[] = [];
   let bus: Bus;
   beforeAll(async () => {
     first = await startValkey();
     second = await startValkey('--replicaof', '127.0.0.1', String(first.port));
     const isLinked = (): boolean => second!.cli('info', 'replication').includes('master_link_status:up');
-    await until('the replica follows', isLinked);
+    await until('the replica is in sync', isLinked);
     const engine = redis({ url: first.url, waitAof: 2, requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 });
     bus = new Bus({ service: 'notes', engine, clock: nodeClock, random: nodeRandom });
     await bus.start();
@@ -24,27 +24,27 @@ describeUnless(whyLeftOut('valkey-server'), 'messages on the disks of two server
     await second?.close();
   });
 
-  const isTaken = (note: string): Promise<boolean> =>
+  const isAccepted = (note: string): Promise<boolean> =>
     bus.publish(Noted, note).then(
       () => true,
       () => false,
     );
 
-  it('are there when they are acknowledged, though both lose everything but their disks', async () => {
+  it('survive a crash of both servers once they are acknowledged', async () => {
     await bus.publish(Noted, 'kept');
     await Promise.all([first!.kill(), second!.kill()]);
     await second!.start();
     const keys = second!.cli('keys', '*noted*:log').trim().split('\n');
     expect(keys.map((key) => second!.cli('xrange', key, '-', '+')).join('')).toContain('kept');
     await first!.start();
-    await until('the engine is back', () => isTaken('again'));
+    await until('the engine has reconnected', () => isAccepted('again'));
   });
 
-  it('are not acknowledged while one copy is missing', async () => {
+  it('are not acknowledged while the replica is down', async () => {
     await second!.kill();
     const missing = { code: 'ENGINE_UNAVAILABLE', detail: expect.stringContaining('1 of 2 copies (waitAof)') };
     await expect(bus.publish(Noted, 'alone')).rejects.toMatchObject(missing);
     await second!.start();
-    await until('both have it', () => isTaken('whole'));
+    await until('publishing works again', () => isAccepted('replicated'));
   });
 });

@@ -1,4 +1,5 @@
-// A worker that the job `fatal` kills. `redis-worker.mjs URL QUEUE`
+// A worker that crashes on the job `fatal`.
+// Usage: redis-worker.mjs URL QUEUE
 import { Bus, queue, text } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -10,5 +11,5 @@ bus.work(queue(name, text()), (job) => {
   if (job === 'fatal') process.kill(process.pid, 'SIGKILL');
   console.log(`done ${job}`);
 });
-console.log('ready'); // It may die before it has started.
+console.log('ready'); // Printed early, because a job can kill the process before start() resolves.
 await bus.start();

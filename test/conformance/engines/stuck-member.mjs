@@ -1,4 +1,5 @@
-// A member of a group that begins messages and never finishes them. `stuck-member.mjs BOOTSTRAP CHANNEL GROUP`
+// A group member that starts messages and never finishes them.
+// Usage: stuck-member.mjs BOOTSTRAP CHANNEL GROUP
 import { kafka } from '@trunkline/engine-kafka';
 
 const [bootstrap, channel, group] = process.argv.slice(2);
@@ -7,7 +8,7 @@ await engine.start();
 await engine.subscribe(
   { channels: [channel], mode: { kind: 'group', group }, order: 'key', concurrency: 8, from: 'earliest' },
   async ({ partition, offset }) => {
-    console.log(`begun ${partition}/${offset}`);
+    console.log(`started ${partition}/${offset}`);
     await new Promise(() => {});
   },
 );

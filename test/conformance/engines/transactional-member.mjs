@@ -1,5 +1,5 @@
-// A member of the service `bank` that passes what it reads on to another topic, in transactions.
-// `transactional-member.mjs BROKER`
+// A member of the service `bank` that forwards each message to another topic in a transaction.
+// Usage: transactional-member.mjs BROKER
 import { Bus, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';

@@ -2,13 +2,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startBrokerProcess } from '@trunkline/testing';
-import type { FragileServer } from './kafka-failures.js';
+import type { KillableServer } from './kafka-failures.js';
 
-/** The broker app as a process of its own, with a data directory that ends with it. */
+/** Starts the broker in its own process, with a temporary data directory that `close` removes. */
 export async function startTrunkline(
   port: number,
   settings: Readonly<Record<string, string>> = {},
-): Promise<FragileServer> {
+): Promise<KillableServer> {
   const dataDir = await mkdtemp(join(tmpdir(), 'trunkline-engines-'));
   const start = () => startBrokerProcess(port, dataDir, { 'http.listener': 'off', ...settings });
   let broker = await start();

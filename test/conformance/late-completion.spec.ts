@@ -5,7 +5,7 @@ import { Heartbeat } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { HoldingNetwork } from './holding-network.js';
 
-const PLACE = { channel: 'jobs', partitions: 2 };
+const CHANNEL = { channel: 'jobs', partitions: 2 };
 const MODE = { kind: 'group', group: 'workers' } as const;
 const OPTIONS = {
   channels: ['jobs'],
@@ -26,47 +26,47 @@ afterEach(async () => {
   await broker.close();
 });
 
-async function engineOn(network?: HoldingNetwork): Promise<KafkaEngine> {
+async function startEngine(network?: HoldingNetwork): Promise<KafkaEngine> {
   const options = { brokers: [broker.bootstrap], sessionTimeoutMs: 1_000, heartbeatMs: 100, commitMs: 10 };
   const engine = new KafkaEngine(options, network === undefined ? {} : { network });
   engines.push(engine);
   await engine.start();
-  await engine.ensure([PLACE]);
+  await engine.ensure([CHANNEL]);
   return engine;
 }
 
-it('a job that outlives its session does not disturb who has its partition again', async () => {
+it('a job that outlives its session does not affect the next assignment of its partition', async () => {
   const network = new HoldingNetwork();
-  const [first, second] = [await engineOn(network), await engineOn()];
+  const [first, second] = [await startEngine(network), await startEngine()];
   const finish: (() => void)[] = [];
   const work = (): Promise<void> => new Promise((resolve) => void finish.push(resolve));
-  const put = async (): Promise<void> => {
+  const publishJobs = async (): Promise<void> => {
     const jobs = Array.from({ length: 2 }, () => ({ channel: 'jobs', value: new Uint8Array(1), headers: new Map() }));
-    await first.publish(jobs); // One in each partition.
+    await first.publish(jobs); // One job goes to each partition.
   };
   const lost: number[] = [];
   const member = await first.subscribe(
     { ...OPTIONS, countsDeaths: true, lost: (_, index) => void lost.push(index) },
     work,
   );
-  await put();
-  await until('both jobs have begun', () => finish.length === 2);
-  const other = await second.subscribe(OPTIONS, work); // One of the partitions is to go, and waits for its job.
+  await publishJobs();
+  await until('both jobs have started', () => finish.length === 2);
+  const other = await second.subscribe(OPTIONS, work); // One partition is now being revoked, and waits for its job.
   await other.close(0);
   network.hold(Heartbeat);
-  await until('the session is over', () => lost.length === 2);
-  network.letGo(Heartbeat);
-  await until('both jobs have begun anew', () => finish.length === 4);
-  for (const done of finish.splice(0, 2)) done(); // Late: they count for nothing.
-  await put();
-  await until('two more have begun', () => finish.length === 4);
+  await until('the session has expired', () => lost.length === 2);
+  network.release(Heartbeat);
+  await until('both jobs are redelivered', () => finish.length === 4);
+  for (const done of finish.splice(0, 2)) done(); // These late completions must be ignored.
+  await publishJobs();
+  await until('two more jobs have started', () => finish.length === 4);
   for (const done of finish) done();
-  await until('all of it is acknowledged', async () => (await first.lag('jobs', 'workers')) === 0);
+  await until('all jobs are committed', async () => (await first.lag('jobs', 'workers')) === 0);
   expect(member.status()).toMatchObject({ state: 'running', inFlight: 0 });
 });
 
-it('a job that outlives the close of its subscription costs neither what is done beside it nor the place in the group', async () => {
-  const engine = await engineOn();
+it('closing a subscription with a running job still commits finished jobs and leaves the group', async () => {
+  const engine = await startEngine();
   const finish: (() => void)[] = [];
   const member = await engine.subscribe(
     { ...OPTIONS, countsDeaths: true },
@@ -74,7 +74,7 @@ it('a job that outlives the close of its subscription costs neither what is done
   );
   const job = { channel: 'jobs', value: new Uint8Array(1), headers: new Map() };
   await engine.publish([job, job]);
-  await until('both jobs have begun', () => finish.length === 2);
+  await until('both jobs have started', () => finish.length === 2);
   finish[0]!();
   await member.close(0);
   expect(await engine.members('jobs', 'workers')).toBe(0);

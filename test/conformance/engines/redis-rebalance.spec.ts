@@ -7,19 +7,19 @@ import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from 
 const WAIT_MS = 20_000;
 const Jobs = queue('renders', text(), { partitions: 4 });
 
-describeUnless(whyLeftOut('redis-server'), 'the members of a group on redis', () => {
+describeUnless(whyLeftOut('redis-server'), 'a rebalance on Redis', () => {
   let server: RedisServer;
   beforeAll(async () => {
     server = await startRedis();
   }, WAIT_MS);
   afterAll(() => server.close());
 
-  it('give partitions in which nothing runs, as long as there are some', async () => {
+  it('moves idle partitions before busy ones', async () => {
     const buses: Bus[] = [];
-    const begun = new Map<string, number>();
+    const started = new Map<string, number>();
     let finish: () => void = () => {};
     const finished = new Promise<void>((resolve) => (finish = resolve));
-    const work = async () => {
+    const startWorker = async () => {
       const bus = new Bus({
         service: 'render',
         engine: redis({ url: server.url }),
@@ -27,27 +27,27 @@ describeUnless(whyLeftOut('redis-server'), 'the members of a group on redis', ()
         random: nodeRandom,
       });
       buses.push(bus);
-      const lane = bus.work(Jobs, async (job, { key, partition }) => {
-        begun.set(`${job} ${key}`, partition);
+      const handler = bus.work(Jobs, async (job, { key, partition }) => {
+        started.set(`${job} ${key}`, partition);
         if (job === 'long') await finished;
       });
       await bus.start();
-      return { bus, lane };
+      return { bus, handler };
     };
     try {
-      const first = await work();
+      const first = await startWorker();
       const keys = Array.from({ length: 24 }, (_, index) => `key-${index}`);
       for (const key of keys) await first.bus.enqueue(Jobs, 'probe', { key });
-      await until('each key has shown its partition', () => begun.size === keys.length, WAIT_MS);
-      const busy = first.lane.health().assigned.slice(2); // Those that it took last.
+      await until('the partition of every key is known', () => started.size === keys.length, WAIT_MS);
+      const busy = first.handler.health().assigned.slice(2); // The partitions that it acquired last.
       for (const name of busy) {
-        const key = keys.find((each) => name.endsWith(`/${begun.get(`probe ${each}`)}`))!;
+        const key = keys.find((each) => name.endsWith(`/${started.get(`probe ${each}`)}`))!;
         await first.bus.enqueue(Jobs, 'long', { key });
       }
-      await until('both have begun', () => begun.size === keys.length + 2, WAIT_MS);
-      const second = await work();
-      await until('the other has its share', () => second.lane.health().assigned.length === 2, WAIT_MS);
-      expect(first.lane.health().assigned.toSorted()).toEqual(busy.toSorted());
+      await until('both long jobs have started', () => started.size === keys.length + 2, WAIT_MS);
+      const second = await startWorker();
+      await until('the second worker has two partitions', () => second.handler.health().assigned.length === 2, WAIT_MS);
+      expect(first.handler.health().assigned.toSorted()).toEqual(busy.toSorted());
     } finally {
       finish();
       await Promise.all(buses.map((bus) => bus.close()));

@@ -6,7 +6,7 @@ import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from 
 
 const WAIT_MS = 60_000;
 
-describeUnless(whyLeftOut('redis-server'), 'a rate over all processes, on redis', () => {
+describeUnless(whyLeftOut('redis-server'), 'a global rate limit on Redis', () => {
   let server: RedisServer;
   beforeAll(async () => {
     server = await startRedis();
@@ -16,7 +16,7 @@ describeUnless(whyLeftOut('redis-server'), 'a rate over all processes, on redis'
   const jobs = queue('letters', json<number>(), { partitions: 1 });
   const rate = { count: 2, perMs: 500, global: true };
 
-  it('lets handlers wait while Redis is away: none is lost, and none has failed', async () => {
+  it('makes handlers wait during a Redis outage, without losing or failing a job', async () => {
     const bus = new Bus({
       service: 'post',
       engine: redis({ url: server.url }),
@@ -25,35 +25,35 @@ describeUnless(whyLeftOut('redis-server'), 'a rate over all processes, on redis'
     });
     try {
       const seen: { readonly job: number; readonly attempt: number }[] = [];
-      const lane = bus.work(jobs, (job, { attempt }) => void seen.push({ job, attempt }), { rate });
+      const handler = bus.work(jobs, (job, { attempt }) => void seen.push({ job, attempt }), { rate });
       await bus.start();
       for (let job = 0; job < 12; job++) await bus.enqueue(jobs, job);
-      await until('some are done', () => seen.length >= 4, WAIT_MS);
+      await until('some jobs are done', () => seen.length >= 4, WAIT_MS);
       await server.kill();
-      const known = seen.length;
-      await until('it says that it is deaf', () => lane.health().state === 'failed', WAIT_MS);
-      const awayMs = performance.now();
-      await until('others would have had their turn', () => performance.now() - awayMs > 2 * rate.perMs, WAIT_MS);
-      expect(seen.length).toBeLessThanOrEqual(known + 1); // One may have had its place when the server died.
+      const doneBeforeOutage = seen.length;
+      await until('the handler reports the failure', () => handler.health().state === 'failed', WAIT_MS);
+      const outageStartMs = performance.now();
+      await until('two rate windows have passed', () => performance.now() - outageStartMs > 2 * rate.perMs, WAIT_MS);
+      expect(seen.length).toBeLessThanOrEqual(doneBeforeOutage + 1); // One job may have had its permit when the server died.
       await server.start();
-      await until('all are done', () => new Set(seen.map(({ job }) => job)).size === 12, WAIT_MS);
-      expect(lane.health()).toMatchObject({ retried: 0, deadLettered: 0 });
+      await until('all jobs are done', () => new Set(seen.map(({ job }) => job)).size === 12, WAIT_MS);
+      expect(handler.health()).toMatchObject({ retried: 0, deadLettered: 0 });
     } finally {
       await bus.close();
     }
   }, 120_000);
 
-  it('leaves nothing behind in Redis once its time is over', async () => {
+  it('leaves no keys in Redis after its window has passed', async () => {
     const engine = redis({ url: server.url });
     await engine.start();
     try {
       const keys = (): string[] => server.cli('keys', 'tl:{g}:rate:*').split('\n').filter(Boolean);
       for (const name of ['', 'a', 'x'.repeat(100_000)]) {
-        await engine.takePlace({ group: 'g', name, count: 2, perMs: 4_000 }); // Longer than a busy machine stalls.
+        await engine.takePlace({ group: 'g', name, count: 2, perMs: 4_000 }); // Outlasts the stalls of a busy machine.
       }
       expect(keys()).toHaveLength(3);
       expect(Math.max(...keys().map((key) => key.length))).toBeLessThan(200);
-      await until('they are gone', () => keys().length === 0, WAIT_MS);
+      await until('the keys have expired', () => keys().length === 0, WAIT_MS);
     } finally {
       await engine.close();
     }

@@ -15,7 +15,7 @@ const OPTIONS: SubscriptionOptions = {
   from: 'earliest',
 };
 const MESSAGE = { channel: 'mail', value: new Uint8Array(1), headers: new Map() };
-const PLACES = [0, 1].map((partition) => ({ topic: 'mail', partition }));
+const PARTITIONS = [0, 1].map((partition) => ({ topic: 'mail', partition }));
 
 let broker: EmbeddedBroker;
 const engines: KafkaEngine[] = [];
@@ -27,56 +27,61 @@ afterEach(async () => {
   await broker.close();
 });
 
-async function engineOn(network = new HoldingNetwork()): Promise<KafkaEngine> {
+async function startEngine(network = new HoldingNetwork()): Promise<KafkaEngine> {
   const options = { brokers: [broker.bootstrap], sessionTimeoutMs: 1_000, heartbeatMs: 100, commitMs: 10 };
   const engine = new KafkaEngine(options, { network });
   engines.push(engine);
   await engine.start();
-  await engine.ensure([{ channel: 'mail', partitions: PLACES.length }]);
+  await engine.ensure([{ channel: 'mail', partitions: PARTITIONS.length }]);
   return engine;
 }
 
-/** Nobody may commit over this engine's connections any more, until the answer is called. */
-function refuseCommits(engine: KafkaEngine): () => void {
+/** Rejects every offset commit of the engine until the returned function is called. */
+function rejectCommits(engine: KafkaEngine): () => void {
   const { cluster } = engine.native();
   const ask = cluster.ask.bind(cluster);
   cluster.ask = (target, api, ...rest) =>
     api.key === OffsetCommit.key
-      ? Promise.reject(new KafkaError('GROUP_AUTHORIZATION_FAILED', 'no rights'))
+      ? Promise.reject(new KafkaError('GROUP_AUTHORIZATION_FAILED', 'not authorized'))
       : ask(target, api, ...rest);
   return () => void (cluster.ask = ask);
 }
 
-it('are told while they keep messages from being begun', async () => {
-  const engine = await engineOn();
-  const dead = new GroupMember(
+it('a rejected commit is reported while it keeps messages from starting', async () => {
+  const engine = await startEngine();
+  const crashedMember = new GroupMember(
     engine.native().cluster,
     { groupId: 'readers', topics: ['mail'] },
     { onAssigned: () => {}, onRevoked: () => {}, onLost: () => {} },
   );
-  await dead.ready;
-  await dead.commit(PLACES.map((place) => ({ ...place, offset: 0, metadata: 'trunkline holder=dead' })));
-  await dead.close();
+  await crashedMember.ready;
+  await crashedMember.commit(
+    PARTITIONS.map((partition) => ({ ...partition, offset: 0, metadata: 'trunkline holder=dead' })),
+  );
+  await crashedMember.close();
   let handled = 0;
   const member = await engine.subscribe({ ...OPTIONS, countsDeaths: true }, async () => void (handled += 1));
-  const allow = refuseCommits(engine);
+  const allow = rejectCommits(engine);
   await engine.publish([MESSAGE]);
-  await until('it says why it is deaf', () => member.status().reason?.includes('no rights') === true);
+  await until('the subscription reports the error', () => member.status().reason?.includes('not authorized') === true);
   expect(handled).toBe(0);
   allow();
-  await until('it hears again', () => member.status().state === 'running' && handled === 1);
+  await until('the subscription has recovered', () => member.status().state === 'running' && handled === 1);
 });
 
-it('are not told any more once the partition is read by another', async () => {
+it('a rejected commit is no longer reported once another member has taken over the partition', async () => {
   const network = new HoldingNetwork();
-  const [first, second] = [await engineOn(network), await engineOn()];
+  const [first, second] = [await startEngine(network), await startEngine()];
   const member = await first.subscribe(OPTIONS, () => Promise.resolve());
-  refuseCommits(first);
+  rejectCommits(first);
   await first.publish([MESSAGE, MESSAGE]);
-  await until('it says that it cannot commit', () => member.status().reason?.includes('no rights') === true);
+  await until('the subscription reports the error', () => member.status().reason?.includes('not authorized') === true);
   network.hold(Heartbeat);
   await second.subscribe(OPTIONS, () => Promise.resolve());
-  await until('the other has done it all', async () => (await second.lag('mail', 'readers')) === 0);
-  network.letGo(Heartbeat);
-  await until('it is well again', () => member.status().state === 'running' && member.status().assigned.length === 1);
+  await until('the other member has committed everything', async () => (await second.lag('mail', 'readers')) === 0);
+  network.release(Heartbeat);
+  await until(
+    'the subscription has recovered',
+    () => member.status().state === 'running' && member.status().assigned.length === 1,
+  );
 });

@@ -16,7 +16,7 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
   });
   afterAll(() => server.close());
 
-  const readers = async (channel: string, time: { readonly clock?: ManualClock } = {}): Promise<void> => {
+  const startReader = async (channel: string, time: { readonly clock?: ManualClock } = {}): Promise<void> => {
     engine = redis({ url: server.url, ...time });
     await engine.start();
     await engine.ensure([{ channel, partitions: 1 }]);
@@ -29,16 +29,16 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
       },
     );
   };
-  /** How often Redis was asked for entries. */
-  const questions = (): number =>
+  /** The number of XRANGE commands that Redis has served. */
+  const xrangeCalls = (): number =>
     Number(/cmdstat_xrange:calls=(\d+)/.exec(server.cli('info', 'commandstats'))?.[1] ?? 0);
 
-  it('come with the word that they are there, whatever is in them', async () => {
-    // A reader that looks may see a batch before its word comes, and asks for it then. It looks every so often, which a clock
-    // that stands prevents, and when it begins: that is over once it has delivered something.
-    await readers('sizes', { clock: new ManualClock() });
+  it('arrive inside their notification, whatever they contain', async () => {
+    // A reader that polls can see a batch before its notification arrives, and then fetches it. The manual clock
+    // prevents the periodic poll, and the initial poll is over once the reader has delivered a message.
+    await startReader('sizes', { clock: new ManualClock() });
     await engine.publish([{ channel: 'sizes', value: null, headers: new Map() }]);
-    await until('it has begun', () => seen.splice(0).length === 1);
+    await until('the first message has arrived', () => seen.splice(0).length === 1);
     const headers = new Map([['tl-x', Buffer.from([0, 255])]]);
     const sizes = [0, 1, 31, 32, 255, 256, 60_000];
     const messages: OutgoingMessage[] = sizes.map((size) => ({
@@ -48,22 +48,22 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
       headers: size === 1 ? new Map() : headers,
     }));
     messages.push({ channel: 'sizes', value: null, headers, dedupe: { id: 'a 1 b', windowMs: 1_000 } });
-    const before = questions();
+    const before = xrangeCalls();
     for (const message of messages) await engine.publish([message]);
     await engine.publish(messages.slice(0, 4));
-    await until('all are there', () => seen.length === 12);
-    expect(questions()).toBe(before);
+    await until('all messages have arrived', () => seen.length === 12);
+    expect(xrangeCalls()).toBe(before);
     const all = [...messages, ...messages.slice(0, 4)];
-    for (const [at, { key = null, value, headers: own }] of all.entries()) {
-      expect(seen[at]).toMatchObject({ channel: 'sizes', partition: 0, offset: at + 1, attempt: 1 });
-      expect([seen[at]?.key, seen[at]?.value]).toEqual([key, value]);
-      expect([...(seen[at]?.headers ?? [])]).toEqual([...own]);
-      expect(Math.abs((seen[at]?.timestampMs ?? 0) - Date.now())).toBeLessThan(60_000);
+    for (const [index, { key = null, value, headers: sentHeaders }] of all.entries()) {
+      expect(seen[index]).toMatchObject({ channel: 'sizes', partition: 0, offset: index + 1, attempt: 1 });
+      expect([seen[index]?.key, seen[index]?.value]).toEqual([key, value]);
+      expect([...(seen[index]?.headers ?? [])]).toEqual([...sentHeaders]);
+      expect(Math.abs((seen[index]?.timestampMs ?? 0) - Date.now())).toBeLessThan(60_000);
     }
   });
 
-  it('are read when their word was lost, in order and each once', async () => {
-    await readers('lossy');
+  it('are fetched once and in order when their notification is lost', async () => {
+    await startReader('lossy');
     const count = 3_000;
     const sending: Promise<void>[] = [];
     for (let number = 0; number < count; number++) {
@@ -72,7 +72,7 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
       if (number % 10 === 0) await sending.at(-1);
     }
     await Promise.all(sending);
-    await until('all are there', () => seen.length >= count);
+    await until('all messages have arrived', () => seen.length >= count);
     expect(seen.map(({ value }) => Number(String(value)))).toEqual(Array.from({ length: count }, (_, index) => index));
   });
 });

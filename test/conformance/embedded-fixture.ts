@@ -6,7 +6,7 @@ import type { Logger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
 /** An in-memory broker, the buses connected to it, and an admin client that acts as the operator. */
-export class EmbeddedWorld {
+export class EmbeddedFixture {
   /** The warnings and errors of all buses, each followed by its fields. */
   readonly logged: string[] = [];
   readonly #buses: Bus[] = [];
@@ -16,11 +16,11 @@ export class EmbeddedWorld {
     this.#operator = this.bus('operator');
   }
 
-  static async start(): Promise<EmbeddedWorld> {
+  static async start(): Promise<EmbeddedFixture> {
     const broker = await EmbeddedBroker.start({ memory: true, set: { 'group.min.session.timeout.ms': '500' } });
-    const world = new EmbeddedWorld(broker);
-    await world.#operator.start();
-    return world;
+    const fixture = new EmbeddedFixture(broker);
+    await fixture.#operator.start();
+    return fixture;
   }
 
   get admin(): Admin {
@@ -30,8 +30,8 @@ export class EmbeddedWorld {
   bus(service = 'shop', options: Partial<KafkaOptions> = {}): Bus {
     const record: Logger['warn'] = (line, fields) => void this.logged.push(`${line} ${JSON.stringify(fields ?? {})}`);
     const logger = { debug: () => {}, info: () => {}, warn: record, error: record };
-    const quick = { metadataMaxAgeMs: 200, heartbeatMs: 100, commitMs: 10 };
-    const engine = kafka({ brokers: [this.broker.bootstrap], ...quick, ...options });
+    const shortIntervals = { metadataMaxAgeMs: 200, heartbeatMs: 100, commitMs: 10 };
+    const engine = kafka({ brokers: [this.broker.bootstrap], ...shortIntervals, ...options });
     const bus = new Bus({ service, engine, logger, clock: nodeClock, random: nodeRandom });
     this.#buses.push(bus);
     return bus;

@@ -16,7 +16,7 @@ afterEach(async () => {
   await broker.close();
 });
 
-it('a member is ready though others joined while it looked where to begin', async () => {
+it('a member becomes ready although the group rebalanced while it fetched its offsets', async () => {
   const network = new HoldingNetwork();
   const join = async (ports: { network?: Network } = {}): Promise<() => Promise<unknown>> => {
     const engine = new KafkaEngine({ brokers: [broker.bootstrap], heartbeatMs: 100 }, ports);
@@ -30,12 +30,12 @@ it('a member is ready though others joined while it looked where to begin', asyn
   const [first, second] = [await join({ network }), await join()];
   network.hold(OffsetFetch);
   const firstIsReady = first();
-  await until('it looks where to begin', () => network.holds(OffsetFetch));
+  await until('the first member fetches its offsets', () => network.isHolding(OffsetFetch));
   network.hold(SyncGroup);
   const secondIsReady = second();
-  await until('the group shares anew', () => network.holds(SyncGroup));
-  network.letGo(OffsetFetch);
-  await until('it reads', () => network.seen.has(Fetch.key));
-  network.letGo(SyncGroup);
+  await until('the group is rebalancing', () => network.isHolding(SyncGroup));
+  network.release(OffsetFetch);
+  await until('the first member fetches records', () => network.requestedApiKeys.has(Fetch.key));
+  network.release(SyncGroup);
   expect(await Promise.all([firstIsReady, secondIsReady])).toHaveLength(2);
 });

@@ -7,7 +7,7 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 const HOUR_MS = 3_600_000;
 const WEEK_MS = 168 * HOUR_MS;
 
-it('a log keeps jobs for a week at least, whatever the brokers do with other messages', async () => {
+it("queues retain jobs for at least a week, whatever the broker's default retention is", async () => {
   const engine = embedded({ memory: true, set: { 'log.retention.ms': String(HOUR_MS) } });
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
   try {
@@ -21,8 +21,8 @@ it('a log keeps jobs for a week at least, whatever the brokers do with other mes
     const topics = names.map((name) => ({ type: 'topic', name }) as const);
     const { configs } = bus.native(KafkaClient).admin();
     const described = await configs.describe(topics, { names: ['retention.ms'] });
-    const keptMs = topics.map((each) => [each.name, Number(described.value(each).get('retention.ms')?.value)]);
-    expect(Object.fromEntries(keptMs)).toEqual({
+    const retentions = topics.map((each) => [each.name, Number(described.value(each).get('retention.ms')?.value)]);
+    expect(Object.fromEntries(retentions)).toEqual({
       placed: HOUR_MS,
       mail: WEEK_MS,
       'mail.high': WEEK_MS,

@@ -10,7 +10,7 @@ const Price = call('price.of', { request: text(), reply: text() });
 const Rows = call.stream('rows.of', { request: text(), item: text() });
 const Sum = call.upload('sum.of', { request: text(), part: text(), reply: text() });
 
-it('requests and replies are flushed by the operating system, events and jobs as the broker is set up', async () => {
+it("call topics use the flush policy `os`, and event and job topics use the broker's default", async () => {
   const bus = new Bus({ service: 'shop', engine: embedded({ memory: true }), clock: nodeClock, random: nodeRandom });
   try {
     bus.subscribe(Placed, () => {});
@@ -28,10 +28,10 @@ it('requests and replies are flushed by the operating system, events and jobs as
       names.map((name) => ({ type: 'topic', name }) as const),
       { names: ['trunkline.flush'] },
     );
-    const flushed = names.map(
+    const flushPolicies = names.map(
       (name) => [name, configs.value({ type: 'topic', name }).get('trunkline.flush')?.value] as const,
     );
-    expect(Object.fromEntries(flushed)).toEqual({
+    expect(Object.fromEntries(flushPolicies)).toEqual({
       'price.of': 'os',
       'price.of.control': 'os',
       'rows.of': 'os',
