@@ -166,7 +166,7 @@ for (const tested of kafkaBrokers()) {
       const key = { topic, partition: 0 };
       const set = await admin.groups.alterOffsets(group, [{ ...key, offset: 1 }]);
       expect(set.get(key)?.error?.code).toBe('UNKNOWN_MEMBER_ID');
-      expect(set.get(key)?.error?.advice).toBe('end the members of the group, or commit as one of them');
+      expect(set.get(key)?.error?.advice).toBe("stop the group's members first, or commit as a member");
     });
 
     it('rejects deleting the offsets of a subscribed topic', async () => {

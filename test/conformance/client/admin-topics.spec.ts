@@ -312,7 +312,7 @@ describeAdmin('records', (fixture, tested) => {
 
   it('rejects an unknown offset spec', async () => {
     const call = fixture().admin.offsets.list([{ topic: 't', partition: 0, at: 'newest' as 'latest' }]);
-    await expect(call).rejects.toThrow('[MISUSE] the offset spec is newest');
+    await expect(call).rejects.toThrow(/\[MISUSE\] the offset spec must be one of .*, got newest/);
   });
 
   if (tested.has.transactions) {

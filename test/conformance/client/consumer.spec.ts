@@ -100,7 +100,7 @@ function describeConsumer(tested: TestedBroker): void {
     it('rejects an assignment that has neither an offset nor a reset policy', async () => {
       const topic = await fixture.topic();
       const consumer = consume({ reset: 'none' });
-      await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('there is no position to begin at');
+      await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('there is no position to start from');
       expect(consumer.assignment).toEqual([]);
     });
 
@@ -207,7 +207,7 @@ function describeConsumer(tested: TestedBroker): void {
       expect(consumer.position(topic, 0)).toBe(2);
       await consumer.assign([{ topic, partition: 1 }]);
       expect(consumer.assignment).toEqual([{ topic, partition: 1 }]);
-      expect(() => consumer.position(topic, 0)).toThrow('it is not assigned');
+      expect(() => consumer.position(topic, 0)).toThrow('the partition is not assigned');
     });
 
     it('resolves a pending poll when it is closed', async () => {
@@ -225,7 +225,7 @@ function describeConsumer(tested: TestedBroker): void {
       const consumer = consume();
       await consumer.assign([{ topic, partition: 0 }]);
       const waiting = consumer.poll(1_000);
-      await expect(consumer.poll(1_000)).rejects.toThrow('two wait for records at once');
+      await expect(consumer.poll(1_000)).rejects.toThrow('already waiting for records');
       await consumer.close();
       await waiting;
     });
@@ -374,7 +374,7 @@ function describeConsumer(tested: TestedBroker): void {
       it('rejects a manual assignment', async () => {
         const topic = await fixture.topic();
         const consumer = await join(groupId(), topic);
-        await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('assigned by the group');
+        await expect(consumer.assign([{ topic, partition: 0 }])).rejects.toThrow('the group assigns the partitions');
       });
 
       /** Returns the committed offset as another client of the group sees it. */

@@ -85,7 +85,7 @@ function describeConsumerProtocol(tested: TestedBroker): void {
       await settled;
       isStopped = true;
       // The partition may be revoked between reading the assignment and committing.
-      expect(await outcome).toMatch(/never rejected|was taken away before it was committed/);
+      expect(await outcome).toMatch(/never rejected|was revoked before it was committed/);
       expect(offset).toBeGreaterThan(1);
     });
 

@@ -63,7 +63,7 @@ export function describeMembership(tested: TestedBroker): void {
       await removeMember(groupId, probe.member.generation.memberId);
       const commit = probe.member.commit([{ topic, partition: 0, offset: 7 }]);
       await expect(commit).rejects.toMatchObject({ code: 'UNKNOWN_MEMBER_ID' });
-      await expect(commit).rejects.toThrow('the group goes on without this member');
+      await expect(commit).rejects.toThrow('this member has been removed from the group');
       expect(probe.events).toContain(`! ${topic}/0`);
       await waitUntilAssigned([probe], { [topic]: 1 });
       expect(await probe.member.committed([{ topic, partition: 0 }])).toEqual([undefined]);
@@ -122,7 +122,7 @@ export function describeMembership(tested: TestedBroker): void {
       await committing.catch(() => {});
       await settled;
       // The member may have lost partition 0 in a rebalance. If so, the commit error says that.
-      if (result !== 'settled') expect(result).toContain('was taken away before it was committed');
+      if (result !== 'settled') expect(result).toContain('was revoked before it was committed');
       expect(offset).toBeGreaterThan(1);
     });
 

@@ -61,7 +61,7 @@ function describeRestarts(tested: TestedBroker, protocols: readonly ('classic' |
         await node.kill();
         await until('the member reports its partitions as lost', () => probe.events.includes(`! ${topic}/0`), 30_000);
         expect(probe.names).toEqual([]);
-        expect(probe.member.lastError).toContain('no word from the coordinator');
+        expect(probe.member.lastError).toContain('no response from the coordinator');
         await expect(probe.member.commit([{ topic, partition: 0, offset: 1 }])).rejects.toMatchObject({
           code: 'ILLEGAL_GENERATION',
         });

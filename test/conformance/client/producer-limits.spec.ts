@@ -68,7 +68,7 @@ for (const tested of kafkaBrokers())
         const topic = await fixture.topic();
         const producer = fixture.producer({ maxRequestBytes: 10_000 });
         const sent = producer.send({ topic, value: 'x'.repeat(20_000) });
-        await expect(sent).rejects.toThrow(/a record of 20\d\d\d bytes .* maxRequestBytes is 10000/);
+        await expect(sent).rejects.toThrow(/the record needs 20\d\d\d bytes .* maxRequestBytes is 10000/);
         expect(await codeOf(sent)).toBe('MESSAGE_TOO_LARGE');
       });
 
@@ -80,7 +80,7 @@ for (const tested of kafkaBrokers())
           producer.send({ topic, value: 'x'.repeat(3_000) }),
           producer.send({ topic, value: 'b' }),
         ];
-        await expect(sent[1]).rejects.toThrow(/one record in a batch of 30\d\d bytes/);
+        await expect(sent[1]).rejects.toThrow(/a single record needs a batch of 30\d\d bytes/);
         await Promise.all([sent[0], sent[2]]);
         expect(await fixture.values(topic)).toEqual(['a', 'b']);
       });

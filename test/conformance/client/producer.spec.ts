@@ -280,7 +280,7 @@ for (const tested of kafkaBrokers())
         const topic = await fixture.topic(2);
         await fixture.waitForMetadata(topic, 2);
         const producer = fixture.producer({ unknownTopicTimeoutMs: 2_000 });
-        await expect(producer.send({ topic, partition: 2, value: 'x' })).rejects.toThrow('it has 2 partitions');
+        await expect(producer.send({ topic, partition: 2, value: 'x' })).rejects.toThrow('the topic has 2 partitions');
       });
     });
   });

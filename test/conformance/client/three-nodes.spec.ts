@@ -130,7 +130,7 @@ describeUnless(ownKafkaSkipReason, 'records on three nodes of Apache Kafka', () 
     await until('two replicas are in sync', async () => (await nodes.isr(topic)).length === 2);
     const sent = producer.send({ topic, value: 'second' });
     const impatient = client.producer({ deliveryTimeoutMs: 1_000 }).send({ topic, value: 'never' });
-    await expect(impatient).rejects.toThrow(/TIMED_OUT.*the last failure: \[NOT_ENOUGH_REPLICAS\]/);
+    await expect(impatient).rejects.toThrow(/TIMED_OUT.*last error: \[NOT_ENOUGH_REPLICAS\]/);
     await nodes.cluster.node(3).start();
     expect(await sent).toMatchObject({ offset: 1 });
     await expectValues(topic, 1, ['first', 'second']);

@@ -157,7 +157,7 @@ for (const tested of kafkaBrokersWith('transactions'))
       producer.beginTransaction();
       const sent = producer.send({ topic, value: 'x' });
       await producer.abortTransaction();
-      await expect(sent).rejects.toThrow('the transaction is aborted');
+      await expect(sent).rejects.toThrow('the transaction was aborted');
       producer.beginTransaction();
       await producer.send({ topic, value: 'y' });
       await producer.commitTransaction();

@@ -180,7 +180,7 @@ for (const tested of kafkaBrokersWith('transactions'))
         await codeOf(older.send({ topic, value: 'too late' })),
       );
       expect(await codeOf(older.abortTransaction())).toBe('PRODUCER_FENCED');
-      expect(() => older.beginTransaction()).toThrow('no use any more');
+      expect(() => older.beginTransaction()).toThrow('has failed permanently');
       newer.beginTransaction();
       await newer.send({ topic, value: 'newer' });
       await newer.commitTransaction();
@@ -259,7 +259,7 @@ for (const tested of kafkaBrokersWith('transactions'))
 
     it('requires a transactional id', async () => {
       const plain = fixture.producer();
-      expect(() => plain.beginTransaction()).toThrow('give the producer a transactionalId');
+      expect(() => plain.beginTransaction()).toThrow('set the producer option transactionalId');
       await expect(plain.initTransactions()).rejects.toThrow('[MISUSE]');
     });
 
