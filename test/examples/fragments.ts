@@ -2,9 +2,8 @@
 import { Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
-import { claimCheck, folder } from 'trunkline/claims';
 import { kafka } from 'trunkline/kafka';
-import { Bus, type Engine, type Message, Subscribe, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
+import { Bus, type Engine, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
 import { json, topic } from 'trunkline';
 import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
 import { PostgresOutbox } from 'trunkline/postgres';
@@ -15,20 +14,6 @@ interface Order {
   readonly id: string;
 }
 export const OrderPlaced = topic('orders.placed', json<Order>());
-export const OrderBooked = topic('orders.booked', json<Order>());
-
-@Injectable()
-export class Books {
-  constructor(private readonly bus: Bus) {}
-
-  @Subscribe(OrderPlaced, { transactional: true })
-  async book(order: Order, message: Message) {
-    await this.bus.publish(OrderBooked, order, { cause: message }); // commits together with the acknowledgement
-  }
-}
-
-export const withClaims = (engine: Engine) =>
-  TrunklineModule.forRoot({ service: 'scans', engine, claims: claimCheck({ store: folder('/mnt/payloads') }) });
 
 export const withPage = (engine: Engine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, asyncApi: { path: '/asyncapi' } });
