@@ -2,28 +2,9 @@ import { afterEach, beforeEach, expect } from '@jest/globals';
 import type { Engine, EngineFeatures } from '@trunkline/bus';
 import { describeEngine } from '@trunkline/testing';
 import { type RestartableCluster, Nemesis } from './cluster-fixture.js';
+import { RUN_WITHOUT_CRASHES } from './crash-exemptions.js';
 
 const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-
-/**
- * Title fragments of the tests during which no broker is crashed. These tests have a deadline shorter than a failover,
- * check an engine's health at one instant, or count at-least-once deliveries, which repeat when a broker crashes
- * between a delivery and its acknowledgement. All other tests must pass whichever broker crashes.
- */
-const RUN_WITHOUT_CRASHES = [
-  'time out',
-  'stay open for a caller',
-  'stay open while either end',
-  'cancelled at the responder',
-  'expired before its turn',
-  'paused, and go on when resumed',
-  'each once, when nothing fails',
-  'in the order of their times',
-  'take urgent jobs first',
-  'a schedule',
-  'a thousand at once, each its own',
-  'no further than the credit',
-];
 
 /** A restartable cluster that creates engines connected to it. */
 export interface CrashTestCluster extends RestartableCluster {

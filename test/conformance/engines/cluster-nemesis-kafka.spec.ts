@@ -10,13 +10,11 @@ import {
 } from '@trunkline/testing';
 import { nodePorts } from '../client/brokers.js';
 import { type CrashTestCluster, describeWithBrokerCrashes } from '../broker-crashes.js';
+import { SHORTER_THAN_KAFKA_FAILOVER } from '../crash-exemptions.js';
 import { KAFKA_FEATURES } from '../kafka-features.js';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 40;
 const RECOVERY_TIMEOUT_MS = 120_000;
-
-/** Apache Kafka takes about ten seconds to elect new leaders, and these tests have shorter deadlines. */
-const SHORTER_THAN_FAILOVER = ['is drained once nothing of it runs', 'of the request for a stream bring'];
 
 /** Three Apache Kafka nodes. Every second crash is a graceful shutdown, as in a rolling restart. */
 class ApacheNodes implements CrashTestCluster {
@@ -71,6 +69,6 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the bus', () =
     'kafka, on three Apache Kafka nodes with crashes and rolling restarts',
     { ...KAFKA_FEATURES, transactions: true },
     () => ApacheNodes.start(),
-    SHORTER_THAN_FAILOVER,
+    SHORTER_THAN_KAFKA_FAILOVER,
   ),
 );

@@ -29,7 +29,8 @@ it('start() rejects a transactional handler when the broker has no transactions'
   const engine = kafka({ brokers: [broker.bootstrap] });
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
   bus.subscribe(Ordered, () => {}, { transactional: true });
-  const expected = '[UNSUPPORTED] subscribe ordered: the engine kafka, or its broker, has no transactions';
+  const expected =
+    '[UNSUPPORTED] subscribe ordered: transactional: true needs transactions, which the kafka engine or its broker does not support';
   await expect(bus.start()).rejects.toThrow(expected);
   await bus.close();
   await broker.close();

@@ -61,7 +61,7 @@ function testRevokedJob(start: () => Promise<Server>): void {
       expect(aborted.map(({ id }) => id).toSorted()).toEqual(moved().toSorted());
       expect(aborted[0]?.signal.reason).toMatchObject({
         code: 'ABORTED',
-        detail: expect.stringContaining('has moved'),
+        detail: expect.stringContaining('was revoked'),
       });
     } finally {
       await Promise.all(buses.map((bus) => bus.close()));

@@ -14,7 +14,7 @@ describeUnless(whyLeftOut('redis-server'), 'bus.native() on Redis', () => {
       await bus.start();
       await bus.enqueue(queue('email.send', json<number>(), { partitions: 1 }), 7);
       expect(await bus.native(Redis).xlen('tl:{email.send/0}:log')).toBe(1);
-      expect(() => bus.native(Cluster)).toThrow('[MISUSE] native: the client of the engine redis is no Cluster');
+      expect(() => bus.native(Cluster)).toThrow('[MISUSE] native: the client of the redis engine is not a Cluster');
     } finally {
       await bus.close();
       await server.close();

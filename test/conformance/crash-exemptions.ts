@@ -1,0 +1,24 @@
+/**
+ * Title fragments of the suite's tests during which no broker is crashed. These tests have a deadline shorter than a
+ * failover, check an engine's health at one instant, or count at-least-once deliveries, which repeat when a broker
+ * crashes between a delivery and its acknowledgement. All other tests must pass whichever broker crashes.
+ */
+export const RUN_WITHOUT_CRASHES = [
+  'time out',
+  'stay open for a slow caller',
+  'stay open while either end',
+  'cancelled at the responder',
+  'expired before it could start',
+  'paused, and continue when resumed',
+  'each once, when nothing fails',
+  'take high-priority jobs first',
+  'a schedule',
+  'when a thousand are in flight',
+  'do not exceed the credit of a slow caller',
+];
+
+/** Apache Kafka takes about ten seconds to elect new leaders, and these tests have shorter deadlines. */
+export const SHORTER_THAN_KAFKA_FAILOVER = [
+  'are drained once no handler runs',
+  'of a stream request deliver each item once',
+];
