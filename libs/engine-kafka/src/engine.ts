@@ -68,7 +68,7 @@ interface Running {
 }
 
 /**
- * The engine for Kafka-protocol brokers: Trunkline's own, Apache Kafka 3.0 or newer, and compatible services.
+ * The engine for Kafka-protocol brokers: Trunkline's own, Apache Kafka 2.5 or newer, and compatible services.
  *
  * It produces idempotently with acks=all, and consumes with the classic group protocol and cooperative rebalancing. A
  * rejected delivery is redelivered from memory after a backoff; the partition's position does not pass it meanwhile.

@@ -109,7 +109,7 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
   it('says what needs a cluster, who does not answer, and keeps passwords to itself', async () => {
     for (const args of [['topics', 'list'], ['groups', 'list'], ['doctor'], ['bench']]) {
       const { code, stderr } = await command.run(args);
-      expect([code, stderr]).toEqual([1, expect.stringContaining("needs a cluster of Kafka's protocol")]);
+      expect([code, stderr]).toEqual([1, expect.stringContaining('needs a Kafka-protocol cluster')]);
     }
     const nobody = await command.run(['queues', '--brokers', `redis://ops:secret@127.0.0.1:${await freePort()}`]);
     expect(nobody).toMatchObject({ code: 1, stderr: expect.stringContaining('check that it is running') });

@@ -63,7 +63,7 @@ export function describeBusRates(kit: Kit): void {
     else {
       it('that are global are rejected with the reason', () => {
         const rate = { count: 1, perMs: 1_000, global: true };
-        expect(() => kit.bus('shop').work(jobsOf(), () => {}, { rate })).toThrow(/lacks globalRates, which rate/);
+        expect(() => kit.bus('shop').work(jobsOf(), () => {}, { rate })).toThrow(/needs the globalRates feature/);
       });
     }
   });
