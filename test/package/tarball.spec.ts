@@ -7,7 +7,7 @@ import { Project, tarball } from './project.js';
 /** Every entry point but `trunkline/transport`, which needs an optional peer to load. */
 const ENTRIES = [
   'trunkline',
-  ...['embedded', 'kafka', 'redis', 'memory', 'testing', 'bus', 'client', 'postgres', 'claims'].map(
+  ...['embedded', 'kafka', 'redis', 'memory', 'testing', 'bus', 'engine', 'client', 'postgres', 'claims'].map(
     (entry) => `trunkline/${entry}`,
   ),
 ];
@@ -75,6 +75,21 @@ describe.each([
     expect(output).not.toContain('differs');
   });
 
+  it('only trunkline/engine exports the building blocks for engine authors', async () => {
+    const exportsOf = async (entry: string): Promise<string[]> =>
+      JSON.parse(await run(`console.log(JSON.stringify(Object.keys(${load}('${entry}'))));`));
+    const engine = await exportsOf('trunkline/engine');
+    expect(engine).toEqual(expect.arrayContaining(['PartitionDispatcher', 'SendBatcher', 'PublishFailed', 'fnv1a']));
+    const deprecatedInternals = ['Emptiness', 'Outbox', 'hashOf'];
+    for (const entry of ['trunkline', 'trunkline/bus']) {
+      const names = await exportsOf(entry);
+      expect(names).toEqual(expect.arrayContaining(['Bus', 'topic', 'queue', 'call', 'json', 'TrunklineError']));
+      expect(names.filter((name) => deprecatedInternals.includes(name))).toEqual([]);
+      // Applications and engines both need these two.
+      expect(names.filter((name) => engine.includes(name)).toSorted()).toEqual(['HEADER', 'TrunklineError']);
+    }
+  });
+
   it('an error from an engine is a TrunklineError whose stack leads to the source', async () => {
     const output = await run(
       `try { (${load}('trunkline/embedded')).embedded({ memory: true, dataDir: 'data' }); }
@@ -114,6 +129,7 @@ it.each([
     /libs\/(broker|client|protocol|engine-\w+)\/|class-validator|prom-client|opentelemetry|@nestjs\/microservices/,
   ],
   ['trunkline/bus', /libs\/(broker|client|nest|engine-\w+)\/|@nestjs/],
+  ['trunkline/engine', /libs\/(broker|client|nest|engine-\w+)\/|@nestjs/],
   ['trunkline/kafka', /libs\/(broker|log|nest)\/|@nestjs/],
   ['trunkline/client', /libs\/(broker|bus|nest)\/|@nestjs/],
   ['trunkline/redis', /libs\/(broker|client|nest)\/|@nestjs/],
@@ -136,6 +152,9 @@ it.each([
   const imports = [...ENTRIES, 'trunkline/transport'].map((entry, at) => `export * as entry${at} from '${entry}';`);
   const use = `
     import { type Bus, json, queue } from 'trunkline';
+    export type { ChannelSpec, Engine } from 'trunkline/engine';
+    // @ts-expect-error Only trunkline/engine exports the types for engine authors.
+    export type { Deliver } from 'trunkline';
     declare const bus: Bus;
     void bus.enqueue(queue('numbers', json<number>()), 1);
     // @ts-expect-error The payload has the wrong type.
