@@ -23,8 +23,8 @@ const Renders = queue('renders', json<{ fail?: boolean }>(), { partitions: 1, pr
 const Hello = call('hello', { request: text(), reply: text() });
 const Placed = topic('orders.placed', text(), { partitions: 2 });
 
-// As in test/e2e/cli.spec.ts: the commands in the order of a user's day, a service of the bus beside them.
-describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
+// As in test/e2e/cli.spec.ts, the tests run in order against one running service and build on each other.
+describeUnless(whyLeftOut('redis-server'), 'the trunkline command on Redis', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-cli-'));
   let server: RedisServer;
   let service: Bus;
@@ -66,7 +66,7 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
     ]);
   });
 
-  it('lists, shows and sends back dead letters', async () => {
+  it('lists, shows and redrives dead letters', async () => {
     expect(await command.values('dead', 'list')).toEqual([[{ group: GROUP, letters: 1, redriven: 0 }]]);
     expect(await command.values('dead', 'show', GROUP)).toMatchObject([{ key: 'ada', error: { code: 'REJECTED' } }]);
     expect(await command.values('dead', 'redrive', GROUP, '--dry-run')).toMatchObject([{ matched: 1, redriven: 0 }]);
@@ -75,13 +75,13 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
     expect((await command.run(['dead', 'show', 'mail.workers'])).stderr).toContain('no group mail.workers has dead');
   });
 
-  it('asks calls', async () => {
-    const asked = ['request', 'hello', 'Ada', '--content-type', 'text/plain'];
-    expect((await command.run(asked)).stdout).toBe('hello Ada\n');
+  it('sends requests', async () => {
+    const request = ['request', 'hello', 'Ada', '--content-type', 'text/plain'];
+    expect((await command.run(request)).stdout).toBe('hello Ada\n');
     expect((await command.run(['request', 'hullo', 'Ada'])).stderr).toContain('there is no topic, queue or call hullo');
   });
 
-  it('writes and reads messages, and follows them', async () => {
+  it('produces, consumes and follows messages', async () => {
     await command.values('produce', 'orders.placed', 'one', 'two', '-k', 'ada', '-H', 'source=shell', '-p', '0');
     await command.values('produce', 'orders.placed', 'three', '-p', '1');
     const one = { topic: 'orders.placed', partition: 0, offset: 0, key: 'ada', value: 'one' };
@@ -106,22 +106,22 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
     expect((await command.run(['consume', 'orders.placed', '-p', '2'])).stderr).toContain('it has 0 to 1');
   });
 
-  it('says what needs a cluster, who does not answer, and keeps passwords to itself', async () => {
+  it('reports commands that need a Kafka cluster and unreachable servers, without printing passwords', async () => {
     for (const args of [['topics', 'list'], ['groups', 'list'], ['doctor'], ['bench']]) {
       const { code, stderr } = await command.run(args);
       expect([code, stderr]).toEqual([1, expect.stringContaining('needs a Kafka-protocol cluster')]);
     }
-    const nobody = await command.run(['queues', '--brokers', `redis://ops:secret@127.0.0.1:${await freePort()}`]);
-    expect(nobody).toMatchObject({ code: 1, stderr: expect.stringContaining('check that it is running') });
-    expect(nobody.stderr).not.toContain('secret');
+    const unreachable = await command.run(['queues', '--brokers', `redis://ops:secret@127.0.0.1:${await freePort()}`]);
+    expect(unreachable).toMatchObject({ code: 1, stderr: expect.stringContaining('check that it is running') });
+    expect(unreachable.stderr).not.toContain('secret');
     const mixed = await command.run(['queues', '--brokers', `${server.url},127.0.0.1:9092`]);
     expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('names Redis and other brokers') });
   });
 
-  it('knows Redis by a context, with another prefix, and a user', async () => {
+  it('connects through a context with a key prefix and an ACL user', async () => {
     server.cli('acl', 'setuser', 'ops', 'on', '>secret', '~*', '&*', '+@all');
-    const given = ['--brokers', `${server.url}?prefix=other`, '--username', 'ops', '--password-stdin'];
-    expect((await command.run(['context', 'set', 'cache', ...given], { input: 'secret\n' })).code).toBe(0);
+    const flags = ['--brokers', `${server.url}?prefix=other`, '--username', 'ops', '--password-stdin'];
+    expect((await command.run(['context', 'set', 'cache', ...flags], { input: 'secret\n' })).code).toBe(0);
     expect(await command.values('queues', '--context', 'cache')).toEqual([[]]);
     server.cli('acl', 'setuser', 'ops', 'off');
     expect((await command.run(['queues', '--context', 'cache'])).stderr).toContain('WRONGPASS');
@@ -130,13 +130,22 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
     expect((await command.run(['context', 'list'])).stdout).not.toContain('secret');
   });
 
-  it('goes to a server by TLS that proves who it is, and to all nodes of a Redis Cluster', async () => {
+  it('verifies a TLS server, and reaches all nodes of a Redis Cluster', async () => {
     const [ca, key] = [join(dir, 'ca.pem'), join(dir, 'key.pem')];
     writeFileSync(ca, LOCAL_CERTIFICATE);
     writeFileSync(key, LOCAL_KEY);
     const port = await freePort();
-    const ours = ['--tls-cert-file', ca, '--tls-key-file', key, '--tls-ca-cert-file', ca, '--tls-auth-clients', 'no'];
-    const secured = await startRedis('--tls-port', String(port), ...ours);
+    const tlsFlags = [
+      '--tls-cert-file',
+      ca,
+      '--tls-key-file',
+      key,
+      '--tls-ca-cert-file',
+      ca,
+      '--tls-auth-clients',
+      'no',
+    ];
+    const secured = await startRedis('--tls-port', String(port), ...tlsFlags);
     const cluster = await startRedisCluster();
     try {
       const brokers = `rediss://127.0.0.1:${port}`;
@@ -151,9 +160,9 @@ describeUnless(whyLeftOut('redis-server'), 'trunkline, on redis', () => {
       await bus.start();
       for (const name of names) await bus.enqueue(queue(name, text()), 'a job');
       await bus.close();
-      const some = nodes.slice(0, 2).map((node) => `redis://${node}`);
+      const seeds = nodes.slice(0, 2).map((node) => `redis://${node}`);
       const queues = names.map((name) => expect.objectContaining({ queue: name, open: 1, workers: 0 }));
-      expect(await command.values('queues', '--brokers', some.join(','))).toEqual([queues]);
+      expect(await command.values('queues', '--brokers', seeds.join(','))).toEqual([queues]);
     } finally {
       await Promise.all([secured, ...cluster].map((each) => each.close()));
     }
