@@ -102,7 +102,7 @@ export class Member {
   }
 
   get problem(): string | undefined {
-    return this.#consumer.trouble;
+    return this.#consumer.lastError;
   }
 
   /** Leaves the group gracefully, then calls `onLeft`. */

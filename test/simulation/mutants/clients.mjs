@@ -20,7 +20,7 @@ export const CLIENTS = [
       {
         file: 'test/simulation/system/sender.ts',
         find: 'deliveryTimeoutMs: this.#deliveryMs,',
-        replace: 'idempotent: false,\n      inFlightMax: 1,\n      deliveryTimeoutMs: this.#deliveryMs,',
+        replace: 'idempotent: false,\n      maxInFlightRequests: 1,\n      deliveryTimeoutMs: this.#deliveryMs,',
       },
     ],
   },
@@ -56,8 +56,8 @@ export const CLIENTS = [
       {
         file: 'test/simulation/system/member.ts',
         find: 'const consumer = host.client().consumer({',
-        replace: `const disconnected = (_: unknown, lane: string): void => {
-      if (!lane.startsWith('fetch')) return;
+        replace: `const disconnected = (_: unknown, name: string): void => {
+      if (!name.startsWith('fetch')) return;
       for (const { topic, partition } of consumer.assignment) {
         consumer.seek(topic, partition, consumer.position(topic, partition) + 1);
       }
@@ -72,7 +72,7 @@ export const CLIENTS = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/bus/src/inbox.ts',
+        file: 'libs/bus/src/calls/inbox.ts',
         find: 'const receiver = this.#receivers.get(id);',
         replace: 'const receiver = this.#receivers.values().next().value;',
       },
@@ -84,7 +84,7 @@ export const CLIENTS = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/bus/src/dispatcher.ts',
+        file: 'libs/bus/src/engine-kit/dispatcher.ts',
         find: 'this.#options.deliver(delivery).then(',
         replace: 'void this.#options.deliver(delivery).catch(() => {});\n    Promise.resolve().then(',
       },
@@ -96,9 +96,9 @@ export const CLIENTS = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/bus/src/outbox.ts',
-        find: 'await this.engine.publish(batch.map(({ message }) => message));',
-        replace: 'void this.engine.publish(batch.map(({ message }) => message)).catch(() => {});',
+        file: 'libs/bus/src/send/send-batcher.ts',
+        find: 'await this.#engine.publish(batch.map(({ message }) => message));',
+        replace: 'void this.#engine.publish(batch.map(({ message }) => message)).catch(() => {});',
       },
     ],
   },
@@ -108,7 +108,7 @@ export const CLIENTS = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/bus/src/pending-request.ts',
+        file: 'libs/bus/src/calls/pending-request.ts',
         find: 'this.#timer = clock.after(timeoutMs, () => {',
         replace: 'this.#timer = clock.after(timeoutMs * 1e6, () => {',
       },

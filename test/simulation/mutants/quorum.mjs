@@ -31,7 +31,7 @@ export const QUORUM = [
     changes: [
       {
         file: 'libs/raft/src/votes.ts',
-        find: '(votedFor !== undefined && !isSame(votedFor, asker))',
+        find: '(votedFor !== undefined && !isSame(votedFor, candidate))',
         replace: 'false',
       },
     ],
@@ -229,7 +229,7 @@ export const QUORUM = [
     changes: [
       {
         file: 'libs/raft/src/requests.ts',
-        find: "if (request.currentLeaderEpoch < epoch) return refuse('FENCED_LEADER_EPOCH');",
+        find: "if (request.currentLeaderEpoch < epoch) return reject('FENCED_LEADER_EPOCH');",
         replace: '',
       },
     ],

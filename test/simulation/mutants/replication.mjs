@@ -69,10 +69,10 @@ export const REPLICATION = [
   {
     name: 'the controller adds a replica with a stale broker epoch to the ISR',
     source: 'KIP-903',
-    foundBy: 'libs/metadata/src/alter-partition.spec.ts',
+    foundBy: 'libs/metadata/src/controller/partitions/alter-partition.spec.ts',
     changes: [
       {
-        file: 'libs/metadata/src/alter-partition.ts',
+        file: 'libs/metadata/src/controller/partitions/alter-partition.ts',
         find: 'brokerEpoch === -1n || brokerEpoch === broker.epoch',
         replace: 'brokerEpoch <= broker.epoch',
       },
@@ -121,7 +121,7 @@ export const REPLICATION = [
     foundBy: 'partitions',
     changes: [
       {
-        file: 'libs/metadata/src/partition-changes.ts',
+        file: 'libs/metadata/src/controller/partitions/partition-changes.ts',
         find: 'const eligible = isr.length > 0 ? isr : elr;',
         replace: 'const eligible = replicas;',
       },
@@ -133,9 +133,9 @@ export const REPLICATION = [
     foundBy: 'partitions',
     changes: [
       {
-        file: 'libs/metadata/src/partition-changes.ts',
-        find: 'const unclean = wish.unclean ?? NOBODY;',
-        replace: 'const unclean = NOBODY;',
+        file: 'libs/metadata/src/controller/partitions/partition-changes.ts',
+        find: 'const unclean = update.unclean ?? NO_BROKERS;',
+        replace: 'const unclean = NO_BROKERS;',
       },
     ],
   },
@@ -193,8 +193,8 @@ export const REPLICATION = [
     foundBy: 'cluster',
     changes: [
       {
-        file: 'libs/broker/src/replica/replica-manager.ts',
-        find: 'return leader !== NOBODY && leader !== id',
+        file: 'libs/broker/src/replica/replica-opener.ts',
+        find: 'return leader >= 0 && leader !== id',
         replace: 'return false && leader !== id',
       },
     ],

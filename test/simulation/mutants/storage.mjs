@@ -18,7 +18,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/metadata/src/disk-metadata-log.ts',
+        file: 'libs/metadata/src/storage/disk-metadata-log.ts',
         find: 'await file.write(this.#endByte, [bytes]);\n      await file.sync();',
         replace: 'await file.write(this.#endByte, [bytes]);',
       },

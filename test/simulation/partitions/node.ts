@@ -13,7 +13,7 @@ import {
 } from '@trunkline/broker';
 import { type NodeId, offset, type Uuid } from '@trunkline/kernel';
 import { type Log, LogManager } from '@trunkline/log';
-import { emptyImage, type LoadedImage, stepImage, SUPPORTED_FEATURES, wholeDelta } from '@trunkline/metadata';
+import { emptyImage, type LoadedImage, stepImage, SUPPORTED_FEATURES, fullDelta } from '@trunkline/metadata';
 import { compression, crc32c } from '@trunkline/platform';
 import type { AnyApi } from '@trunkline/protocol';
 import { SimDisk, SimRandom } from '@trunkline/testing';
@@ -224,7 +224,7 @@ export class SimBroker implements Endpoint {
       sessionSlotsMax: 100,
       nearest: () => undefined,
     });
-    await replicas.apply(wholeDelta(this.#image), this.#image);
+    await replicas.apply(fullDelta(this.#image), this.#image);
     const metrics = new BrokerMetrics();
     const metadata = { image: this.#image };
     const parts = {

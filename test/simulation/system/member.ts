@@ -88,7 +88,7 @@ export class SimMember {
   }
 
   get problem(): string | undefined {
-    return this.#consumer.trouble;
+    return this.#consumer.lastError;
   }
 
   /** Leaves the group gracefully. */

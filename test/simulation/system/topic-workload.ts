@@ -116,8 +116,8 @@ export class TopicWorkload implements Workload {
     const held = members.flatMap(({ partitions }) => partitions).toSorted((left, right) => left - right);
     if (held.join() !== ends.map((_, index) => index).join())
       pending.push(`${group.group} must own each partition once, but owns ${held.join()}`);
-    const problems = members.flatMap(({ problem: trouble, host }) =>
-      trouble === undefined ? [] : [`${host.name}: ${trouble}`],
+    const problems = members.flatMap(({ problem, host }) =>
+      problem === undefined ? [] : [`${host.name}: ${problem}`],
     );
     return [...pending, ...(pending.length > 0 ? problems : [])];
   }
