@@ -1,12 +1,15 @@
 import { existsSync } from 'node:fs';
 
-/** One flag of `trunkline-broker start`. The table is read twice: quickly when all is well, by commander for help and errors. */
+/**
+ * A flag of `trunkline-broker start`. Both the fast parser and commander, which handles help and errors, read the
+ * table.
+ */
 export interface Flag {
   readonly name: string;
   readonly value: string;
   readonly help: string;
   readonly many?: boolean;
-  /** The setting it stands for, by Kafka's name. */
+  /** The Kafka name of the setting that the flag sets. */
   readonly setting?: string;
 }
 
@@ -14,7 +17,7 @@ export const FLAGS: readonly Flag[] = [
   {
     name: 'listeners',
     value: 'NAME://HOST:PORT,...',
-    help: 'where to listen for Kafka clients; port 0 takes a free port (default PLAINTEXT://127.0.0.1:9092)',
+    help: 'where to listen for Kafka clients; port 0 picks a free port (default PLAINTEXT://127.0.0.1:9092)',
     setting: 'listeners',
   },
   {
@@ -24,7 +27,7 @@ export const FLAGS: readonly Flag[] = [
     setting: 'log.dirs',
   },
   { name: 'config', value: 'FILE', help: 'the same as the [file] argument' },
-  { name: 'set', value: 'KEY=VALUE', help: "one setting, by Kafka's name; repeatable", many: true },
+  { name: 'set', value: 'KEY=VALUE', help: 'one setting, by its Kafka name; repeatable', many: true },
   {
     name: 'http',
     value: 'HOST:PORT',
@@ -35,27 +38,27 @@ export const FLAGS: readonly Flag[] = [
   { name: 'log-format', value: 'FORMAT', help: 'plain or json (default plain)', setting: 'log.format' },
 ];
 
-/** Flags as they were given. */
+/** The parsed flags. */
 export interface FlagValues {
   readonly configFile: string | undefined;
-  /** By Kafka's names; what `--set` says comes after the flags that have a name of their own. */
+  /** Values by Kafka setting name. `--set` overrides the dedicated flags. */
   readonly settings: ReadonlyMap<string, string>;
 }
 
-/** Flags that cannot be read: commander says what is wrong, with help. */
+/** The flags are invalid. Commander prints the message. */
 export class FlagFault extends Error {}
 
 type Read = Readonly<Record<string, string | boolean | (string | boolean)[] | undefined>>;
 
 const COMMANDS = new Set(['start', 'settings', 'cluster', 'format', 'help']);
 
-/** Whether an argument in the place of the command is a properties file. Any other word is a misspelled command. */
+/** Whether the first argument is a properties file. Any other word is a misspelled command. */
 export function isFileArgument(argument: string | undefined): boolean {
   if (argument === undefined || argument.startsWith('-') || COMMANDS.has(argument)) return false;
   return /[./\\]/.test(argument) || existsSync(argument);
 }
 
-/** Combines the parsed flags with the positional `file`. Throws {@link FlagFault}. */
+/** Combines the parsed flags with the positional `file`. Throws {@link FlagError}. */
 export function flagValues(read: Read, file?: string): FlagValues {
   const settings = new Map<string, string>();
   for (const { name, setting } of FLAGS) {
@@ -71,7 +74,7 @@ export function flagValues(read: Read, file?: string): FlagValues {
   return { configFile: file ?? config, settings };
 }
 
-/** What `--set KEY=VALUE` says, the last of each key. Throws {@link FlagFault}. */
+/** Parses `--set KEY=VALUE` pairs; the last value of a key wins. Throws {@link FlagError}. */
 export function settingPairs(pairs: readonly string[]): ReadonlyMap<string, string> {
   return new Map(
     pairs.map((pair): [string, string] => {

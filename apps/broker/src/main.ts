@@ -19,13 +19,16 @@ import { type HttpSettings, type Settings, readSettings } from './settings.js';
 
 // Nothing heavy is imported above: the Kafka listener is up before commander, pino or prom-client would be loaded.
 
-/** Sentences for whoever started the broker; told by name, because lazily loaded parts have classes of their own. */
+/**
+ * Errors that are printed without a stack trace. They are matched by name because lazily loaded modules have their own
+ * classes.
+ */
 const FAULTS = new Set(['StartFault', 'ConfigFault', 'TextFileError']);
 
-/** How long closing may take once the demo that started us is gone, ms. */
+/** How long shutdown may take after the parent process has exited. */
 const ORPHAN_MS_MAX = 10_000;
 
-/** Starts the broker that the command line describes, and ends the process with code 1 when that cannot be. */
+/** Runs the command line. Exits with code 1 on failure. */
 export function main(): void {
   giveReceivedBytesRoom();
   if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_MS_MAX);
@@ -39,11 +42,11 @@ export function main(): void {
 }
 
 /**
- * What comes in from sockets lies outside of V8's heap. Counted against the limit of our small heap, as is the default,
- * it makes V8 collect everything after each 25 MB received: a fifth of the time of a busy broker. Left to itself V8 also lets
- * so small a heap grow by little between full collections; at three times what lives, the young ones free those bytes
- * first (2 full collections instead of 14 in five busy seconds, for 20 MB more). The flags are V8's own and not promised
- * to stay, so they are set only where they were tried.
+ * Tunes V8's garbage collector for socket buffers, which live outside the heap. By default they count against the limit
+ * of our small heap, which triggers a full collection for every 25 MB received and costs a busy broker a fifth of its
+ * time. V8 also grows a small heap only a little between full collections. With a limit of three times the live size,
+ * young-generation collections free the buffers first (2 full collections instead of 14 in five busy seconds, for 20 MB
+ * more). V8 flags are not stable, so they are set only on the Node version on which they were tested.
  */
 function giveReceivedBytesRoom(): void {
   if (!process.versions.node.startsWith('24.')) return;
@@ -97,7 +100,7 @@ async function run(args: readonly string[]): Promise<void> {
     compression,
     defer: setImmediate,
     onDefect: (defect) => {
-      logger.error(`a defect ends this broker: ${defect.stack ?? defect.message}`);
+      logger.error(`exiting because of an internal error: ${defect.stack ?? defect.message}`);
       process.exit(70);
     },
     onEnded: ({ message }) => {
@@ -118,7 +121,7 @@ async function run(args: readonly string[]): Promise<void> {
   endWithSignals(logger, async () => {
     await Promise.all([broker.close(), http?.close()]);
   });
-  // Where somebody insists on a port for HTTP, the start fails with it; else Kafka clients do not wait for HTTP.
+  // A configured HTTP address must bind, or the start fails. Kafka clients do not wait for the default one.
   if (settings.http !== 'off' && settings.http.explicit) http = await serve(settings.http);
   process.stdout.write(
     `ready ${broker.addresses.map(({ name, address }) => `${name}://${shown(address)}`).join(',')}\n`,
@@ -126,7 +129,7 @@ async function run(args: readonly string[]): Promise<void> {
   if (settings.http !== 'off' && !settings.http.explicit) http = await serve(settings.http);
 }
 
-/** The quick way for a command line that is right; commander for all others, and for help. */
+/** Parses a valid command line without loading commander, which handles errors and help. */
 async function readFlags(args: readonly string[]): Promise<FlagValues> {
   try {
     const options = Object.fromEntries(
@@ -137,7 +140,7 @@ async function readFlags(args: readonly string[]): Promise<FlagValues> {
     if (first === 'start' && positionals.length <= 2) return flagValues(values, second);
     if (isFileArgument(first) && positionals.length === 1) return flagValues(values, first);
   } catch {
-    // Whatever is wrong, commander finds it too, and says it better.
+    // Commander finds the same error and reports it better.
   }
   const { readCommandLine } = await import('./command-line.js');
   return readCommandLine(args);
@@ -149,17 +152,17 @@ async function loggerOf({ logFormat, logLevel }: Settings): Promise<Logger> {
   return jsonLogger(logLevel);
 }
 
-/** The first signal closes in order and ends with code 0; a second one ends at once. */
+/** The first signal shuts down gracefully and exits with code 0; a second one exits immediately. */
 function endWithSignals(logger: Logger, close: () => Promise<void>): void {
   let ending = false;
   const end = (signal: NodeJS.Signals): void => {
     if (ending) process.exit(1);
     ending = true;
-    logger.info(`${signal}: closing`);
+    logger.info(`${signal}: shutting down`);
     close().then(
       () => process.exit(0),
       (error: unknown) => {
-        logger.error(`closing failed: ${String(error)}`);
+        logger.error(`shutdown failed: ${String(error)}`);
         process.exit(1);
       },
     );

@@ -21,7 +21,7 @@ const read = (flags: Record<string, string | string[]>, environment: Record<stri
   readSettings(flagValues(flags), environment);
 
 describe('settings', () => {
-  it('come from flags before the environment before the file', () => {
+  it('prefer flags to the environment, and the environment to the file', () => {
     const config = file('num.partitions=2\nlog.segment.bytes=2000000\nnode.id=9\nhttp.listener=off');
     const settings = read(
       { config, set: ['num.partitions=4'], 'data-dir': '/d' },
@@ -34,21 +34,21 @@ describe('settings', () => {
     expect([broker.dataDir, settings.http]).toEqual(['/d', 'off']);
   });
 
-  it('name the file of the environment too', () => {
+  it('are read from the file that TRUNKLINE_CONFIG names', () => {
     expect(read({}, { TRUNKLINE_CONFIG: file('node.id=3') }).broker.nodeId).toBe(3);
   });
 
-  it('let --set win over the flags that have a name of their own', () => {
+  it('let --set override the dedicated flags', () => {
     expect(read({ 'data-dir': '/a', set: ['log.dirs=/b'] }).broker.dataDir).toBe('/b');
   });
 
-  it('serve HTTP on a port that nobody insists on, unless somebody does', () => {
+  it('record whether the HTTP address was configured explicitly', () => {
     expect(read({}).http).toEqual({ host: '127.0.0.1', port: 9644, explicit: false });
     expect(read({ http: '[::1]:80' }).http).toEqual({ host: '::1', port: 80, explicit: true });
     expect(read({}, { TRUNKLINE_HTTP_LISTENER: ':0' }).http).toEqual({ host: '', port: 0, explicit: true });
   });
 
-  it('that cannot be are told with where they stand', () => {
+  it('that are invalid are reported with their source', () => {
     const config = file('num.partitions=x');
     expect(() => read({ config })).toThrow(`${config}, line 1: Invalid value x for configuration num.partitions`);
     expect(() => read({}, { TRUNKLINE_NODE_ID: '-3' })).toThrow('the environment: Invalid value -3');

@@ -22,7 +22,7 @@ function directory(): string {
   return dir;
 }
 
-/** A disk on which nothing new can be opened. */
+/** A disk on which every open fails. */
 class RefusingDisk extends NodeDisk {
   constructor(private readonly code: string) {
     super();
@@ -39,15 +39,15 @@ const versions = handler({
 });
 
 describe('a broker', () => {
-  it('answers over a link inside the process', async () => {
+  it('responds over an in-process link', async () => {
     broker = await startTestBroker({ handlers: [versions] });
     const answer = await broker.send(ApiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' });
     expect(answer.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 4 }]);
   });
 
-  it('starts again on its directory, and refuses a second broker there', async () => {
+  it('restarts on its directory, and rejects a second broker there', async () => {
     broker = await startTestBroker({ handlers: [versions] });
-    await expect(startTestBroker({ dataDir: broker.dataDir })).rejects.toThrow('another process uses it');
+    await expect(startTestBroker({ dataDir: broker.dataDir })).rejects.toThrow('it is locked by another process');
     const { clusterId } = broker.broker.parts.metadata.image;
     await broker.restart();
     expect(broker.broker.parts.metadata.image.clusterId).toBe(clusterId);
@@ -55,14 +55,14 @@ describe('a broker', () => {
   });
 });
 
-describe('a start that cannot be', () => {
+describe('a failed start', () => {
   it.each([
-    ['ENOSPC', 'its volume is full; make room'],
-    ['EACCES', 'it may not be written'],
+    ['ENOSPC', 'its volume is full; free some space'],
+    ['EACCES', 'permission denied'],
     ['EROFS', 'it is on a read-only volume'],
     ['EIO', 'its disk reports errors'],
     ['EMFILE', 'too many files are open'],
-  ])('for %s says what to do, and leaves nothing open behind it', async (code, text) => {
+  ])('explains what to do about %s, and leaves nothing open', async (code, text) => {
     const dataDir = directory();
     const refused = startTestBroker({ dataDir, disk: new RefusingDisk(code) as Disk });
     await expect(refused).rejects.toThrow(`the data directory ${dataDir} cannot be used: ${text}`);
@@ -70,7 +70,7 @@ describe('a start that cannot be', () => {
     broker = await startTestBroker({ dataDir });
   });
 
-  it('for a port in use names it, and leaves the directory and the other listeners free', async () => {
+  it('names a port that is in use, and releases the directory and the other listeners', async () => {
     const network = new InProcessNetwork();
     const dataDir = directory();
     const taken = await network.listen({ host: '127.0.0.1', port: 5 }, () => {});
@@ -86,8 +86,8 @@ describe('a start that cannot be', () => {
   });
 });
 
-describe('listeners of a broker', () => {
-  it('are told to clients as the listener they came on is advertised', async () => {
+describe('the listeners of a broker', () => {
+  it('advertise the address of the listener that the client used', async () => {
     const network = new NodeNetwork();
     const config = {
       listeners: 'IN://127.0.0.1:0,OUT://localhost:0',
@@ -107,7 +107,7 @@ describe('listeners of a broker', () => {
     expect(told).toEqual([[inside?.advertised], [{ host: 'outside.example', port: 7777 }]]);
   });
 
-  it('over a Unix socket tell where TCP is', async () => {
+  it('advertise the TCP address to clients of a Unix socket', async () => {
     const network = new NodeNetwork();
     const path = join(directory(), 'broker.sock');
     const config = {
@@ -124,7 +124,7 @@ describe('listeners of a broker', () => {
 });
 
 describe('a broker that closes', () => {
-  it('is not ready any more, ends its connections, and may be closed twice', async () => {
+  it('is no longer ready, closes its connections, and may be closed twice', async () => {
     broker = await startTestBroker();
     const client = broker.connect();
     await client.send(ApiVersions, 0, {});

@@ -56,7 +56,7 @@ import { Scheduler } from './server/scheduler.js';
 import { Server } from './server/server.js';
 import { StartFault, directoryFault, listenerFault } from './start-fault.js';
 
-/** A broker's config, and the world it lives in. */
+/** A broker's config and its platform dependencies. */
 export interface BrokerOptions {
   readonly config: BrokerConfig;
   readonly disk: Disk;
@@ -66,40 +66,53 @@ export interface BrokerOptions {
   readonly logger: Logger;
   readonly crc32c: Crc32c;
   readonly compression: Compression;
-  /** What the process can give to this broker. The limits on client state are derived from it. */
+  /** The resources that the process grants this broker. The limits on client state are derived from them. */
   readonly resources?: HostResources;
-  /** For links in the process and for time slices: runs something soon. Default: in a microtask; give `setImmediate` where sockets live too. */
+  /**
+   * Schedules in-process link deliveries and time slices. Default: a microtask. Pass `setImmediate` if the process also
+   * uses sockets.
+   */
   readonly defer?: Defer;
-  /** Hears of a broken invariant, once: whoever runs the broker has to end it. Default: it is thrown, and nobody catches it. */
+  /** Called when an invariant is violated; the caller must stop the broker. Default: an uncaught exception. */
   readonly onDefect?: (defect: Error) => void;
-  /** The cluster does not want this broker any more, and it closes: why, for people. Default: it is logged, no more. */
+  /**
+   * Called when the broker shuts itself down, for example because the cluster rejects it. Default: the reason is only
+   * logged.
+   */
   readonly onEnded?: (reason: StartFault) => void;
-  /** The cluster a new directory shall belong to, and an older one must. Default: a new cluster, or that of the voters. */
+  /**
+   * The cluster id that a new directory gets and an existing one must have. Default: a new id, or that of the voters.
+   */
   readonly clusterId?: string;
   /**
    * For embedded brokers: a unique id for this run of the hosting application, shared by all its brokers. Group members
    * that joined over in-process links in another run are removed on load. Default: they stay until their session expires.
    */
   readonly runId?: string;
-  /** What is answered. Default: every API of this broker. */
+  /** The request handlers. Default: every API that this broker supports. */
   readonly handlers?: readonly AnyHandler[];
 }
 
-/** A listener that is bound. */
+/** A bound listener. */
 export interface BoundListener {
   readonly name: string;
   readonly address: Address;
-  /** What clients are told. */
+  /** The address that is advertised to clients. */
   readonly advertised: AdvertisedAddress;
 }
 
 const SECURITY_PROTOCOL_PLAINTEXT = 0;
 
 /**
- * A broker: keeps partitioned logs in one directory and speaks the Kafka protocol on its listeners.
+ * A broker that stores partitioned logs on disk and serves the Kafka protocol on its listeners.
  *
- * The one place where parts are put together. It takes the world through ports, so any number of brokers can live in
- * one process, each with a directory of its own.
+ * All components are wired together here. The disk, network and clock are injected, so any number of brokers can run in
+ * one process, each with its own directory.
+ *
+ * @example
+ * const config = brokerConfig([{ origin: 'app', values: new Map([['log.dirs', './data']]) }]);
+ * const broker = await Broker.start({ config, disk, network, clock, random, logger, crc32c, compression });
+ * await broker.close();
  */
 export class Broker {
   readonly addresses: readonly BoundListener[];
@@ -126,10 +139,10 @@ export class Broker {
   }
 
   /**
-   * Opens the data directory, recovers what a crash left, listens, and resolves once connections are served.
+   * Opens the data directories, recovers from a crash if necessary, and resolves once connections are served.
    *
-   * Rejects with a {@link StartFault}, whose text is for people: a directory that another process uses or that cannot be
-   * written, a port in use. Whatever was opened is closed again.
+   * Rejects with a {@link StartFault} whose message is meant for the operator, for example if a directory is locked or
+   * not writable, or a port is in use. Everything that was opened is closed again.
    */
   static async start(options: BrokerOptions): Promise<Broker> {
     const opened = new Opened();
@@ -157,10 +170,10 @@ export class Broker {
     return this.parts.metrics;
   }
 
-  /** How this node and its cluster are now. It looks at every partition: for a scrape. */
+  /** A snapshot of this node and its cluster. Visits every partition, so it is meant for scrapes. */
   readonly figures = (): Figures => figuresOf(this.parts);
 
-  /** Bytes of requests that all connections hold. */
+  /** The bytes of requests that all connections hold in memory. */
   readonly requestMemoryBytes = (): number => this.#server.budget.takenBytes;
 
   /** Whether requests are served, and no problem keeps the broker from writing. */
@@ -172,7 +185,7 @@ export class Broker {
   /** What keeps this broker from storing or serving records; empty if it is healthy. For probes. */
   readonly problems = (): readonly BrokerProblem[] => problemsOf(this.parts, ...this.#disks);
 
-  /** A connection inside the process, as a client's end of it: the same bytes as over a socket. */
+  /** Opens an in-process connection and returns the client's end. It carries the same bytes as a socket. */
   link(listenerName?: string): Link {
     const name = listenerName ?? this.addresses[0]?.name;
     invariant(name !== undefined, 'a broker has a listener');
@@ -182,8 +195,8 @@ export class Broker {
   }
 
   /**
-   * Stops listening, lets requests that have begun finish, ends connections, closes logs with everything on disk, and
-   * marks the directory as closed in order. Resolves when all of it is done; may be called twice.
+   * Stops listening, lets in-flight requests finish, closes connections, flushes and closes the logs, and writes the
+   * clean-shutdown marker. May be called more than once.
    */
   close(): Promise<void> {
     return this.#opened.close();
@@ -224,7 +237,7 @@ async function start(options: BrokerOptions, opened: Opened, make: Make): Promis
   });
   opened.add(() => server.drain());
   opened.add(async () => delayed.stop()); // Parked fetches would hold up the drain.
-  opened.add(async () => groups.drain()); // So would members that wait for a rebalance.
+  opened.add(async () => groups.drain()); // So would group members that wait for a rebalance.
   opened.add(() => server.stopListening());
   const bound: BoundListener[] = [];
   for (const listener of config.listeners) bound.push(await bind(server, listener));
@@ -245,12 +258,12 @@ async function start(options: BrokerOptions, opened: Opened, make: Make): Promis
   return make(parts, server, addresses, opened, options.defer ?? queueMicrotask);
 }
 
-/** A voter whose disk was wiped and formatted as a first voter's joins as if it had been formatted with --join (C16). */
+/** Gives a new directory id to a voter whose wiped disk was formatted without --join, as --join would have done. */
 async function takeAnotherId({ config, disk, random, logger }: BrokerOptions): Promise<void> {
   const directoryId = random.uuid();
   await renameDirectory(disk, config.dataDir, directoryId);
-  const why = `node ${config.nodeId} has lived in this cluster with another disk than ${config.dataDir}, which is blank`;
-  logger.warn(`${why}: it joins as ${directoryId}, as "trunkline-broker format --join" would have it`);
+  const why = `node ${config.nodeId} was a member of this cluster with another disk, and ${config.dataDir} is blank`;
+  logger.warn(`${why}; joining with the new directory id ${directoryId}, as "trunkline-broker format --join" would`);
 }
 
 interface OpenParts {
@@ -280,7 +293,7 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
     metadata,
     peers,
     voters: () => cluster.voters.map((voter) => voter.nodeId),
-    here: (api, request) => answerHere(handlers, there(here.parts, 'the parts are there'), api, request),
+    here: (api, request) => answerHere(handlers, there(here.parts, 'the components have been created'), api, request),
     clock,
     random,
   });
@@ -301,9 +314,9 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
   const createTopics = createTopicsAnywhere(metadata, activeController, forwarding);
   const autoTopics = new TopicAutoCreation({ manager: metadata, statics: config.statics, clock, logger, createTopics });
   const onAllLost = (why: string): void => {
-    logger.error(`${why}; this broker ends`);
+    logger.error(`${why}; shutting down`);
     options.onEnded?.(new StartFault(why));
-    opened.close().catch((error: unknown) => logger.error(`closing failed: ${String(error)}`));
+    opened.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
   };
   const limits = resourceLimits(config, options.resources);
   const dataPath = await DataPath.open({ ...options, limits, metadata, peers, controllerChannel, found, onAllLost });
@@ -361,7 +374,7 @@ async function bind(server: Server, { name, address, advertised }: ListenerConfi
   }
 }
 
-/** Clients of a Unix socket are told the first TCP listener's port, which may be known only now. */
+/** Clients of a Unix socket are given the port of the first TCP listener, which may be known only after binding. */
 function reachable(listener: BoundListener, all: readonly BoundListener[]): BoundListener {
   if (listener.advertised.port !== 0) return listener;
   const port = all.find(({ advertised }) => advertised.port !== 0)?.advertised.port ?? 0;
@@ -377,7 +390,7 @@ function endPointsOf(addresses: readonly BoundListener[]): readonly Endpoint[] {
   }));
 }
 
-/** The only node of its cluster says that it is here, and where; and before it goes, that it goes. */
+/** Registers a single-node broker with its own controller, and arranges for its shutdown to be recorded. */
 async function register(parts: Parts, addresses: readonly BoundListener[], opened: Opened): Promise<void> {
   const { metadata, config, random, directories } = parts;
   const { brokerEpoch } = await metadata.submit((controller) =>
@@ -398,7 +411,7 @@ function there<T>(part: T | undefined, claim: string): T {
   return part;
 }
 
-/** Nobody catches it: by default it ends the process. */
+/** Throws outside any handler, which by default terminates the process. */
 function throwLater(defect: Error): void {
   queueMicrotask(() => {
     throw defect;

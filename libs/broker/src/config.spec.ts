@@ -19,7 +19,7 @@ const fault = (values: Record<string, string>): string => {
 };
 
 describe('the config of a broker', () => {
-  it('that nobody told anything is complete', () => {
+  it('has defaults for everything', () => {
     expect(DEFAULTS.dataDir).toBe('./.trunkline');
     expect(DEFAULTS.listeners).toEqual([
       {
@@ -37,13 +37,13 @@ describe('the config of a broker', () => {
     expect(Object.isFrozen(DEFAULTS)).toBe(true);
   });
 
-  it('has a default that its own check allows, for every setting', () => {
+  it('has a valid default for every setting', () => {
     for (const { name, defaultValue } of BROKER_CONFIG_DEFINITIONS.values()) {
       if (defaultValue !== null) expect([name, fault({ [name]: defaultValue })]).toEqual([name, 'no fault']);
     }
   });
 
-  it('takes the later source before the earlier, and keeps what was set as text', () => {
+  it('lets a later source override an earlier one, and keeps the raw values', () => {
     const config = brokerConfig([
       from({ 'num.partitions': '3', 'node.id': '7', 'log.segment.bytes': '2000000' }, 'file'),
       from({ 'num.partitions': '4' }, 'flags'),
@@ -56,18 +56,18 @@ describe('the config of a broker', () => {
     });
   });
 
-  it('reads names of old as the new ones', () => {
+  it('resolves legacy names to the current ones', () => {
     const config = read({ 'log.dir': '/data', 'broker.id': '5' });
     expect([config.dataDir, config.nodeId]).toEqual(['/data', 5]);
   });
 
-  it('keeps the metadata in the first of several directories, or where it is told to', () => {
+  it('keeps the metadata in metadata.log.dir, or else in the first directory', () => {
     const [first, own] = [read({ 'log.dirs': '/a,/b' }), read({ 'log.dirs': '/a,/b', 'metadata.log.dir': '/m' })];
     expect([first.dataDir, first.logDirs]).toEqual(['/a', ['/a', '/b']]);
     expect([own.dataDir, own.logDirs]).toEqual(['/m', ['/a', '/b']]);
   });
 
-  it('turns -1 into no limit, and limits of single hosts into a map', () => {
+  it('reads -1 as unlimited, and per-host overrides as a map', () => {
     const { limits } = read({
       'queued.max.request.bytes': '-1',
       'connections.max.idle.ms': '-1',
@@ -78,7 +78,7 @@ describe('the config of a broker', () => {
   });
 });
 
-describe('a setting that cannot be', () => {
+describe('an invalid setting', () => {
   it.each([
     [{ 'num.partition': '1' }, 'test: there is no setting num.partition; did you mean num.partitions?'],
     [{ 'log.retention.hour': '1' }, 'did you mean log.retention.hours?'],
@@ -88,7 +88,7 @@ describe('a setting that cannot be', () => {
     [{ flush: 'sometimes' }, 'Invalid value sometimes for configuration flush'],
     [{ 'log.dirs': '/a,/a' }, 'Invalid value /a,/a for configuration log.dirs'],
     [{ 'max.connections.per.ip.overrides': 'host' }, 'must have the form host:limit,host:limit'],
-  ])('is told with its name, its value and what is allowed: %j', (values, text) => {
+  ])('is reported with its name, its value and what is allowed: %j', (values, text) => {
     expect(fault(values as Record<string, string>)).toContain(text);
   });
 });
@@ -107,7 +107,7 @@ describe('listeners', () => {
     expect(listeners(text)).toEqual([{ name: 'PLAINTEXT', address, advertised }]);
   });
 
-  it('may be several, each told to clients as advertised.listeners says', () => {
+  it('are each advertised as advertised.listeners says', () => {
     const [inside, outside] = listeners('IN://127.0.0.1:1,OUT://:2', {
       'listener.security.protocol.map': 'IN:PLAINTEXT,OUT:PLAINTEXT',
       'advertised.listeners': 'OUT://kafka.example:9999',
@@ -127,7 +127,7 @@ describe('listeners', () => {
     [{ 'advertised.listeners': 'PLAINTEXT://0.0.0.0:1' }, 'must name a host that clients can reach'],
     [{ 'advertised.listeners': 'OTHER://a:1' }, 'is not the name of a listener'],
     [{ 'listener.security.protocol.map': 'PLAINTEXT' }, 'must have the form NAME:PROTOCOL'],
-  ])('that cannot be are told: %j', (values, text) => {
+  ])('that are invalid are reported: %j', (values, text) => {
     expect(fault(values as Record<string, string>)).toContain(text);
   });
 });

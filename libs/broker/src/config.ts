@@ -20,35 +20,35 @@ export { ConfigFault, type ConfigProblem } from './config/config-fault.js';
 export { type SettingsSource, originOf } from './config/merge-settings.js';
 
 /**
- * What a broker is started with, read and checked.
+ * The parsed and validated configuration of a broker.
  *
- * Only what a part needs at its start stands here as a field. Settings that topics, groups or brokers may change at run
- * time are in `statics` as texts, and the metadata's tables say what is in force.
+ * Only values that components need at startup have their own field. Settings that can be changed at run time for a
+ * topic, group or broker are in `statics` as strings, and the metadata determines their effective value.
  */
 export interface BrokerConfig {
   /** node.id */
   readonly nodeId: NodeId;
-  /** metadata.log.dir, or the first of log.dirs: the metadata is here, and whose node this is */
+  /** metadata.log.dir, or the first of log.dirs. Holds the metadata log and the node's identity. */
   readonly dataDir: string;
-  /** log.dirs: where partitions are */
+  /** log.dirs: the directories that hold partitions. */
   readonly logDirs: readonly string[];
   /** listeners, advertised.listeners, listener.security.protocol.map */
   readonly listeners: readonly ListenerConfig[];
-  /** process.roles, controller.quorum.voters and the listeners that nodes use between each other. */
+  /** process.roles, controller.quorum.voters and the listeners for traffic between nodes. */
   readonly cluster: ClusterConfig;
-  /** broker.rack; null: none */
+  /** broker.rack, or null if unset. */
   readonly rack: string | null;
   /** Limits on connections and requests. */
   readonly limits: ServerLimits;
-  /** Everything that somebody set, by Kafka's names, as text. */
+  /** The raw value of every setting that was set, by Kafka name. */
   readonly statics: StaticBrokerConfig;
   /** Logged at start-up: one line lists the settings that were set and have no effect. */
   readonly warnings?: readonly string[];
-  /** A whole number by its Kafka name: what was set, or the default. Unset without default: -1. */
+  /** An integer setting by its Kafka name, or its default. Returns -1 if it has neither. */
   integer(name: string): number;
   /** A boolean by its Kafka name. */
   flag(name: string): boolean;
-  /** A text by its Kafka name; null: unset without default. */
+  /** A string setting by its Kafka name, or its default. Returns null if it has neither. */
   text(name: string): string | null;
 }
 
@@ -133,9 +133,9 @@ export function brokerConfig(sources: readonly SettingsSource[], hostname = 'loc
   });
 }
 
-/** `advertised.listeners` that follow from `listeners` that were set, so that whoever describes this broker reads where it is. */
+/** Derives `advertised.listeners` from configured `listeners`, so that DescribeConfigs shows the broker's address. */
 function toldAddresses(listeners: readonly ListenerConfig[]): readonly (readonly [string, string])[] {
-  if (listeners.some(({ advertised }) => advertised.port === 0)) return []; // Known only when it is bound.
+  if (listeners.some(({ advertised }) => advertised.port === 0)) return []; // The port is known only after binding.
   const told = listeners.map(({ name, advertised: { host, port } }) => {
     return `${name}://${host.includes(':') ? `[${host}]` : host}:${port}`;
   });
@@ -238,5 +238,5 @@ function readOverrides(text: string, origin: string): ReadonlyMap<string, number
   return overrides;
 }
 
-/** The config of a broker that nobody told anything. */
+/** The config of a broker with no settings. */
 export const DEFAULTS: BrokerConfig = brokerConfig([]);

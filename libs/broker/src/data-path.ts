@@ -44,15 +44,18 @@ export interface DataPathOptions {
   readonly compression: Compression;
   readonly peers: Peers;
   readonly controllerChannel: ControllerChannel;
-  /** The directories of `log.dirs`; this node holds them. */
+  /** The directories of `log.dirs`, locked by this node. */
   readonly found: readonly FoundDirectory[];
-  /** No directory is left that can be used, or that of the metadata is not: why, for people. */
+  /** Called when all directories, or the metadata directory, have failed. `why` is meant for the operator. */
   readonly onAllLost: (why: string) => void;
 }
 
 const MOVE_RATE = 'replica.alter.log.dirs.io.max.bytes.per.second';
 
-/** How long a producer waits here for a block of ids: after that it asks another broker, which may reach the controller. */
+/**
+ * How long a producer waits for a block of ids. It then tries another broker, which may be able to reach the
+ * controller.
+ */
 const ALLOCATE_MS_MAX = 1_000;
 
 function producerBudgetOf({ limits, logger, clock }: DataPathOptions): ProducerBudget {
@@ -65,14 +68,14 @@ function producerBudgetOf({ limits, logger, clock }: DataPathOptions): ProducerB
   });
 }
 
-/** Everything that records pass through on their way in and out, put together. */
+/** Wires together the components that store, serve and replicate records. */
 export class DataPath {
   readonly replicas: ReplicaManager;
   readonly delayed: Delayed;
   readonly fetches: Fetches;
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;
-  /** Told when a directory fails, and no sooner than it is taken out of service. */
+  /** Called when a directory fails, after it has been taken offline. */
   onDirectoryFailed: (() => void) | undefined;
   readonly #assignments: DirectoryAssignments;
   #replication: Replication | undefined;
@@ -118,7 +121,7 @@ export class DataPath {
     this.producerIds = new ProducerIds(() => this.#allocateProducerIds());
   }
 
-  /** Opens the logs of the partitions that the metadata gives to this node, and follows it from then on. */
+  /** Opens the logs of the partitions that are assigned to this node, and subscribes to metadata changes. */
   static async open(options: DataPathOptions): Promise<DataPath> {
     const { config, metadata } = options;
     const { clock } = options;
@@ -146,8 +149,9 @@ export class DataPath {
   }
 
   /**
-   * Begins to lead, to copy partitions and to propose ISRs: once the broker of a cluster is registered and its metadata
-   * holds that, and under that epoch (C29, KIP-903). Resolves when partitions are led.
+   * Starts leading, replicating and proposing ISR changes under the broker's epoch (KIP-903). Call it once the broker
+   * is registered and its metadata includes the registration: older metadata may describe a previous run whose records
+   * are lost. Resolves when this node leads its partitions.
    */
   async replicate(world: ReplicationPeers): Promise<void> {
     const { config, clock, crc32c, logger } = this.options;
@@ -172,13 +176,13 @@ export class DataPath {
     const { config, controllerChannel } = this.options;
     const request = { brokerId: config.nodeId, brokerEpoch: this.#epoch };
     const told = await controllerChannel.ask(AllocateProducerIds, request, ALLOCATE_MS_MAX);
-    if (told.errorCode !== 0) throw new ApiError(errorName(told.errorCode), 'no producer ids are given');
+    if (told.errorCode !== 0) throw new ApiError(errorName(told.errorCode), 'the controller did not allocate producer ids');
     return { first: told.producerIdStart, size: BigInt(told.producerIdLen) };
   }
 
   /**
-   * Directories that are not to be trusted any more: those in which a log could not be written (as in Kafka). Others lead
-   * then, and nothing is copied to them until the next start.
+   * The directories in which a log write has failed. As in Kafka, other replicas take over their partitions, and
+   * nothing is replicated to them until the next start.
    */
   offlineDirs(): readonly Uuid[] {
     const { offlineIds, all } = this.directories;
@@ -190,26 +194,26 @@ export class DataPath {
     this.onDirectoryFailed?.();
     const { online, all } = this.directories;
     const { config, onAllLost } = this.options;
-    if (all.length === 1) return; // Its other logs may be well; the controller decides what to make of it.
-    const why = online.length === 0 ? 'all data directories are offline' : 'it holds the metadata, too';
+    if (all.length === 1) return; // Its other logs may be healthy; the controller decides what to do.
+    const why = online.length === 0 ? 'all data directories are offline' : 'it also holds the metadata';
     if (online.length === 0 || path === config.dataDir) {
       onAllLost(`the data directory ${path} has failed, and ${why}: ${reason.message}`);
     }
   }
 
-  /** How the last uptime ended, as the directories prove; undefined: not in order. */
+  /** The clean shutdown that the directories prove for the previous run. Undefined if it was not clean. */
   get lastStop(): CleanStop | undefined {
     return this.directories.lastStop;
   }
 
-  /** Not what the metadata says where this broker knows better: the id may be another process' by now (C40). */
+  /** Prefers this run's own epoch to the metadata, where another process may have registered under the same id. */
   get #epoch(): bigint {
     const { metadata, config } = this.options;
     return this.#ownEpoch?.() ?? metadata.image.brokers.get(config.nodeId)?.epoch ?? -1n;
   }
 
   /**
-   * Starts telling the controller in which directories replicas are, and which of them have to be recovered. To be called
+   * Starts reporting to the controller which directory holds each replica, and which replicas need recovery. Call it
    * once the broker is registered.
    */
   tellDirectories(): void {
@@ -222,8 +226,9 @@ export class DataPath {
   }
 
   /**
-   * Sets aside data of replicas that are not here any more: a crash was quicker than their deletion. Only once the metadata
-   * is whole: before that every topic would look deleted. It is in nobody's way, so this failing stops nothing.
+   * Sets aside the data of replicas that are no longer assigned here, which a crash during deletion leaves behind. Call
+   * it only once the metadata is up to date; before that every topic looks deleted. A failure is only logged, because
+   * stray data blocks nothing.
    */
   async setAsideStrays(): Promise<void> {
     const { metadata, logger, config } = this.options;
@@ -232,13 +237,13 @@ export class DataPath {
         const replicas = metadata.image.topics.byId(topicId as Uuid)?.partitions[partition]?.replicas;
         return replicas?.includes(config.nodeId) === true;
       });
-      for (const dir of strays) logger.warn('set aside the data of a topic that is gone', { dir });
+      for (const dir of strays) logger.warn('set aside a stray partition that is no longer assigned to this broker', { dir });
     } catch (reason) {
-      logger.error(`data of topics that are gone could not be looked for: ${asError(reason).message}`);
+      logger.error(`could not scan for stray partitions: ${asError(reason).message}`);
     }
   }
 
-  /** Ends what still waits, then closes the logs with everything on disk, and leaves the clean marker. */
+  /** Completes waiting requests, flushes and closes the logs, and writes the clean-shutdown marker. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#recovery?.close();

@@ -43,7 +43,7 @@ describe('a broker that cannot write until it is restarted', () => {
   it.each([
     { what: 'a partition', failing: /t-0/, write: () => produce(ask, 't', 0, 'a') },
     { what: 'the metadata', failing: /__cluster_metadata/, write: () => createTopic(ask, 'u', 1).catch(String) },
-  ])('to $what is not ready, and says why', async ({ failing, write }) => {
+  ])('to $what is not ready, and reports why', async ({ failing, write }) => {
     await start();
     disk.failing = failing;
     expect(await write()).not.toBe('NONE');

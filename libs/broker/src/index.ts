@@ -23,7 +23,7 @@ export * from './server/metrics.js';
 export type { RequestContext } from './server/request-context.js';
 export { SERVER_LIMITS, type ServerLimits } from './server/server-limits.js';
 export { StartFault } from './start-fault.js';
-// What records pass through, piece by piece, for simulations that put nodes together themselves.
+// The components of the data path, for simulations that assemble their own nodes.
 export { Fetches } from './fetch/fetches.js';
 export type { ControllerChannel } from './peers/controller-channel.js';
 export { type Asked, type AskPeer, PeerGone, type Peers, PeerSilent, type Told } from './peers/peers.js';
@@ -34,6 +34,6 @@ export { Replication } from './replica/replication.js';
 export { ReplicaFlows } from './replica/throttle/replica-flows.js';
 export { replicationSettings, type ReplicationSettings } from './replica/replication-settings.js';
 export { MemoryBudget } from './server/memory-budget.js';
-// What makes a directory one of a cluster's, for whoever starts brokers.
+// Formatting of data directories, for programs that start cluster nodes.
 export { type MetaProperties, firstDirectoryId, formatDirectory, readMetaProperties } from '@trunkline/metadata';
 export type { BrokerProblem } from './health.js';

@@ -1,4 +1,4 @@
-/** What was opened, to be closed in the reverse order. */
+/** A stack of cleanup functions, which run in reverse order of registration. */
 export class Opened {
   readonly #closers: (() => Promise<void>)[] = [];
   #closing: Promise<void> | undefined;
@@ -7,12 +7,12 @@ export class Opened {
     this.#closers.push(close);
   }
 
-  /** Whether it was closed, or is being. */
+  /** Whether `close` has been called. */
   get isClosing(): boolean {
     return this.#closing !== undefined;
   }
 
-  /** Closes all of them, even when one fails; rejects with the first failure. May be called twice. */
+  /** Runs all cleanup functions even if one fails, and rejects with the first failure. May be called more than once. */
   close(): Promise<void> {
     this.#closing ??= this.#closeAll();
     return this.#closing;

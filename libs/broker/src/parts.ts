@@ -17,9 +17,9 @@ import type { BrokerMetrics } from './server/metrics.js';
 import type { Scheduler } from './server/scheduler.js';
 
 /**
- * What handlers are given: the broker's parts, put together once in `broker.ts`.
+ * The components of a broker, which `broker.ts` wires together once and passes to every handler.
  *
- * Each part has its own file and interface; a handler takes from here what it needs and nothing else.
+ * Each component has its own file and interface. A handler uses only the ones that it needs.
  */
 export interface Parts {
   readonly config: BrokerConfig;
@@ -32,34 +32,34 @@ export interface Parts {
   readonly scheduler: Scheduler;
   /** Counters; handlers that move records add to `bytesIn`, `bytesOut`, `messagesIn`. */
   readonly metrics: BrokerMetrics;
-  /** What happened to partitions. */
+  /** Counters of ISR changes and unclean elections. */
   readonly events: MetadataEvents;
   /** The cluster's metadata: `image` to read, `submit` to change. */
   readonly metadata: MetadataManager;
   /** The other nodes of the cluster. */
   readonly peers: Peers;
-  /** To whoever is the active controller, this node included. */
+  /** Sends requests to the active controller, which may be this node. */
   readonly controllerChannel: ControllerChannel;
-  /** What this node does while it is the active controller. */
+  /** This node's duties while it is the active controller. */
   readonly activeController: ActiveController;
-  /** Hands clients' requests to the active controller. */
+  /** Forwards clients' requests to the active controller. */
   readonly forwarding: Forwarding;
-  /** This node's replica of the metadata log; undefined: it is its own cluster. */
+  /** This node's replica of the metadata log; undefined on a single node. */
   readonly quorum: QuorumMetadataLog | undefined;
-  /** Makes topics that are asked for by using them, and the broker's own, within limits. */
+  /** Auto-creates requested topics and internal topics, within limits. */
   readonly autoTopics: TopicAutoCreation;
   /** The id of the directory that holds the metadata. */
   readonly directoryId: Uuid;
   /** The directories that hold partitions. */
   readonly directories: LogDirectories;
-  /** The partitions this node holds. */
+  /** The partitions that this node hosts. */
   readonly replicas: ReplicaManager;
   /** Requests that wait for a watermark. */
   readonly delayed: Delayed;
   readonly fetches: Fetches;
-  /** What moves between the replicas of this node and others. */
+  /** Replication traffic between this node and others, and its throttles. */
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;
-  /** Consumer groups whose coordinator this node is. */
+  /** The consumer groups that this node coordinates. */
   readonly groups: GroupCoordinator;
 }

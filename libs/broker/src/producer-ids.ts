@@ -1,12 +1,14 @@
 import type { ProducerIdBlock } from '@trunkline/metadata';
 
-/** A block is asked for when so much of the last one has been given away, so that nobody waits for the disk. */
+/**
+ * The next block is requested when this share of the current one is used, so that producers do not wait for the disk.
+ */
 const PREFETCH_AT = 0.9;
 
 /**
- * Hands out producer ids, each once in the life of the cluster (Kafka's ProducerIdManager).
+ * Hands out producer ids that are unique for the lifetime of the cluster (Kafka's ProducerIdManager).
  *
- * They come in blocks out of the metadata; what is left of a block when the broker ends is never used.
+ * Ids are allocated in blocks through the metadata. The rest of a block is discarded when the broker stops.
  */
 export class ProducerIds {
   #next = 0n;
@@ -15,10 +17,10 @@ export class ProducerIds {
   #following: ProducerIdBlock | undefined;
   #asking: Promise<void> | undefined;
 
-  /** `allocate` takes a block out of the metadata; it rejects when that is not possible now. */
+  /** `allocate` obtains a block from the controller, and rejects if that is not possible now. */
   constructor(private readonly allocate: () => Promise<ProducerIdBlock>) {}
 
-  /** An id that nobody has had. Rejects with what `allocate` rejects with; the next call tries again. */
+  /** Returns an unused id. Rejects with the error of `allocate`; the next call tries again. */
   async next(): Promise<bigint> {
     while (this.#next === this.#end) {
       if (this.#following === undefined) await this.#ask();
@@ -27,13 +29,13 @@ export class ProducerIds {
     const id = this.#next;
     this.#next += 1n;
     if (this.#next >= this.#prefetchAt && this.#following === undefined) {
-      this.#ask().catch(() => {}); // Whoever finds the block used up asks again, and hears why.
+      this.#ask().catch(() => {}); // The call that finds the block exhausted retries, and gets the error.
     }
     return id;
   }
 
   #turnTo(block: ProducerIdBlock | undefined): void {
-    if (block === undefined || this.#next !== this.#end) return; // Another one who waited turned to it already.
+    if (block === undefined || this.#next !== this.#end) return; // Another waiting call has already switched blocks.
     this.#following = undefined;
     this.#next = block.first;
     this.#end = block.first + block.size;

@@ -7,12 +7,12 @@ import { ActiveController } from '../src/node/active-controller.js';
 export const SESSION_MS = 3_000;
 export const HEARTBEAT_MS = 500;
 
-/** An active controller over a simulated disk, brokers that the test speaks for, and a clock that stands still. */
+/** An active controller on a simulated disk and a manual clock. The test acts as the brokers. */
 export class ControllerWorld {
   readonly clock = new ManualClock();
   readonly lines: string[] = [];
   readonly probed: number[] = [];
-  /** What a connection to a broker finds. */
+  /** The result of probing a broker. */
   found: 'listens' | 'refused' | 'unknown' = 'unknown';
   readonly epochs = new Map<number, bigint>();
   readonly #connections = new Map<number, { readonly id: number; readonly gone: AbortController }>();
@@ -44,7 +44,7 @@ export class ControllerWorld {
 
   readonly active: ActiveController;
 
-  /** `brokers` are registered and let in. */
+  /** Registers and unfences `brokers`. */
   static async open(...brokers: readonly number[]): Promise<ControllerWorld> {
     const clock = new ManualClock();
     const lines: string[] = [];
@@ -82,7 +82,7 @@ export class ControllerWorld {
     await this.beat(id);
   }
 
-  /** A heartbeat of a broker that has applied everything, unless told otherwise. */
+  /** Sends a heartbeat. By default the broker has applied all metadata. */
   beat(id: number, over: { readonly offset?: number; readonly wantShutDown?: boolean } = {}) {
     const known = this.#connections.get(id);
     const connection = known ?? { id: this.#nextConnection++, gone: new AbortController() };
@@ -100,14 +100,14 @@ export class ControllerWorld {
     );
   }
 
-  /** The connection of a broker's heartbeats ends. */
+  /** Closes the connection that carries a broker's heartbeats. */
   hangUp(id: number): void {
     const connection = this.#connections.get(id);
     this.#connections.delete(id);
     connection?.gone.abort();
   }
 
-  /** The broker comes over another connection from now on; the result ends the old one. */
+  /** Switches the broker to a new connection. Returns a function that closes the old one. */
   leaveConnection(id: number): () => void {
     const connection = this.#connections.get(id);
     this.#connections.delete(id);

@@ -16,14 +16,14 @@ import {
 } from '@trunkline/protocol';
 import { batchesIn, buildBatch } from '@trunkline/records';
 
-/** One broker that is asked. */
+/** Sends a request to one broker. */
 export type Asking = <A extends AnyApi>(
   api: A,
   version: number,
   body: Encodable<A['request']>,
 ) => Promise<Decoded<A['response']>>;
 
-/** Directories below a temporary one, of the test's own. */
+/** Paths inside a new temporary directory. */
 export async function directories(...names: readonly string[]): Promise<readonly string[]> {
   const root = await mkdtemp(join(tmpdir(), 'trunkline-dirs-'));
   return names.map((name) => join(root, name));
@@ -42,7 +42,7 @@ export async function produce(ask: Asking, name: string, index: number, value: s
   return errorName(answer.responses[0]!.partitionResponses[0]!.errorCode);
 }
 
-/** All values of a partition, and the error that ended the reading. */
+/** All values of a partition. Rejects with the error name if a fetch fails. */
 export async function valuesOf(ask: Asking, topic: string, partition: number): Promise<readonly string[]> {
   const values: string[] = [];
   for (let fetchOffset = 0n; ;) {
@@ -68,7 +68,10 @@ export async function moveTo(
   return results.flatMap((topic) => topic.partitions.map(({ errorCode }) => errorName(errorCode)));
 }
 
-/** What directories hold, as `topic-partition`; copies end in `+`. A directory that is offline: its error. */
+/**
+ * The `topic-partition` names in each directory, with `+` after a copy. An offline directory has its error name
+ * instead.
+ */
 export async function heldBy(ask: Asking): Promise<Readonly<Record<string, string>>> {
   const { results } = await ask(DescribeLogDirs, 4, { topics: null });
   const rows = results.map(({ logDir, errorCode, topics }) => {

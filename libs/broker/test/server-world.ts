@@ -13,7 +13,10 @@ import { Server } from '../src/server/server.js';
 
 type HeartbeatAnswer = Answer<typeof Heartbeat>;
 
-/** A server without a broker: Heartbeat answers when the test says, FindCoordinator too and overlaps, Metadata at once. */
+/**
+ * A server without a broker. The test controls when Heartbeat and the overlapping FindCoordinator respond; Metadata
+ * responds immediately.
+ */
 export class ServerWorld {
   readonly clock = new ManualClock();
   readonly metrics = new BrokerMetrics();
@@ -109,6 +112,6 @@ export class ServerWorld {
   }
 }
 
-/** A turn of the event loop later. */
+/** Resolves in the next iteration of the event loop. */
 export const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 export const SECOND = 1_000;

@@ -16,7 +16,7 @@ import {
   withSettings,
 } from './plan.js';
 
-/** What `trunkline-broker cluster` is asked for. Undefined: what the directory says, else the default. */
+/** The options of `trunkline-broker cluster`. An undefined value is taken from `cluster.json`, or else defaults. */
 export interface ClusterOptions {
   readonly nodes: number | undefined;
   readonly basePort: number | undefined;
@@ -28,8 +28,8 @@ const PLAN = 'cluster.json';
 const DEFAULTS = { nodes: 3, basePort: 19_092 };
 
 /**
- * Starts all nodes and runs until it is told to end. Prints each node's process id, then `ready HOST:PORT,…` once all
- * serve. A node that is killed stays down until somebody starts it (`start-node`); the others go on.
+ * Starts all nodes and runs until a signal stops it. Prints each node's process id, then `ready HOST:PORT,…` once all
+ * are serving. A killed node stays down until `start-node` restarts it; the others keep running.
  */
 export async function startCluster(options: ClusterOptions): Promise<void> {
   const plan = planOf(options);
@@ -51,10 +51,7 @@ export async function startCluster(options: ClusterOptions): Promise<void> {
   process.exit(codes.every((code) => code === 0) ? 0 : 1);
 }
 
-/**
- * Starts one node of a cluster that was started in the directory: one that was killed, or one more. Settings are for this
- * node and this start.
- */
+/** Restarts a killed node of an existing cluster, or adds a node. The settings apply only to this node and this run. */
 export async function startClusterNode(id: number, options: ClusterOptions): Promise<void> {
   const path = join(options.dataDir, PLAN);
   if (!existsSync(path)) {
@@ -73,18 +70,18 @@ export async function startClusterNode(id: number, options: ClusterOptions): Pro
   process.exit((await node.ended) === 0 ? 0 : 1);
 }
 
-/** The plan of the directory, or a new one. What is asked for and differs from what is there is refused. */
+/** Loads the plan in the data directory, or creates one. Options that conflict with the saved plan are rejected. */
 function planOf({ nodes, basePort, dataDir, settings }: ClusterOptions): ClusterPlan {
   const path = join(dataDir, PLAN);
   const there = existsSync(path) ? parsePlan(readTextFileSync(path), path) : undefined;
   if (there !== undefined && nodes !== undefined && nodes !== there.voters) {
     throw new PlanFault(
-      `the cluster in ${dataDir} has ${there.voters} nodes; take another --data-dir for one of ${nodes}`,
+      `the cluster in ${dataDir} has ${there.voters} nodes; use another --data-dir for a cluster of ${nodes}`,
     );
   }
   if (there !== undefined && basePort !== undefined && basePort !== there.basePort) {
     throw new PlanFault(
-      `the cluster in ${dataDir} has the ports from ${there.basePort} on, by which its nodes know each other; take another --data-dir for one from ${basePort} on`,
+      `the cluster in ${dataDir} has base port ${there.basePort}, which cannot change; use another --data-dir for base port ${basePort}`,
     );
   }
   const merged = new Map([...Object.entries(there?.settings ?? {}), ...settings]);
@@ -105,7 +102,7 @@ function keep(plan: ClusterPlan, dataDir: string): void {
   writeFileSync(join(dataDir, PLAN), `${JSON.stringify(plan, null, 2)}\n`);
 }
 
-/** Gives nodes that have none a directory. It is noted when it is there: a node that never was is no replica yet. */
+/** Formats the nodes that have no directory. A node is recorded in the plan only after its directory exists. */
 async function formatNodes(plan: ClusterPlan, ids: readonly number[], dataDir: string): Promise<void> {
   const { clusterId } = plan;
   for (const id of ids) {
@@ -117,7 +114,7 @@ async function formatNodes(plan: ClusterPlan, ids: readonly number[], dataDir: s
   keep({ ...plan, formatted }, dataDir);
 }
 
-/** The first signal asks all nodes to end in order, a second one ends them at once. */
+/** The first signal shuts all nodes down gracefully; a second one kills them. */
 function endWithSignals(nodes: readonly NodeProcess[]): (signal: NodeJS.Signals) => void {
   let signals = 0;
   const end = (signal: NodeJS.Signals): void => {
@@ -132,7 +129,7 @@ function endWithSignals(nodes: readonly NodeProcess[]): (signal: NodeJS.Signals)
 function tellEnd(id: number, how: number | NodeJS.Signals, dataDir: string): void {
   const quoted = /^[\w@%+=:,./-]+$/.test(dataDir) ? dataDir : `'${dataDir.replaceAll("'", `'\\''`)}'`;
   const back = how === 0 ? '' : `; restart it with: trunkline-broker cluster start-node ${id} --data-dir ${quoted}`;
-  say(`node ${id} ended (${how})${back}`);
+  say(`node ${id} exited (${how})${back}`);
 }
 
 function say(line: string): void {

@@ -5,18 +5,18 @@ import { type ClusterOptions, startCluster, startClusterNode } from './cluster.j
 
 const DATA_DIR = '.trunkline-cluster';
 
-/** Reads `cluster …` with commander, and does it. Ends the process after help and after what is wrong. */
+/** Parses and runs `cluster …`. Exits the process after printing help or a usage error. */
 export async function runClusterCommand(args: readonly string[]): Promise<void> {
-  // Positional: else `start-node 2 --data-dir DIR` would name the directory of `cluster`, which has the same options.
+  // Without positional options, `start-node 2 --data-dir DIR` would set the option of the same name on `cluster`.
   const program = new Command('trunkline-broker').enablePositionalOptions();
   const cluster = withOptions(program.command('cluster').enablePositionalOptions())
-    .description('start a cluster on this machine, for trials and tests: each node a process with a port of its own')
+    .description('start a cluster on this machine for development and tests, with one process and port per node')
     .allowExcessArguments(false)
-    .addHelpText('after', '\nPrints each node\'s process id, then "ready HOST:PORT,..." once all serve.')
+    .addHelpText('after', '\nPrints each node\'s process id, then "ready HOST:PORT,..." once all nodes are serving.')
     .action((options: Given) => startCluster(optionsOf(options, cluster)));
   const startNode = withOptions(cluster.command('start-node'))
-    .description('start a node that was killed, or one more (it takes partitions, and has no vote)')
-    .argument('<id>', 'the number of the node, from 1')
+    .description('restart a killed node, or add a node (an added node hosts partitions but is not a voter)')
+    .argument('<id>', 'the node id, starting at 1')
     .action((id: string, options: Given) =>
       startClusterNode(Number(id), optionsOf({ ...cluster.opts<Given>(), ...options }, startNode)),
     );
@@ -33,10 +33,10 @@ interface Given {
 function withOptions(command: Command): Command {
   const many = (text: string, before: string[] | undefined): string[] => [...(before ?? []), text];
   return command
-    .addOption(new Option('--nodes <N>', 'how many brokers, each with a vote on the metadata (default 3)'))
-    .addOption(new Option('--base-port <PORT>', 'node 1 listens here, node 2 one above, ... (default 19092)'))
-    .addOption(new Option('--data-dir <DIR>', `holds the data of all nodes (default $TRUNKLINE_DATA_DIR, else ${DATA_DIR})`))
-    .addOption(new Option('--set <KEY=VALUE>', "a setting of every node, by Kafka's name; repeatable").argParser(many)); // prettier-ignore
+    .addOption(new Option('--nodes <N>', 'the number of brokers, each a voter of the metadata quorum (default 3)'))
+    .addOption(new Option('--base-port <PORT>', 'the port of node 1; each further node uses the next port (default 19092)'))
+    .addOption(new Option('--data-dir <DIR>', `the directory for the data of all nodes (default $TRUNKLINE_DATA_DIR, else ${DATA_DIR})`))
+    .addOption(new Option('--set <KEY=VALUE>', 'a setting for every node, by its Kafka name; repeatable').argParser(many)); // prettier-ignore
 }
 
 function optionsOf({ nodes, basePort, dataDir, set }: Given, command: Command): ClusterOptions {

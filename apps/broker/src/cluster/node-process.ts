@@ -1,25 +1,26 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
-/** A node that ended before it served. Why stands on stderr, in its own words. */
+/** A node exited before it was ready. The node has written the reason to stderr. */
 export class NodeFault extends Error {
   override readonly name = 'StartFault';
 }
 
-/** A node in a process of its own. What it says goes on to our stderr, after its name. */
+/** A node in a child process. Its stderr is forwarded to ours, prefixed with its id. */
 export interface NodeProcess {
   readonly id: number;
   readonly pid: number;
-  /** Resolves when it serves; rejects with a {@link NodeFault} when it ended before. */
+  /** Resolves when the node is ready. Rejects with a {@link NodeExitError} if it exits first. */
   readonly ready: Promise<void>;
-  /** Resolves with how it ended: an exit code, or the signal. */
+  /** Resolves with the exit code or signal. */
   readonly ended: Promise<number | NodeJS.Signals>;
   end(signal: NodeJS.Signals): void;
 }
 
 export function startNode(id: number, args: readonly string[]): NodeProcess {
   const script = process.argv[1]!;
-  // By the channel it hears that we were killed and cannot tell it. A group of its own: Ctrl-C is ours to hand on.
+  // The IPC channel lets the child notice that this process was killed. The child has its own process group, so that
+  // Ctrl-C reaches only this process, which forwards it.
   const env = { ...process.env, TRUNKLINE_ENDS_WITH_PARENT: 'true' };
   const child = spawn(process.execPath, [script, ...args], {
     env,
@@ -32,9 +33,9 @@ export function startNode(id: number, args: readonly string[]): NodeProcess {
       if (line.startsWith('ready ')) resolve();
     });
     createInterface({ input: child.stderr! }).on('line', (line) => process.stderr.write(`node ${id}: ${line}\n`));
-    void ended.then((how) => reject(new NodeFault(`node ${id} ended with ${how} before it served; it says why above`)));
+    void ended.then((how) => reject(new NodeFault(`node ${id} exited with ${how} before it was ready; see its output above`)));
   });
-  ready.catch(() => {}); // Whoever waits for it hears of it, too.
+  ready.catch(() => {}); // Prevents an unhandled rejection; callers that await it still see the error.
   return { id, pid: child.pid ?? -1, ready, ended, end: (signal) => void child.kill(signal) };
 }
 

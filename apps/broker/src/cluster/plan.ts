@@ -1,26 +1,26 @@
 import { parseJsonText } from '@trunkline/platform';
 
-/** A cluster on one machine, as `cluster.json` in its directory keeps it. */
+/** A local cluster, as stored in `cluster.json` in its data directory. */
 export interface ClusterPlan {
-  /** The nodes 1 to this many vote; others may join later and do not. */
+  /** Nodes 1 to `voters` are voters. Nodes that join later are not. */
   readonly voters: number;
-  /** Node 1 listens here, node 2 one port above, and so on. */
+  /** The port of node 1. Each further node uses the next port. */
   readonly basePort: number;
-  /** Over our own, by Kafka's names. */
+  /** Overrides of the command's defaults, by Kafka setting name. */
   readonly settings: Readonly<Record<string, string>>;
   readonly clusterId: string;
-  /** Nodes that had a directory once: what comes after it is another replica (KIP-853). */
+  /** The nodes that have had a directory. A later directory of such a node is a different replica (KIP-853). */
   readonly formatted: readonly number[];
 }
 
-/** What somebody asked for that cannot be: a sentence. */
+/** The requested cluster is invalid. The message is printed without a stack trace. */
 export class PlanFault extends Error {
   override readonly name = 'ConfigFault';
 }
 
 const NODES_MAX = 9;
 const PORT_MAX = 65_535;
-/** Those that a node cannot share with its neighbours. */
+/** Settings that differ for each node. */
 const OWN = new Set([
   'node.id',
   'listeners',
@@ -30,10 +30,10 @@ const OWN = new Set([
   'process.roles',
 ]);
 
-/** Who a cluster is, and which of its nodes have been there. */
+/** The cluster id, and the nodes that have been formatted. */
 export type ClusterIdentity = Pick<ClusterPlan, 'clusterId' | 'formatted'>;
 
-/** Checks what the command line says. Throws {@link PlanFault}. */
+/** Validates the command-line options. Throws {@link PlanError}. */
 export function clusterPlan(
   voters: number,
   basePort: number,
@@ -41,29 +41,29 @@ export function clusterPlan(
   { clusterId, formatted }: ClusterIdentity,
 ): ClusterPlan {
   if (!Number.isInteger(voters) || voters < 1 || voters > NODES_MAX) {
-    throw new PlanFault(`--nodes must be a whole number from 1 to ${NODES_MAX}`);
+    throw new PlanFault(`--nodes must be an integer from 1 to ${NODES_MAX}`);
   }
   if (!Number.isInteger(basePort) || basePort < 1 || basePort + NODES_MAX > PORT_MAX) {
-    throw new PlanFault(`--base-port must be a port from 1 to ${PORT_MAX - NODES_MAX}; each node takes the next one`);
+    throw new PlanFault(`--base-port must be a port from 1 to ${PORT_MAX - NODES_MAX}; each node uses the next port`);
   }
   for (const name of settings.keys()) {
     if (OWN.has(name))
-      throw new PlanFault(`--set ${name}: each node of the cluster has its own; it is set by the command`);
+      throw new PlanFault(`--set ${name}: this setting differs for each node and is set by the cluster command`);
   }
   return { voters, basePort, settings: Object.fromEntries(settings), clusterId, formatted };
 }
 
-/** The same cluster with more settings. Throws {@link PlanFault}. */
+/** Returns the plan with additional settings. Throws {@link PlanError}. */
 export function withSettings(plan: ClusterPlan, settings: ReadonlyMap<string, string>): ClusterPlan {
   return clusterPlan(plan.voters, plan.basePort, new Map([...Object.entries(plan.settings), ...settings]), plan);
 }
 
-/** The cluster that was started in a directory. Throws TextFileError for invalid JSON, {@link PlanFault} for an invalid plan. */
+/** Parses `cluster.json`. Throws TextFileError for invalid JSON and {@link PlanError} for an invalid plan. */
 export function parsePlan(text: string, path: string): ClusterPlan {
   const parsed = parseJsonText(text, path);
   try {
     const { voters, basePort, settings, clusterId, formatted } = parsed as ClusterPlan;
-    if (typeof clusterId !== 'string' || !Array.isArray(formatted)) throw new Error('it names no cluster id');
+    if (typeof clusterId !== 'string' || !Array.isArray(formatted)) throw new Error('the cluster id is missing');
     return clusterPlan(voters, basePort, new Map(Object.entries(settings)), { clusterId, formatted });
   } catch (error) {
     throw new PlanFault(`${path} cannot be read (${error instanceof Error ? error.message : String(error)})`);
@@ -76,14 +76,14 @@ export const addressOf = ({ basePort }: ClusterPlan, id: number): string => `127
 /** The directory of a node. */
 export const dataDirOf = (id: number, dataDir: string): string => `${dataDir}/node-${id}`;
 
-/** Whether a directory that is made for the node now is that of one of the cluster's first voters. */
+/** Whether a directory formatted for this node now belongs to one of the cluster's initial voters. */
 export const isFirstVoter = ({ voters, formatted }: ClusterPlan, id: number): boolean =>
   id <= voters && !formatted.includes(id);
 
-/** The command line of one node. A node that has no vote follows those that have. */
+/** The command line of one node. A node that is not a voter runs as a broker only. */
 export function nodeArguments(plan: ClusterPlan, id: number, dataDir: string): string[] {
   if (!Number.isInteger(id) || id < 1 || id > NODES_MAX)
-    throw new PlanFault(`a node is a whole number from 1 to ${NODES_MAX}`);
+    throw new PlanFault(`the node id must be an integer from 1 to ${NODES_MAX}`);
   const voters = Array.from({ length: plan.voters }, (_, index) => `${index + 1}@${addressOf(plan, index + 1)}`);
   const copies = Math.min(3, plan.voters);
   const settings: Readonly<Record<string, string>> = {

@@ -2,27 +2,23 @@ import { Command, Option } from 'commander';
 import { dataDirFromEnvironment } from '../data-dir.js';
 import { formatNode } from './format.js';
 
-const HELP = `
-Every node of a cluster has a directory of its own, and says in it which cluster it belongs to. Format the directories
-of the first voters, those that controller.quorum.voters names, before their first start, all with the same cluster id.
-A voter that lost its disk, or a node that comes later, is formatted with --join: it is another replica, and must not
-count as the one that promised something with the disk that is gone.`;
+const HELP = `¶Each node of a cluster has its own data directory, which records the cluster id. Before their first start, format the¶directories of the initial voters (those in controller.quorum.voters), all with the same cluster id.¶Use --join for a voter that lost its disk and for a node that is added later. It gets a new directory id, so that it¶is not mistaken for the replica that voted and acknowledged writes with the lost disk.`;
 
-/** Reads `format …` with commander, and does it. Ends the process after help and after what is wrong. */
+/** Parses and runs `format …`. Exits the process after printing help or a usage error. */
 export async function runFormatCommand(args: readonly string[]): Promise<void> {
   const program = new Command('trunkline-broker');
   program
     .command('format')
-    .description('give a data directory to a node of a cluster, before its first start')
+    .description('prepare the data directory of a cluster node before its first start')
     .allowExcessArguments(false)
     .addOption(
-      new Option('--data-dir <DIR>', 'the directory of the node; with several, the first of log.dirs')
+      new Option('--data-dir <DIR>', "the node's data directory; with several, the first of log.dirs")
         .default(dataDirFromEnvironment(process.env), '$TRUNKLINE_DATA_DIR')
         .makeOptionMandatory(),
     )
-    .addOption(new Option('--cluster-id <ID>', 'letters, digits, - and _; the same for all').makeOptionMandatory())
-    .addOption(new Option('--node-id <N>', 'its node.id').makeOptionMandatory())
-    .addOption(new Option('--join', 'the cluster has run before, with or without this node'))
+    .addOption(new Option('--cluster-id <ID>', 'letters, digits, - and _; the same on all nodes').makeOptionMandatory())
+    .addOption(new Option('--node-id <N>', 'the node.id of the node').makeOptionMandatory())
+    .addOption(new Option('--join', 'join a cluster that has run before, with or without this node'))
     .addHelpText('after', HELP)
     .action(async (given: Given) => {
       const { dataDir, clusterId, nodeId, join = false } = given;

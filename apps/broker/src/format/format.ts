@@ -2,28 +2,28 @@ import { ApiError, nodeId } from '@trunkline/kernel';
 import { type MetaProperties, firstDirectoryId, formatDirectory, readMetaProperties } from '@trunkline/metadata';
 import { NodeDisk, nodeRandom } from '@trunkline/platform';
 
-/** What a directory is given to. */
+/** The identity to write to a data directory. */
 export interface FormatOptions {
   readonly dataDir: string;
   readonly clusterId: string;
   readonly nodeId: number;
-  /** The cluster runs, or has run before: the node comes with a blank disk, or is one more. Else it is a first voter. */
+  /** True if the cluster has run before, and the node is new or has a blank disk. False for an initial voter. */
   readonly join: boolean;
 }
 
-/** A directory that cannot be formatted so: a sentence. */
+/** The directory cannot be formatted as requested. The message is printed without a stack trace. */
 export class FormatFault extends Error {
   override readonly name = 'ConfigFault';
 }
 
-/** Writes `meta.properties` of a node of a cluster. Rejects with a {@link FormatFault}. */
+/** Writes the `meta.properties` of a cluster node. Rejects with a {@link FormatError}. */
 export async function formatNode(options: FormatOptions): Promise<MetaProperties> {
   const { dataDir, clusterId, join } = options;
   if (!Number.isInteger(options.nodeId) || options.nodeId < 0 || options.nodeId > NODE_ID_MAX) {
-    throw new FormatFault(`--node-id must be a whole number from 0 to ${NODE_ID_MAX}`);
+    throw new FormatFault(`--node-id must be an integer from 0 to ${NODE_ID_MAX}`);
   }
   if (dataDir.includes(',')) {
-    const others = 'the others become the node’s when it starts';
+    const others = 'the others are formatted when the node starts';
     throw new FormatFault(`--data-dir must name one directory, the first of log.dirs; ${others}`);
   }
   const id = nodeId(options.nodeId);
@@ -38,7 +38,7 @@ export async function formatNode(options: FormatOptions): Promise<MetaProperties
   return properties;
 }
 
-/** Whether a directory is there and belongs to somebody. */
+/** Whether a directory has been formatted. Creates it if it is missing. */
 export async function isFormatted(dataDir: string): Promise<boolean> {
   const disk = new NodeDisk();
   await disk.makeDir(dataDir);

@@ -26,7 +26,7 @@ export async function serveHttp(
     });
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    const text = `health and metrics cannot be served: ${why}; choose another place with --http HOST:PORT (http.listener), or off`;
+    const text = `cannot serve health and metrics: ${why}; choose another address with --http HOST:PORT (http.listener), or use --http off`;
     if (explicit) throw Object.assign(new Error(text, { cause: error }), { name: 'StartFault' });
     logger.warn(text);
     return undefined;

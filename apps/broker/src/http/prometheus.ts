@@ -2,12 +2,12 @@ import type { Broker, Figures } from '@trunkline/broker';
 import { Counter, Gauge, Registry, collectDefaultMetrics } from 'prom-client';
 
 /**
- * The broker's counters in Prometheus' text form, under the names that Kafka's JMX exporter gives them where Kafka has
- * the same thing. The broker counts in plain numbers; they are read when somebody asks.
+ * Exposes the broker's metrics in the Prometheus text format. Metrics that Kafka also has use the names of its JMX
+ * exporter. The broker keeps plain counters, which are read on each scrape.
  */
 export class Prometheus {
   readonly #registry = new Registry();
-  /** Looked up once for each scrape. */
+  /** Collected once per scrape. */
   #figures: Figures;
 
   constructor(private readonly broker: Broker) {
@@ -39,7 +39,7 @@ export class Prometheus {
       this.#counter(`${topics}_failed${name}requests_total`, `${name} requests with an error for a partition`, read);
     }
     this.#counter('trunkline_received_bytes_total', 'Bytes received on all connections', () => metrics.receivedBytes);
-    this.#counter('trunkline_sent_bytes_total', 'Bytes of answers', () => metrics.sentBytes);
+    this.#counter('trunkline_sent_bytes_total', 'Bytes of responses sent on all connections', () => metrics.sentBytes);
   }
 
   #requests({ metrics }: Broker): void {
@@ -54,12 +54,12 @@ export class Prometheus {
       });
     };
     each(`${requests}_requests_total`, 'Requests', (api) => api.requests);
-    each(`${requests}_errors_total`, 'Requests whose handler failed as a whole', (api) => api.failures);
+    each(`${requests}_errors_total`, 'Requests whose handler threw an error', (api) => api.failures);
     each(`${requests}_requestbytes_total`, 'Bytes of requests', (api) => api.requestBytes);
-    each(`${requests}_responsebytes_total`, 'Bytes of answers', (api) => api.responseBytes);
-    each(`${requests}_totaltimems_sum`, 'Milliseconds from request to answer, waits included', (api) => api.totalMs);
-    each(`${requests}_totaltimems_count`, 'Answered requests', (api) => sum(api.requestsByMs));
-    this.#labelled(`${requests}_totaltimems_bucket`, 'Answered requests by time', ['request', 'le'], (set) => {
+    each(`${requests}_responsebytes_total`, 'Bytes of responses', (api) => api.responseBytes);
+    each(`${requests}_totaltimems_sum`, 'Milliseconds from request to response, including waits', (api) => api.totalMs);
+    each(`${requests}_totaltimems_count`, 'Completed requests', (api) => sum(api.requestsByMs));
+    this.#labelled(`${requests}_totaltimems_bucket`, 'Completed requests by duration', ['request', 'le'], (set) => {
       for (const [request, api] of metrics.apis) {
         if (api.requests === 0) continue;
         let below = 0;
@@ -78,73 +78,73 @@ export class Prometheus {
       () => metrics.connectionsOpen,
     );
     this.#counter('trunkline_connections_accepted_total', 'Connections accepted', () => metrics.connectionsAccepted);
-    this.#labelled('trunkline_connections_closed_total', 'Connections that the broker ended', ['reason'], (set) => {
+    this.#labelled('trunkline_connections_closed_total', 'Connections closed by the broker', ['reason'], (set) => {
       for (const [reason, count] of metrics.connectionsClosed) set({ reason }, count);
     });
-    this.#gauge('trunkline_requests_in_flight', 'Requests in work or parked', () => metrics.requestsInFlight);
+    this.#gauge('trunkline_requests_in_flight', 'Requests being handled or parked', () => metrics.requestsInFlight);
     this.#gauge('trunkline_request_memory_bytes', 'Bytes of requests in memory', requestMemoryBytes);
   }
 
-  /** Every node tells them, as its metadata says. */
+  /** Every node reports these from its own copy of the metadata. */
   #cluster({ parts, metrics }: Broker): void {
-    this.#gauge('trunkline_clock_skew_ms', 'Ahead of the active controller’s clock', () => metrics.clockSkewMs);
+    this.#gauge('trunkline_clock_skew_ms', 'Lead of this clock over the active controller’s', () => metrics.clockSkewMs);
     const controller = 'kafka_controller_kafkacontroller';
     const topics = (): typeof parts.metadata.image.topics => parts.metadata.image.topics;
     this.#gauge(`${controller}_globaltopiccount`, 'Topics', () => topics().size);
     this.#gauge(`${controller}_globalpartitioncount`, 'Partitions', () => topics().partitionCount);
     this.#gauges(controller, [
       ['activecontrollercount', '1 on the active controller, 0 elsewhere', (now) => Number(now.isActiveController)],
-      ['activebrokercount', 'Brokers that are let in', (now) => now.activeBrokers],
-      ['fencedbrokercount', 'Brokers that are registered and not let in', (now) => now.fencedBrokers],
-      ['offlinepartitionscount', 'Partitions that nobody leads', ({ partitions }) => partitions.offline],
+      ['activebrokercount', 'Unfenced brokers', (now) => now.activeBrokers],
+      ['fencedbrokercount', 'Registered brokers that are fenced', (now) => now.fencedBrokers],
+      ['offlinepartitionscount', 'Partitions without a leader', ({ partitions }) => partitions.offline],
       [
         'preferredreplicaimbalancecount',
-        'Partitions that are not led by their first replica',
+        'Partitions not led by their preferred replica',
         ({ partitions }) => partitions.withoutPreferredLeader,
       ],
     ]);
     const unclean = 'kafka_controller_controllerstats_uncleanleaderelections_total';
-    this.#counter(unclean, 'Leaders that may lack acknowledged records', () => parts.events.uncleanElections);
+    this.#counter(unclean, 'Elections of a leader that may lack acknowledged records', () => parts.events.uncleanElections);
   }
 
-  /** Of the partitions that this node leads, and of the replicas it holds. */
+  /** Metrics of the partitions that this node leads and of the replicas that it hosts. */
   #replicas({ parts: { events, flows } }: Broker): void {
     const manager = 'kafka_server_replicamanager';
     this.#gauges(manager, [
-      ['partitioncount', 'Replicas held here', ({ partitions }) => partitions.held],
-      ['leadercount', 'Partitions led here', ({ partitions }) => partitions.led],
-      ['underreplicatedpartitions', 'Led here, not all in sync', ({ partitions }) => partitions.underReplicated],
-      ['underminisrpartitioncount', 'Led here, acks=all is refused', ({ partitions }) => partitions.underMinIsr],
-      ['atminisrpartitioncount', 'Led here, one loss from that', ({ partitions }) => partitions.atMinIsr],
-      ['reassigningpartitions', 'Led here, on their way', ({ partitions }) => partitions.reassigning],
-      ['offlinereplicacount', 'Replicas here whose log cannot be used', (now) => now.offlineReplicas],
-      ['damagedreplicacount', 'Replicas here in which a read found damage', (now) => now.damagedReplicas],
+      ['partitioncount', 'Replicas hosted on this broker', ({ partitions }) => partitions.held],
+      ['leadercount', 'Partitions led by this broker', ({ partitions }) => partitions.led],
+      ['underreplicatedpartitions', 'Led partitions with replicas out of sync', ({ partitions }) => partitions.underReplicated],
+      ['underminisrpartitioncount', 'Led partitions below min.insync.replicas', ({ partitions }) => partitions.underMinIsr],
+      ['atminisrpartitioncount', 'Led partitions exactly at min.insync.replicas', ({ partitions }) => partitions.atMinIsr],
+      ['reassigningpartitions', 'Led partitions being reassigned', ({ partitions }) => partitions.reassigning],
+      ['offlinereplicacount', 'Hosted replicas whose log is unusable', (now) => now.offlineReplicas],
+      ['damagedreplicacount', 'Hosted replicas in which a read found damage', (now) => now.damagedReplicas],
     ]);
-    this.#counter(`${manager}_isrshrinks_total`, 'Replicas fell out of sync, led here', () => events.isrShrinks);
-    this.#counter(`${manager}_isrexpands_total`, 'Replicas came into sync, led here', () => events.isrExpands);
+    this.#counter(`${manager}_isrshrinks_total`, 'ISR shrinks of partitions led by this broker', () => events.isrShrinks);
+    this.#counter(`${manager}_isrexpands_total`, 'ISR expansions of partitions led by this broker', () => events.isrExpands);
     const topics = 'kafka_server_brokertopicmetrics';
-    this.#counter(`${topics}_replicationbytesin_total`, 'Bytes copied from leaders', () => flows.follower.bytes);
-    this.#counter(`${topics}_replicationbytesout_total`, 'Bytes copied by followers', () => flows.leader.bytes);
+    this.#counter(`${topics}_replicationbytesin_total`, 'Bytes replicated from leaders', () => flows.follower.bytes);
+    this.#counter(`${topics}_replicationbytesout_total`, 'Bytes replicated to followers', () => flows.leader.bytes);
     this.#gauges('kafka_server_replicafetchermanager', [
-      ['maxlag', 'Records the furthest behind of the followers here lacks', (now) => now.followerLagMax],
+      ['maxlag', 'Largest lag of a follower on this broker, in records', (now) => now.followerLagMax],
     ]);
   }
 
   #quorum(): void {
     this.#gauges('kafka_server_raft_metrics', [
-      ['current_leader', 'Who leads the metadata quorum; -1: not known', ({ quorum }) => quorum.leaderId],
+      ['current_leader', 'Leader of the metadata quorum; -1 if unknown', ({ quorum }) => quorum.leaderId],
       ['current_epoch', 'Epoch of the metadata quorum', ({ quorum }) => quorum.epoch],
-      ['high_watermark', 'Metadata that is committed', ({ quorum }) => quorum.highWatermark],
-      ['log_end_offset', 'End of the metadata log here', ({ quorum }) => quorum.logEndOffset],
+      ['high_watermark', 'High watermark of the metadata log', ({ quorum }) => quorum.highWatermark],
+      ['log_end_offset', 'End offset of the local metadata log', ({ quorum }) => quorum.logEndOffset],
     ]);
     this.#gauges('kafka_server_broker_metadata_metrics', [
-      ['last_applied_record_offset', 'Metadata that this node has taken in', (now) => now.metadataOffset - 1],
+      ['last_applied_record_offset', 'Last metadata offset that this node has applied', (now) => now.metadataOffset - 1],
     ]);
     const lag = 'trunkline_quorum_voter_lag_records';
     const lags = (): ReadonlyMap<number, number> => this.#figures.quorum.lagOfVoters;
     new Gauge({
       name: lag,
-      help: 'Metadata that a voter lacks; told by the leader',
+      help: 'Metadata records that a voter lacks; reported by the leader only',
       labelNames: ['voter'],
       registers: [this.#registry],
       collect() {

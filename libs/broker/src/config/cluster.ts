@@ -1,30 +1,30 @@
 import { type NodeId, nodeId } from '@trunkline/kernel';
 import type { ListenerConfig } from './listeners.js';
 
-/** A voter of the metadata quorum, and where it listens for the others. */
+/** A voter of the metadata quorum and its controller address. */
 export interface QuorumVoter {
   readonly nodeId: NodeId;
   readonly host: string;
   readonly port: number;
 }
 
-/** What makes a node part of a cluster. */
+/** The settings that make a node part of a cluster. */
 export interface ClusterConfig {
-  /** No voters are named: this node is the whole cluster. It sends no heartbeats, and is alive as long as it answers. */
+  /** No voters are configured, so this node is the whole cluster. It sends no heartbeats and is never fenced. */
   readonly isAlone: boolean;
   /** process.roles */
   readonly isBroker: boolean;
-  /** process.roles: has a vote on the metadata, and may become the active controller. */
+  /** process.roles: the node is a voter of the metadata quorum, and may become the active controller. */
   readonly isController: boolean;
   /** controller.quorum.voters */
   readonly voters: readonly QuorumVoter[];
   /** inter.broker.listener.name; default: the first listener */
   readonly interBrokerListener: string;
-  /** controller.listener.names, the first of them; default: the first listener */
+  /** The first of controller.listener.names; default: the first listener */
   readonly controllerListener: string;
 }
 
-/** What is wrong with a setting, as the second half of a sentence. */
+/** An invalid cluster setting. The message completes a sentence that starts with `key=value`. */
 export class ClusterFault extends Error {
   constructor(
     readonly key: string,
@@ -36,7 +36,7 @@ export class ClusterFault extends Error {
   }
 }
 
-/** Texts of the settings that {@link parseCluster} reads. */
+/** The raw settings that {@link parseCluster} reads. */
 export interface ClusterTexts {
   readonly nodeId: NodeId;
   readonly roles: readonly string[];
@@ -46,7 +46,7 @@ export interface ClusterTexts {
   readonly listeners: readonly ListenerConfig[];
 }
 
-/** Reads who belongs to the cluster. Throws {@link ClusterFault}. */
+/** Parses the cluster membership. Throws {@link ClusterConfigError}. */
 export function parseCluster(texts: ClusterTexts): ClusterConfig {
   const { roles, listeners } = texts;
   const voters = texts.voters.map(parseVoter);
@@ -79,14 +79,14 @@ function refuseOddVoters(
     throw new ClusterFault('controller.quorum.voters', text, 'names a node twice');
   }
   if (voters.length > 0 && isController && !named) {
-    const why = `must name this node (node.id=${self}), which has the role controller; or take process.roles=broker`;
+    const why = `must name this node (node.id=${self}), which has the controller role; or set process.roles=broker`;
     throw new ClusterFault('controller.quorum.voters', text, why);
   }
   if (named && !isController) {
-    throw new ClusterFault('process.roles', roles.join(','), 'must hold controller: controller.quorum.voters names it');
+    throw new ClusterFault('process.roles', roles.join(','), 'must include controller, because controller.quorum.voters names this node');
   }
   if (voters.length === 0 && !(isController && roles.includes('broker'))) {
-    const why = 'must be broker,controller as long as controller.quorum.voters names nobody';
+    const why = 'must be broker,controller when controller.quorum.voters is empty';
     throw new ClusterFault('process.roles', roles.join(','), why);
   }
 }

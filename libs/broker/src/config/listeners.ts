@@ -1,6 +1,6 @@
 import type { Address } from '@trunkline/kernel';
 
-/** One listener: its name, where it is bound, and what clients are told. */
+/** A listener: its name, its bind address and its advertised address. */
 export interface ListenerConfig {
   /** Kafka's name of the listener, `PLAINTEXT` by default. */
   readonly name: string;
@@ -8,13 +8,13 @@ export interface ListenerConfig {
   readonly advertised: AdvertisedAddress;
 }
 
-/** Where clients find a listener. Port 0: the one that was bound. */
+/** The address at which clients reach a listener. Port 0 stands for the bound port. */
 export interface AdvertisedAddress {
   readonly host: string;
   readonly port: number;
 }
 
-/** What is wrong with a listener, as the second half of a sentence. */
+/** An invalid listener. The message completes a sentence that starts with `key=value`. */
 export class ListenerFault extends Error {
   constructor(
     readonly key: string,
@@ -29,18 +29,18 @@ export class ListenerFault extends Error {
 const FORM = 'must have the form NAME://host:port or NAME://unix:/path, with a port from 0 to 65535';
 const EVERYWHERE = new Set(['', '0.0.0.0', '::']);
 
-/** Texts of `listeners`, `advertised.listeners` and `listener.security.protocol.map`. */
+/** The raw values of `listeners`, `advertised.listeners` and `listener.security.protocol.map`. */
 export interface ListenerTexts {
   readonly listeners: readonly string[];
   readonly advertised: readonly string[];
   readonly protocols: string;
   /** controller.listener.names */
   readonly controllers: readonly string[];
-  /** This machine's name, told to clients of a listener on every interface. */
+  /** This machine's name, which is advertised for a listener that binds to every interface. */
   readonly hostname: string;
 }
 
-/** Reads the listeners. Throws {@link ListenerFault}. */
+/** Parses the listeners. Throws {@link ListenerConfigError}. */
 export function parseListeners({
   listeners,
   advertised,

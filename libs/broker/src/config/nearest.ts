@@ -1,4 +1,4 @@
-/** The known name that is nearest to a mistyped one, or undefined when none is near. */
+/** The known name that is closest to a mistyped one, or undefined if none is close. */
 export function nearestName(typed: string, known: Iterable<string>): string | undefined {
   let nearest: string | undefined;
   let least = Math.max(3, Math.floor(typed.length / 3)) + 1;
@@ -12,7 +12,7 @@ export function nearestName(typed: string, known: Iterable<string>): string | un
   return nearest;
 }
 
-/** Insertions, deletions and replacements between two texts (Levenshtein); at least `limit` is told as `limit`. */
+/** The Levenshtein distance between two strings, capped at `limit`. */
 function editDistance(from: string, to: string, limit: number): number {
   if (Math.abs(from.length - to.length) >= limit) return limit;
   let row = Array.from({ length: to.length + 1 }, (_, at) => at);

@@ -4,7 +4,7 @@ import { type Asking, createTopic, heldBy, moveTo, produce, valuesOf } from '../
 
 const config = { 'log.dirs': '/data/a,/data/b', 'log.segment.bytes': '1048576' };
 
-/** How far the move was, as the directories tell. */
+/** The progress of the move, according to the marker files. */
 async function marksOf(disk: SimDisk): Promise<string> {
   const marks = ['/data/a/t-0', '/data/b/t-0'].map(async (dir) => {
     const names = await disk.list(dir).catch(() => ['missing']);
@@ -14,7 +14,7 @@ async function marksOf(disk: SimDisk): Promise<string> {
 }
 
 describe('a power cut while a replica moves', () => {
-  it('loses nothing that was acknowledged, and the move comes to its end', async () => {
+  it('loses no acknowledged record, and the move completes', async () => {
     const found = new Set<string>();
     for (let seed = 1; seed <= 8; seed++) {
       const disk = new SimDisk({ seed });
@@ -42,10 +42,10 @@ describe('a power cut while a replica moves', () => {
       const { a = '', b = '' } = await heldBy(ask);
       const kept = (await valuesOf(ask, 't', 0)).map((value) => value.slice(0, 8));
       expect([seed, kept.slice(0, acknowledged.length)]).toEqual([seed, acknowledged]);
-      if (a !== '' && b !== '') await until('the move ends', async () => (await heldBy(ask))['a'] === '');
+      if (a !== '' && b !== '') await until('the move completes', async () => (await heldBy(ask))['a'] === '');
       expect((await valuesOf(ask, 't', 0)).length).toBe(kept.length);
       await broker.stop();
     }
-    expect(found.size).toBeGreaterThan(2); // Else it was cut off at the same point again and again.
+    expect(found.size).toBeGreaterThan(2); // Proves that the crashes hit different steps.
   });
 });

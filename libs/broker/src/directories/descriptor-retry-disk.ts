@@ -1,4 +1,4 @@
-import { type Clock, type Disk, type DiskFile, type Logger, systemCode } from '@trunkline/kernel';
+import { type Clock, type Disk, type DiskFile, type Logger, systemCode, sleep } from '@trunkline/kernel';
 
 const SHORTAGE_CODES: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE']);
 const RETRY_MS = 100;
@@ -64,7 +64,7 @@ export class DescriptorRetryDisk implements Disk {
         }
         if (!hasWaited) this.#waiting += 1;
         hasWaited = true;
-        await new Promise<void>((resolve) => void this.clock.after(RETRY_MS, resolve));
+        await sleep(this.clock, RETRY_MS);
       }
     } finally {
       if (hasWaited) this.#waiting -= 1;

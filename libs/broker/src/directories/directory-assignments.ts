@@ -9,9 +9,9 @@ export interface DirectoryAssignmentsOptions {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly controller: ControllerChannel;
-  /** Of this uptime. */
+  /** The epoch of this run of the broker. */
   readonly brokerEpoch: () => bigint;
-  /** In which directory a replica is; undefined: it is not here. */
+  /** The directory that holds a replica, or undefined if this node does not host it. */
   readonly directoryOf: (identity: LogIdentity) => Uuid | undefined;
 }
 
@@ -22,16 +22,17 @@ export interface Assignment {
   readonly directory: Uuid;
 }
 
-/** Kafka's limit of one request is a little above. */
+/** Slightly below Kafka's limit for one request. */
 export const ASSIGNMENTS_MAX = 2000;
 const ANSWER_MS_MAX = 5000;
-/** After an answer that settles nothing. */
+/** The delay before a failed request is retried. */
 const REST_MS = 100;
 
 /**
- * Tells the controller in which directories this node's replicas are, until it knows (KIP-858): else it could not tell
- * which of them a failed directory takes away. All that there are in one request, one request at a time. One whose
- * directory failed before the controller knew of it is told all the same, and leaves the ISR by that.
+ * Reports to the controller which directory holds each replica of this node, retrying until it succeeds (KIP-858). The
+ * controller needs this to know which replicas a failed directory takes offline. Pending assignments are batched, with
+ * one request in flight. A replica whose directory failed before it was reported is still reported, which removes it
+ * from the ISR.
  */
 export class DirectoryAssignments {
   readonly #waiting = new Map<string, Assignment>();
@@ -42,19 +43,19 @@ export class DirectoryAssignments {
 
   constructor(private readonly options: DirectoryAssignmentsOptions) {}
 
-  /** Nothing is told before this: the broker has to be registered. */
+  /** Starts reporting. Call it once the broker is registered. */
   begin(): void {
     this.#begun = true;
     this.#next();
   }
 
-  /** A replica is in that directory now. */
+  /** Records that a replica is now in `directory`. */
   placed({ topicId, partition }: LogIdentity, directory: Uuid): void {
     this.#waiting.set(`${topicId} ${partition}`, { topicId, partitionIndex: partition, directory });
     this.#next();
   }
 
-  /** Compares what the metadata says with what is. */
+  /** Queues a report for each replica whose actual directory differs from the metadata. */
   compare({ createdTopics, changedTopics, deletedTopics }: MetadataDelta, image: MetadataImage): void {
     for (const topic of createdTopics) this.#compare(topic, topic.partitions);
     for (const { after, partitions } of changedTopics) {
@@ -84,7 +85,7 @@ export class DirectoryAssignments {
     }
   }
 
-  /** What comes in one turn goes together. */
+  /** Assignments from the same tick are sent in one request. */
   #next(): void {
     if (this.#isAsking || this.#resting !== undefined || this.#closed || !this.#begun || this.#waiting.size === 0)
       return;
@@ -100,9 +101,9 @@ export class DirectoryAssignments {
     try {
       if (!isHeard) isHeard = (await controller.ask(AssignReplicasToDirs, request, ANSWER_MS_MAX)).errorCode === 0;
     } catch {
-      // Not heard, or heard and not answered: told again it changes nothing.
+      // The request may or may not have been applied. Repeating it is harmless.
     }
-    // What is refused for one replica (its topic is gone, it was moved away) is refused for good.
+    // A per-replica error (topic deleted, replica reassigned) is permanent, so it is not retried.
     if (isHeard) for (const [key, told] of sent) if (this.#waiting.get(key) === told) this.#waiting.delete(key);
     this.#isAsking = false;
     if (isHeard || this.#closed) return this.#next();

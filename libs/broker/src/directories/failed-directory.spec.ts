@@ -7,7 +7,7 @@ import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
 import { type TestCluster, startTestBroker, startTestCluster, until } from '@trunkline/testing';
 import { type Asking, createTopic, directories, heldBy, moveTo, produce, valuesOf } from '../../test/log-dirs-world.js';
 
-/** A disk of which a part can be broken: writes below that path fail with EIO from then on. */
+/** A disk on which writes below the path `broken` fail with EIO. */
 class BreakableDisk extends NodeDisk implements Disk {
   broken: string | undefined;
 
@@ -49,7 +49,7 @@ const at =
   (api, version, body) =>
     cluster!.send(node, api, version, body);
 
-/** Who leads what, as node 1 knows it. */
+/** The leader of each partition, according to node 1. */
 const leaders = (): readonly number[] =>
   cluster!
     .node(1)
@@ -57,7 +57,7 @@ const leaders = (): readonly number[] =>
     .partitions.map(({ leader }) => leader);
 
 describe('a data directory that fails', () => {
-  it('takes only its own replicas offline: others lead them at once, and nothing is lost', async () => {
+  it('takes only its own replicas offline, and other brokers take over without data loss', async () => {
     const [first, second] = await directories('first', 'second');
     root = dirname(first!);
     const disk = new BreakableDisk();
@@ -95,14 +95,14 @@ describe('a data directory that fails', () => {
         await new Promise(setImmediate);
       }
     });
-    await until('all are written to', () => acknowledged.every(({ length }) => length > 5));
+    await until('every partition has records', () => acknowledged.every(({ length }) => length > 5));
     const before = leaders();
     disk.broken = second;
-    await until('others lead what was there', () =>
+    await until('other brokers lead its partitions', () =>
       leaders().every((leader, index) => leader !== 3 || !there.has(index)),
     );
     const counts = acknowledged.map(({ length }) => length);
-    await until('all are written to again', () =>
+    await until('every partition accepts writes again', () =>
       acknowledged.every(({ length }, index) => length > counts[index]! + 5),
     );
     isOver = true;
@@ -125,7 +125,7 @@ describe('a data directory that fails', () => {
     );
   });
 
-  it('leaves a node that takes new replicas in the directory that was asked for before', async () => {
+  it('creates a new replica in the directory that was requested in advance', async () => {
     const [first, second] = await directories('first', 'second');
     root = dirname(first!);
     cluster = await startTestCluster({
@@ -144,7 +144,7 @@ describe('a data directory that fails', () => {
     await until('the node serves it', async () => (await valuesOf(at(2), 't', 0)).join() === 'a');
   });
 
-  it('ends the broker when it was the last, or held the metadata', async () => {
+  it('stops the broker if it was the last directory or held the metadata', async () => {
     const dirs = await directories('a', 'b');
     root = dirname(dirs[0]!);
     for (const broken of [dirs[0]!, root]) {
@@ -155,7 +155,7 @@ describe('a data directory that fails', () => {
       await createTopic(ask, topic, 2);
       disk.broken = `${broken}/`;
       const writes = [0, 1].map((index) => produce(ask, topic, index, 'x').catch(() => 'ended'));
-      await until('it ends', () => !broker.broker.ready);
+      await until('the broker stops', () => !broker.broker.ready);
       await Promise.all(writes);
       await broker.stop().catch(() => {});
       disk.broken = undefined;

@@ -28,7 +28,7 @@ const stop = async (): Promise<void> => {
 };
 
 describe('a broker with several data directories', () => {
-  it('puts new replicas where the fewest are, finds them again, and tells of each directory', async () => {
+  it('places new replicas in the emptiest directory, finds them after a restart, and describes each directory', async () => {
     await start();
     await createTopic(ask, 't', 6);
     const held = await heldBy(ask);
@@ -46,7 +46,7 @@ describe('a broker with several data directories', () => {
     expect(metadata.image.brokers.get(config.nodeId)!.logDirs).toHaveLength(3);
   });
 
-  it('takes over a directory that was alone before, unchanged', async () => {
+  it('adopts a former single directory unchanged', async () => {
     await start([dirs[0]!]);
     await createTopic(ask, 'old', 1);
     await produce(ask, 'old', 0, 'kept');
@@ -81,7 +81,7 @@ describe('a broker with several data directories', () => {
     expect(await readdir(`${dirs[1]!}/t-0`)).not.toContain('future-replica');
   });
 
-  it('goes on with a move after a restart, and gives one up when asked to', async () => {
+  it('resumes a move after a restart, and cancels one on request', async () => {
     const rate = { 'replica.alter.log.dirs.io.max.bytes.per.second': '1' };
     await start(dirs, rate);
     await createTopic(ask, 't', 1);
@@ -107,7 +107,7 @@ describe('a broker with several data directories', () => {
     ]);
   });
 
-  it('answers requests for moves that cannot be', async () => {
+  it('rejects invalid move requests', async () => {
     await start(dirs.slice(0, 2));
     await createTopic(ask, 't', 1);
     expect(await moveTo(ask, '/nowhere', 't', [0])).toEqual(['LOG_DIR_NOT_FOUND']);
@@ -115,7 +115,7 @@ describe('a broker with several data directories', () => {
     expect(await moveTo(ask, dirs[0]!, 't', [0])).toEqual(['NONE']);
   });
 
-  it('settles a replica that is in two directories: the one the controller knows is used, the other set aside', async () => {
+  it('uses the directory known to the controller for a duplicated replica, and sets the other aside', async () => {
     await start(dirs.slice(0, 2));
     await createTopic(ask, 't', 1);
     await produce(ask, 't', 0, 'a');
@@ -131,7 +131,7 @@ describe('a broker with several data directories', () => {
     expect((await readdir(dirs[1]!)).filter((name) => name.endsWith('-stray'))).toHaveLength(1);
   });
 
-  it('sets aside what is left of deleted topics, in every directory', async () => {
+  it('sets aside the leftovers of deleted topics in every directory', async () => {
     await start(dirs.slice(0, 2));
     await createTopic(ask, 'gone', 2);
     await stop();
@@ -152,11 +152,11 @@ describe('a broker with several data directories', () => {
   });
 });
 
-describe('data directories that cannot be', () => {
-  it('refuses one of another node, a copy, one with another metadata log, and one that is in use', async () => {
+describe('unusable data directories', () => {
+  it('are rejected if locked, of another node, a copy, or holding another metadata log', async () => {
     await start([dirs[1]!], { 'node.id': '7' });
     const twin = startTestBroker({ config: { 'log.dirs': `${dirs[0]!},${dirs[1]!}` }, dataDir: dirs[0]! });
-    await expect(twin).rejects.toThrow(`${dirs[1]!} cannot be used: another process uses it`);
+    await expect(twin).rejects.toThrow(`${dirs[1]!} cannot be used: it is locked by another process`);
     await stop();
     await expect(start(dirs.slice(0, 2))).rejects.toThrow(/holds a metadata log, and this node keeps its own in .*a/);
     await rm(`${dirs[1]!}/__cluster_metadata-0`, { recursive: true });
@@ -166,12 +166,12 @@ describe('data directories that cannot be', () => {
     await expect(start([dirs[0]!, dirs[2]!])).rejects.toThrow(/both say directory.id=.*one is a copy of the other/);
   });
 
-  it('takes one offline whose disk does not answer, and refuses to start without that of the metadata', async () => {
+  it('are taken offline if their disk fails, and prevent the start if they hold the metadata', async () => {
     await start(dirs.slice(0, 2));
     await createTopic(ask, 't', 2);
     await produce(ask, 't', 0, 'a');
     await produce(ask, 't', 1, 'b');
-    // One in each directory; which comes first is up to the disk.
+    // One partition is in each directory; the order depends on the disk.
     const [kept, gone] = (await heldBy(ask))['a'] === 't-0' ? [0, 1] : [1, 0];
     const values = [['a'], ['b']];
     await stop();

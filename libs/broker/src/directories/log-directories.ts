@@ -30,25 +30,26 @@ import { type FoundReplica, settleReplica } from './settle-replica.js';
 export interface LogDirectoriesOptions extends LogWorld {
   readonly found: readonly FoundDirectory[];
   readonly config: Partial<LogManagerConfig>;
-  /** Resolves when so many bytes more may be copied between directories. */
+  /** Resolves when `bytes` more may be copied between directories. */
   readonly pace: (bytes: number) => Promise<void>;
 }
 
 /**
- * The directories of `log.dirs`, each with its logs, marks and checkpoints. New replicas go to the one with the fewest,
- * and may be moved later (KIP-113). One whose disk fails is offline until the next start, with its own replicas only.
+ * The directories of `log.dirs`, each with its own logs, markers and checkpoints. A new replica goes to the directory
+ * with the fewest replicas, and can be moved later (KIP-113). A directory whose disk fails stays offline until the next
+ * start, which affects only its own replicas.
  *
- * A lone directory has nowhere to move to and nobody to stand in for it: a log that fails there is that log's alone.
+ * A single directory has no alternative, so a log that fails there does not take the other logs offline.
  */
 export class LogDirectories implements LogStore {
-  /** Tells that a directory has failed, or a log in a lone one. */
+  /** Called when a directory fails or, with a single directory, when one of its logs fails. */
   onFailed: ((directory: LogDirectory, reason: Error) => void) | undefined;
-  /** Tells that a replica is in a directory now. */
+  /** Called when a replica is placed in a directory. */
   onPlaced: ((identity: LogIdentity, directory: Uuid) => void) | undefined;
   readonly all: readonly LogDirectory[];
   readonly moves: ReplicaMoves;
   readonly #placed = new Map<string, PlacedReplica>();
-  /** Where replicas shall go that are not here yet, by topic and partition. */
+  /** The requested directory of replicas that do not exist here yet, by topic and partition. */
   readonly #preferred = new Map<string, string>();
 
   private constructor(
@@ -60,7 +61,7 @@ export class LogDirectories implements LogStore {
     this.moves = new ReplicaMoves({ logger, pace, onMoved: ({ identity, at }) => this.onPlaced?.(identity, at.id) });
   }
 
-  /** Takes every directory into service that can be. Rejects only when a lone one cannot. */
+  /** Opens every usable directory. Rejects only if there is a single directory and it is unusable. */
   static async open(options: LogDirectoriesOptions): Promise<LogDirectories> {
     const { found } = options;
     const later: { store?: LogDirectories } = {};
@@ -83,15 +84,15 @@ export class LogDirectories implements LogStore {
     return this.all.filter(isOnline);
   }
 
-  /** Those that the controller is to take for failed. */
+  /** The directories to report to the controller as failed. */
   get offlineIds(): readonly Uuid[] {
     if (this.#lone !== undefined) return this.#lone.logs.hasFailed ? [this.#lone.id] : [];
     return this.all.flatMap((directory) => (isOnline(directory) || directory.id === undefined ? [] : [directory.id]));
   }
 
   /**
-   * How the last uptime ended, as all directories prove; undefined: not in order, or not all can say so (C40), or a log has
-   * turned out to lack something since.
+   * The clean shutdown that all directories prove for the previous run. Undefined if any directory lacks the proof, or
+   * if a log has since been found damaged.
    */
   get lastStop(): CleanStop | undefined {
     if (this.all.some(({ logs }) => logs?.hasDamage === true)) return undefined;
@@ -99,12 +100,12 @@ export class LogDirectories implements LogStore {
     return more.every((stop) => stop?.brokerEpoch === first?.brokerEpoch) ? first : undefined;
   }
 
-  /** The replica, wherever it is. */
+  /** The replica of a partition, in whichever directory holds it. */
   placed({ topic, partition }: Pick<LogIdentity, 'topic' | 'partition'>): PlacedReplica | undefined {
     return this.#placed.get(`${topic}-${partition}`);
   }
 
-  /** The next replica of this partition that is made here goes to that directory. */
+  /** Chooses the directory for the next replica of this partition that is created here. */
   prefer({ topic, partition }: Pick<LogIdentity, 'topic' | 'partition'>, path: string): void {
     if (this.#preferred.size < PREFERRED_MAX) this.#preferred.set(`${topic}-${partition}`, path);
   }
@@ -162,7 +163,10 @@ export class LogDirectories implements LogStore {
     }
   }
 
-  /** As {@link LogManager.setAsideStrays}, in every directory; there also what another directory has the newer one of. */
+  /**
+   * Runs {@link LogManager.setAsideStrays} in every directory. A replica that is in use in another directory is a stray
+   * too.
+   */
   async setAsideStrays(isKnown: (topicId: string, partition: number) => boolean): Promise<readonly string[]> {
     const elsewhere = new Map<string, OnlineDirectory>();
     for (const { identity, at } of this.#placed.values())
@@ -192,7 +196,7 @@ export class LogDirectories implements LogStore {
     this.onFailed?.(directory, reason);
   }
 
-  /** Ends moves, closes all logs, and leaves the clean marker in each directory that closed in order. */
+  /** Stops moves, closes all logs, and writes the clean-shutdown marker in each directory that closed cleanly. */
   async close(brokerEpoch: number): Promise<void> {
     await this.moves.close();
     await Promise.all(this.all.map(async ({ logs }) => logs?.close(brokerEpoch)));
@@ -225,7 +229,7 @@ export class LogDirectories implements LogStore {
       for (const { mark } of marks) if (mark !== 'whole') await at.logs.mark(identity, mark, false);
       opened.push({ at, future, log: await this.#guarded(at, () => at.logs.openLog(identity, config)) });
     }
-    for (const { logs } of over) await logs.deleteLog(identity); // Only now is the other one marked as the replica.
+    for (const { logs } of over) await logs.deleteLog(identity); // Safe only now that the other copy is marked as the replica.
     const [newest, ...older] = opened.toSorted(byNewest);
     for (const { at } of older) {
       const dir = await at.logs.leaveAside(identity);
@@ -234,7 +238,7 @@ export class LogDirectories implements LogStore {
     return newest!;
   }
 
-  /** Makes a replica: where it is wanted, else where the fewest are; in the next one when a disk fails at that. */
+  /** Creates a replica in the requested directory, or else in the emptiest. Tries the next one if that disk fails. */
   async #make(identity: LogIdentity, config: LogConfig, assigned: Uuid, isOneOffline: boolean): Promise<Opened> {
     const isTold = !NOWHERE.has(assigned);
     if (isTold && isOneOffline && !this.online.some(({ id }) => id === assigned)) throw away(identity);
@@ -266,7 +270,7 @@ export class LogDirectories implements LogStore {
     return found;
   }
 
-  /** A disk that fails at something takes its directory offline. */
+  /** Runs an operation, and takes the directory offline if its disk fails. */
   async #guarded<T>(at: OnlineDirectory, act: () => Promise<T>): Promise<T> {
     try {
       return await act();
@@ -277,7 +281,7 @@ export class LogDirectories implements LogStore {
   }
 }
 
-/** undefined: its disk does not answer, and others may. */
+/** Returns undefined if the directory's disk is unusable and there are other directories. */
 async function openLogs(options: LogManagerOptions, isLone: boolean): Promise<LogManager | undefined> {
   try {
     return await LogManager.open(options);
@@ -294,7 +298,7 @@ interface Opened {
   readonly future: OnlineDirectory | undefined;
 }
 
-/** More than a node has partitions. */
+/** More than the number of partitions on any node. */
 const PREFERRED_MAX = 100_000;
 const NOWHERE: ReadonlySet<Uuid> = new Set(Object.values(RESERVED_DIRECTORIES));
 
@@ -306,7 +310,7 @@ function away(identity: LogIdentity): ApiError {
   return new ApiError('KAFKA_STORAGE_ERROR', `the directory of ${keyOf(identity)} is offline`);
 }
 
-/** By the reign that wrote last, then by length. */
+/** Orders by the latest leader epoch, then by end offset, newest first. */
 function byNewest({ log: one }: Opened, { log: other }: Opened): number {
   const [reign, otherReign] = [one, other].map((log) => log.epochForOffset(log.endOffset) ?? -1);
   return otherReign! - reign! || other.endOffset - one.endOffset;

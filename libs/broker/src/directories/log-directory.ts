@@ -1,22 +1,22 @@
 import { ApiError, systemCode, type Uuid } from '@trunkline/kernel';
 import { logFaultOf, type LogManager } from '@trunkline/log';
 
-/** A directory of `log.dirs` as the start found it. */
+/** A directory of `log.dirs`, as found at startup. */
 export interface FoundDirectory {
   readonly path: string;
-  /** Its `directory.id`; undefined: its disk did not answer. */
+  /** Its `directory.id`, or undefined if its disk is unusable. */
   readonly id: Uuid | undefined;
 }
 
-/** A directory of `log.dirs`, and what it holds. */
+/** A directory of `log.dirs` and its logs. */
 export interface LogDirectory extends FoundDirectory {
-  /** undefined: it was offline from the start. */
+  /** Undefined if the directory was already offline at startup. */
   readonly logs: LogManager | undefined;
-  /** Why it is offline; undefined: it is online. */
+  /** The error that took the directory offline, if any. */
   failure: Error | undefined;
 }
 
-/** One that is online. */
+/** A directory that is online. */
 export interface OnlineDirectory extends LogDirectory {
   readonly id: Uuid;
   readonly logs: LogManager;
@@ -26,7 +26,7 @@ export function isOnline(directory: LogDirectory): directory is OnlineDirectory 
   return directory.failure === undefined && directory.logs !== undefined;
 }
 
-/** Whether a failure tells that the disk below a directory cannot be used, and not only one log in it (C70). */
+/** Whether an error means that the directory's disk is unusable, rather than a single log on it. */
 export function isOfDisk(reason: unknown): boolean {
   const code = reason instanceof ApiError ? undefined : systemCode(reason);
   return code !== undefined && /^E[A-Z0-9]+$/.test(code) && code !== 'ELOCKED' && logFaultOf(reason) === undefined;

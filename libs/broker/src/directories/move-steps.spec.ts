@@ -21,7 +21,7 @@ async function open(sim: SimDisk): Promise<LogDirectories> {
 }
 
 describe('a move between directories', () => {
-  it('leaves the whole replica after each step at which the power may fail, whatever the controller has heard', async () => {
+  it('keeps the complete replica after a power cut at any step, whichever directory the controller knows', async () => {
     const places = new Set<string>();
     for (let step = 0, isWhole = false; !isWhole; step++) {
       const disk = new SimDisk({ seed: step });
@@ -52,7 +52,7 @@ describe('a move between directories', () => {
     expect(places).toEqual(new Set(['/one', '/two']));
   });
 
-  it('is finished by the next start, also when the power fails at that, after each of its steps', async () => {
+  it('is completed by the next start, even if the power fails at any step of that', async () => {
     for (let step = 0, isDone = false; !isDone; step++) {
       const disk = new SimDisk({ seed: step });
       const [one, two] = (await open(disk)).online;
@@ -62,7 +62,7 @@ describe('a move between directories', () => {
         await log.flush();
       }
       await one!.logs.mark(orders, 'replaced', true);
-      copy.appendAsLeader(batchOf(['b']), 0 as Epoch); // The first that only the new place has.
+      copy.appendAsLeader(batchOf(['b']), 0 as Epoch); // The first record that only the new directory has.
       await copy.flush();
       disk.kill();
       disk.powerFailsAt = disk.acts + step;

@@ -8,7 +8,7 @@ import { type FoundDirectory, isUnusableAtStart } from './log-directory.js';
 
 const LOCK_NAME = '.lock';
 
-/** Makes a directory when it is missing, and keeps every other process out of it until the end. */
+/** Creates a directory if it is missing, and locks it against other processes until shutdown. */
 export async function holdDirectory(disk: Disk, path: string, opened: Opened): Promise<void> {
   await disk.makeDir(path);
   const lock = await disk.lock(`${path}/${LOCK_NAME}`);
@@ -20,15 +20,15 @@ export interface OpenDirectoriesOptions {
   readonly disk: Disk;
   readonly random: Random;
   readonly logger: Logger;
-  /** Whose the metadata's directory is, which is held already. */
+  /** The identity in the metadata directory, which is already locked. */
   readonly identity: MetaProperties;
   readonly opened: Opened;
 }
 
 /**
- * Holds the directories of `log.dirs`, and finds out whose they are; blank ones become this node's. One whose disk does
- * not answer is offline. Rejects with a {@link StartFault} for one that another process uses, that belongs to another
- * node or cluster, that is a copy of another one, or that holds a metadata log which is not this node's.
+ * Locks the directories of `log.dirs`, checks their identity, and formats blank ones for this node. A directory whose
+ * disk is unusable is offline. Rejects with a {@link StartFault} if a directory is locked by another process, belongs
+ * to another node or cluster, is a copy of another directory, or holds a second metadata log.
  */
 export async function openDirectories(options: OpenDirectoriesOptions): Promise<readonly FoundDirectory[]> {
   const { config, identity, logger } = options;
@@ -67,7 +67,7 @@ async function openOne({ config, disk, random, identity, opened }: OpenDirectori
   await holdDirectory(disk, path, opened);
   if ((await disk.list(path)).includes(METADATA_DIR)) {
     const why = `it holds a metadata log, and this node keeps its own in ${config.dataDir}`;
-    throw directoryFault(path, new ApiError('KAFKA_STORAGE_ERROR', `${why}; name it first, or in metadata.log.dir`));
+    throw directoryFault(path, new ApiError('KAFKA_STORAGE_ERROR', `${why}; list it first in log.dirs, or set it as metadata.log.dir`));
   }
   const { directoryId } = await metaProperties(disk, path, identity.nodeId, random, identity.clusterId);
   return directoryId;
@@ -75,5 +75,5 @@ async function openOne({ config, disk, random, identity, opened }: OpenDirectori
 
 function copied(path: string, twin: string, id: Uuid | undefined): StartFault {
   const why = `${path} and ${twin} both say directory.id=${id}: one is a copy of the other`;
-  return new StartFault(`the data directories ${why}; take one of them out of log.dirs`);
+  return new StartFault(`the data directories ${why}; remove one of them from log.dirs`);
 }

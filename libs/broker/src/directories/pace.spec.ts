@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/testing';
 import { Pace } from './pace.js';
 
-describe('the pace of copies between directories', () => {
-  it('gives all together so many bytes a second, at the rate that holds now', async () => {
+describe('the throttle of copies between directories', () => {
+  it('shares the current rate between all callers', async () => {
     const clock = new ManualClock();
     let rate = 1000;
     const pace = new Pace(clock, () => rate);

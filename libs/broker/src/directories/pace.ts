@@ -1,6 +1,6 @@
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, sleep } from '@trunkline/kernel';
 
-/** Lets so many bytes a second pass, evenly: whoever takes bytes waits until those before it would have passed. */
+/** Limits copying to an even rate in bytes per second. Each caller waits behind the bytes of earlier callers. */
 export class Pace {
   #freeAtMs = 0;
 
@@ -9,11 +9,11 @@ export class Pace {
     private readonly bytesPerSecond: () => number,
   ) {}
 
-  /** Resolves when the bytes that were taken, and all before them, have had their time. */
+  /** Resolves once the rate allows these bytes and all earlier ones. */
   async take(bytes: number): Promise<void> {
     const nowMs = this.clock.monotonicMs();
     this.#freeAtMs = Math.max(nowMs, this.#freeAtMs) + (bytes * 1000) / Math.max(1, this.bytesPerSecond());
     const waitMs = this.#freeAtMs - nowMs;
-    if (waitMs >= 1) await new Promise<void>((resolve) => void this.clock.after(waitMs, resolve));
+    if (waitMs >= 1) await sleep(this.clock, waitMs);
   }
 }

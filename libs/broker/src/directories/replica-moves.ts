@@ -1,4 +1,4 @@
-import { asError, Lane, type Logger } from '@trunkline/kernel';
+import { asError, SerialQueue, type Logger } from '@trunkline/kernel';
 import { type LogIdentity, type MovableLog, MoveEnded, type PartitionLog } from '@trunkline/log';
 import { isOnline, type OnlineDirectory } from './log-directory.js';
 
@@ -6,17 +6,17 @@ import { isOnline, type OnlineDirectory } from './log-directory.js';
 export interface PlacedReplica {
   readonly identity: LogIdentity;
   readonly log: MovableLog;
-  /** Another one after a move. */
+  /** Changes when the replica is moved. */
   at: OnlineDirectory;
 }
 
-/** A copy of a replica in another directory, which is to take its place. */
+/** A copy of a replica in another directory, which will replace it. */
 interface Move {
   readonly replica: PlacedReplica;
   readonly to: OnlineDirectory;
   readonly copy: PartitionLog;
   isEnded: boolean;
-  /** Settled when nothing of it touches a log any more. */
+  /** Settles when the move no longer touches any log. */
   done: Promise<void>;
   hasBegun: boolean;
 }
@@ -25,41 +25,43 @@ export interface ReplicaMovesOptions {
   readonly logger: Logger;
   /** replica.alter.log.dirs.io.max.bytes.per.second */
   readonly pace: (bytes: number) => Promise<void>;
-  /** A replica is in another directory now. */
+  /** Called when a replica has moved to another directory. */
   readonly onMoved: (replica: PlacedReplica) => void;
 }
 
-/** Moves that wait for their turn in one directory. */
+/** The limit on queued moves for one directory. */
 const WAITING_MAX = 100_000;
 const ATTEMPTS_MAX = 5;
 
 /** Moves replicas between the directories of this node, one at a time into each (KIP-113). */
 export class ReplicaMoves {
   readonly #moves = new Map<PlacedReplica, Move>();
-  readonly #lanes = new Map<OnlineDirectory, Lane>();
+  readonly #lanes = new Map<OnlineDirectory, SerialQueue>();
 
-  readonly #deciding = new Lane('what moves where', WAITING_MAX);
+  readonly #deciding = new SerialQueue('replica move decisions', WAITING_MAX);
 
   constructor(private readonly options: ReplicaMovesOptions) {}
 
-  /** Whoever begins or cancels moves does so in his turn. */
+  /** Serializes the operations that start or cancel moves. */
   inTurn<T>(decide: () => Promise<T>): Promise<T> {
     return this.#deciding.run(decide);
   }
 
-  /** The copy that is being made of a replica, and where; undefined: it stays. */
+  /** The target directory and the copy of a replica that is being moved; undefined if it is not being moved. */
   of(replica: PlacedReplica): { readonly to: OnlineDirectory; readonly copy: PartitionLog } | undefined {
     const move = this.#moves.get(replica);
-    return move?.to === replica.at ? undefined : move; // It has moved, and the old place is being cleaned.
+    return move?.to === replica.at ? undefined : move; // Already moved; the old directory is being cleaned up.
   }
 
-  /** Begins, or goes on with a copy that is there. Resolves when the copy is open; the rest happens by itself. */
+  /**
+   * Starts a move, or resumes an existing copy. Resolves when the copy is open; the move continues in the background.
+   */
   async begin(replica: PlacedReplica, to: OnlineDirectory): Promise<void> {
     await this.#moves.get(replica)?.done;
     const copy = await to.logs.openFuture(replica.identity, replica.log.current.config);
     const move: Move = { replica, to, copy, isEnded: false, hasBegun: false, done: Promise.resolve() };
     this.#moves.set(replica, move);
-    const lane = this.#lanes.get(to) ?? new Lane(`moves to ${to.path}`, WAITING_MAX);
+    const lane = this.#lanes.get(to) ?? new SerialQueue(`moves to ${to.path}`, WAITING_MAX);
     this.#lanes.set(to, lane);
     void lane.run(async () => {
       if (move.isEnded) return;
@@ -69,7 +71,7 @@ export class ReplicaMoves {
     });
   }
 
-  /** Gives a move up. Its copy is deleted, unless it has taken the replica's place meanwhile. */
+  /** Cancels a move. Its copy is deleted unless it has already replaced the replica. */
   async cancel(replica: PlacedReplica): Promise<void> {
     const move = this.#moves.get(replica);
     if (move === undefined) return;
@@ -77,14 +79,14 @@ export class ReplicaMoves {
     if (replica.at !== move.to && isOnline(move.to)) await move.to.logs.deleteLog(replica.identity);
   }
 
-  /** Ends all moves from or to a directory that has failed. */
+  /** Stops all moves from or to a failed directory. */
   leave(directory: OnlineDirectory): void {
     for (const move of this.#moves.values()) {
       if (move.to === directory || move.replica.at === directory) void this.#end(move);
     }
   }
 
-  /** Ends all moves; the next start goes on with them. */
+  /** Stops all moves. The next start resumes them. */
   async close(): Promise<void> {
     await Promise.all([...this.#moves.values()].map((move) => this.#end(move)));
   }
@@ -112,7 +114,7 @@ export class ReplicaMoves {
         if (!isOnline(to) || !isOnline(replica.at)) break;
       }
     }
-    this.#moves.delete(replica); // Its copy stays: the next start, or the next request, goes on with it.
+    this.#moves.delete(replica); // The copy stays, so the next start or request resumes it.
   }
 
   async #move({ replica, to, copy }: Move): Promise<void> {
@@ -127,14 +129,14 @@ export class ReplicaMoves {
     await this.#cleanUp(replica, from);
   }
 
-  /** In this order: a crash in between leaves marks that tell the next start which one is the replica. */
+  /** The order matters: after a crash in between, the markers tell the next start which copy is the replica. */
   async #cleanUp({ identity, at }: PlacedReplica, from: OnlineDirectory): Promise<void> {
     try {
       await at.logs.mark(identity, 'future', false);
       await from.logs.deleteLog(identity);
     } catch (reason) {
       const dir = `${from.path}/${identity.topic}-${identity.partition}`;
-      this.options.logger.warn('a replica that was moved is still here, until the next start', {
+      this.options.logger.warn('could not delete the old copy of a moved replica; it stays until the next start', {
         dir,
         why: asError(reason).message,
       });

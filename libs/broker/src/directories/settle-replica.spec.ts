@@ -7,7 +7,7 @@ import { settleReplica } from './settle-replica.js';
 const directory = (name: string): OnlineDirectory =>
   ({ path: name, id: name as Uuid, failure: undefined }) as OnlineDirectory;
 
-/** `a:whole b:future`, and what becomes of it. */
+/** Describes the resolution of an input such as `a:whole b:future`. */
 function settled(found: string, assigned: string, isOneOffline = false): string {
   const replicas = found.split(' ').map((each) => {
     const [name = '', mark] = each.split(':');
@@ -25,9 +25,9 @@ function settled(found: string, assigned: string, isOneOffline = false): string 
   return told.filter((each) => typeof each === 'string').join(', ');
 }
 
-describe('a replica of which something is in several directories', () => {
+describe('a replica with data in several directories', () => {
   it.each([
-    // A move, from its beginning to its end, with a crash after each step.
+    // A crash after each step of a move.
     ['a:whole', 'a', 'use a'],
     ['a:whole b:future', 'a', 'use a, copy to b'],
     ['a:replaced b:future', 'a', 'use b, delete a'],
@@ -36,11 +36,11 @@ describe('a replica of which something is in several directories', () => {
     // A directory that was out of log.dirs for a while.
     ['a:whole b:whole', 'b', 'use b'],
     ['a:whole b:whole', 'c', 'use a b'],
-    // The replica's disk is gone for good, and the copy was not complete.
+    // The replica's disk is lost, and the copy was incomplete.
     ['b:future', 'a', 'set aside b'],
-    // It was complete: the controller knew.
+    // The copy was complete, because the controller knew of it.
     ['b:future', 'b', 'use b'],
-    // The successor's disk is gone for good.
+    // The target's disk is lost.
     ['a:replaced', 'b', 'use a'],
   ])('%s, the controller says %s: %s', (found, assigned, what) => {
     expect(settled(found, assigned)).toBe(what);

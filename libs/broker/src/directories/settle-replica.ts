@@ -2,33 +2,36 @@ import type { Uuid } from '@trunkline/kernel';
 import type { ReplicaMark } from '@trunkline/log';
 import type { OnlineDirectory } from './log-directory.js';
 
-/** What was found of one replica in one directory. */
+/** The data of one replica that was found in one directory. */
 export interface FoundReplica {
   readonly at: OnlineDirectory;
   readonly mark: ReplicaMark;
 }
 
-/** What is to become of what was found. */
+/** What to do with each directory in which the replica was found. */
 export interface Settlement {
-  /** Where the replica is. Several: the data itself must tell which is newest. None: a new one is to be made. */
+  /**
+   * The directories with a complete replica. If there are several, the logs decide which is newest. If there is none, a
+   * new replica is created.
+   */
   readonly whole: readonly OnlineDirectory[];
-  /** A copy that is to be finished. */
+  /** The directory with an unfinished copy to resume. */
   readonly future: OnlineDirectory | undefined;
-  /** Its place was taken, or it is a copy that nobody wants: to be deleted. */
+  /** Directories whose data is deleted: a replaced replica or an unwanted copy. */
   readonly over: readonly OnlineDirectory[];
-  /** A part of a replica whose other part is gone with its directory: to be set aside. */
+  /** Directories whose data is set aside: an incomplete copy whose source directory is gone. */
   readonly rest: readonly OnlineDirectory[];
-  /** It may be in a directory that is offline: nothing is made, nothing changed. */
+  /** The replica may be in an offline directory, so nothing is created or changed. */
   readonly isAway: boolean;
 }
 
 const NOTHING: Settlement = { whole: [], future: undefined, over: [], rest: [], isAway: false };
 
 /**
- * Which of a replica's directories is the one, after any crash in a move and any change of `log.dirs`.
+ * Determines which directory holds a replica, after any crash during a move and any change of `log.dirs`.
  *
- * `assigned` is what the controller was told last; it decides between two that both look whole, of which one was out of
- * `log.dirs` for a while. `isOneOffline`: another directory may hold more.
+ * `assigned` is the directory last reported to the controller. It decides between two complete copies, one of which was
+ * temporarily removed from `log.dirs`. `isOneOffline` means that an offline directory may hold more data.
  */
 export function settleReplica(found: readonly FoundReplica[], assigned: Uuid, isOneOffline: boolean): Settlement {
   const marked = (wanted: ReplicaMark): OnlineDirectory[] =>
@@ -40,7 +43,7 @@ export function settleReplica(found: readonly FoundReplica[], assigned: Uuid, is
     const over = [...replaced, ...(replaced.length > 0 ? futures : more)];
     return { ...NOTHING, whole: told.length > 0 ? told : whole, future, over };
   }
-  // The copy was complete when its source was marked, or when the controller heard of it.
+  // The copy is complete if its source is marked as replaced, or if it was reported to the controller.
   const successor = replaced.length > 0 ? futures[0] : futures.find(({ id }) => id === assigned);
   if (successor !== undefined) return { ...NOTHING, whole: [successor], over: replaced };
   if (isOneOffline && found.length > 0) return { ...NOTHING, isAway: true };

@@ -7,8 +7,9 @@ const RETRY_MS = 250;
 const CLUSTER_WAIT_MS_MAX = 60_000;
 
 /**
- * How long the metadata log of a node may wait for space. A single node has nobody to take over. The active controller
- * of a cluster must not hold up the others, and any other node must not stay in service long with outdated metadata.
+ * How long the metadata log of a node may wait for space. A single node has no other node to take over. The active
+ * controller of a cluster must not hold up the others, and any other node must not stay in service long with outdated
+ * metadata.
  */
 export function spaceWaitLimitMs({ quorum }: Pick<Parts, 'quorum'>): number {
   if (quorum === undefined) return Number.POSITIVE_INFINITY;

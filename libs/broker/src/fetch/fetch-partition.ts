@@ -1,28 +1,31 @@
 import { type Offset, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { clampedOffset } from '../replica/clamped-offset.js';
 
-/** What a fetch asks of one partition. */
+/** The fetch parameters of one partition. */
 export interface PartitionWish {
   readonly currentLeaderEpoch: number;
   readonly fetchOffset: bigint;
   readonly lastFetchedEpoch: number;
   readonly partitionMaxBytes: number;
-  /** Of a follower: where its log starts. */
+  /** A follower's log start offset. */
   readonly logStartOffset?: bigint;
-  /** Of a follower that wants to hear soon when it moves: the watermark it knows (Fetch 18; else the largest int64). */
+  /** The high watermark known to a follower that wants prompt updates (Fetch 18); otherwise the largest int64. */
   readonly highWatermark?: bigint;
 }
 
-/** What an incremental answer must say again when it differs (KIP-227). */
+/** The fields that decide whether an incremental response includes a partition (KIP-227). */
 export interface Tellable {
   readonly errorCode: number;
   readonly highWatermark: number;
   readonly logStartOffset: number;
   readonly sizeBytes: number;
   readonly diverges: boolean;
-  /** Where the client should read instead; -1: here. */
+  /** The replica that the client should read instead; -1 for this one. */
   readonly preferredReadReplica: number;
-  /** Whether a follower must hear of it, though nothing has changed since it was told: the answer may have been lost. */
+  /**
+   * Whether a follower must be sent the partition even if nothing changed, because the last response may have been
+   * lost.
+   */
   readonly isWord: boolean;
 }
 
@@ -31,10 +34,10 @@ const NOT_SAID = -1n;
 const INDIFFERENT = 0x7fff_ffff_ffff_ffffn;
 
 /**
- * A partition of one fetch request, or, remembered, of a fetch session.
+ * A partition of a fetch request or of a fetch session.
  *
- * From Fetch 13 on it is found by `topicId`, and `topic` is what that id was called when it was first looked up; below
- * it is found by `topic`, and `topicId` is the zero id.
+ * From Fetch 13 on it is looked up by `topicId`, and `topic` is the name that the id had at the first lookup. In
+ * earlier versions it is looked up by `topic`, and `topicId` is the zero id.
  */
 export class FetchPartition {
   readonly key: string;
@@ -43,7 +46,7 @@ export class FetchPartition {
   currentLeaderEpoch!: number;
   lastFetchedEpoch!: number;
   logStartOffset!: Offset;
-  /** A follower is answered as soon as the watermark is above this. */
+  /** A follower gets a response as soon as the high watermark is above this. */
   knownWatermark!: Offset;
   #toldHighWatermark = UNTOLD;
   #toldLogStartOffset = UNTOLD;
@@ -59,7 +62,7 @@ export class FetchPartition {
     this.ask(wish);
   }
 
-  /** The client asks this partition anew. */
+  /** Applies new fetch parameters from the client. */
   ask(wish: PartitionWish): void {
     this.fetchOffset = clampedOffset(wish.fetchOffset);
     this.bytesMax = wish.partitionMaxBytes;
@@ -70,17 +73,20 @@ export class FetchPartition {
     this.#toldErrorCode = 0;
   }
 
-  /** Whether nothing good was told of it yet, in this session. */
+  /** Whether no successful result has been sent for this partition in this session. */
   get isUntold(): boolean {
     return this.#toldHighWatermark === UNTOLD;
   }
 
-  /** Whether the client of this session has been told this error, and has not asked anew since. */
+  /** Whether this error was sent in this session, and the client has not updated the partition since. */
   knowsError(errorCode: number): boolean {
     return this.#toldErrorCode === errorCode;
   }
 
-  /** Whether an incremental answer has to hold it: data, an error, a moved watermark or log start, a divergence. */
+  /**
+   * Whether an incremental response must include the result: data, an error, a new watermark or log start, or a
+   * divergence.
+   */
   isNews(answer: Tellable): boolean {
     return (
       answer.sizeBytes > 0 ||
@@ -93,7 +99,7 @@ export class FetchPartition {
     );
   }
 
-  /** Remembers what was told. After an error the next good answer is news whatever it says. */
+  /** Remembers what was sent. After an error, the next successful result is always sent. */
   told(answer: Tellable): void {
     this.#toldErrorCode = answer.errorCode;
     this.#toldHighWatermark = answer.errorCode === 0 ? answer.highWatermark : UNTOLD;
@@ -101,7 +107,7 @@ export class FetchPartition {
   }
 }
 
-/** What tells the partitions of one fetch apart. */
+/** The key that identifies a partition within a fetch. */
 export function keyOf(topic: string, topicId: Uuid, index: number): string {
   return `${index} ${topicId === ZERO_UUID ? topic : topicId}`;
 }

@@ -33,7 +33,7 @@ const CONSUMER = { readCommitted: false, leaderOnly: true, replica: undefined, n
 const batch = (): RecordBatch => RecordBatch.parse(buildBatch([{ value: utf8('x'), timestampMs: 1 }], { crc32c }));
 const SIZE = batch().sizeBytes;
 
-/** Two partitions, `a` with nothing in memory of what its log holds. */
+/** Opens two partitions. The `coldBatches` of `a` are only on disk. */
 async function world(coldBatches: number) {
   const disk = new GatedDisk(new SimDisk({ seed: 1 }));
   const clock = new ManualClock();
@@ -76,7 +76,7 @@ async function world(coldBatches: number) {
 const sizes = (readings: readonly Reading[]): number[] => readings.map(({ sizeBytes }) => sizeBytes);
 
 describe('a fetch', () => {
-  it('that reads the disk does not miss what comes meanwhile', async () => {
+  it('does not miss records that arrive while it reads the disk', async () => {
     const { disk, run, b } = await world(2);
     disk.hold('read');
     const answer = Promise.resolve(
@@ -88,14 +88,14 @@ describe('a fetch', () => {
         { minBytes: SIZE * 3 },
       ),
     );
-    await until('the read has begun', () => disk.held > 0);
+    await until('the read has started', () => disk.held > 0);
     b.append(batch(), undefined);
     await until('it is committed', () => b.highWatermark === 1);
     disk.release();
     expect(sizes(await answer)).toEqual([SIZE, SIZE * 2]);
   });
 
-  it('takes no more than is left of the memory of answers, and one batch all the same', async () => {
+  it('stays within the remaining response budget, but returns at least one batch', async () => {
     const { memory, run } = await world(12);
     memory.take(SIZE * 5);
     expect(sizes(await run([['a', 0]]))).toEqual([SIZE * 3]);
@@ -105,18 +105,18 @@ describe('a fetch', () => {
     expect(memory.takenBytes).toBe(0);
   });
 
-  it('reserves the memory of what it reads from disk until it is read', async () => {
+  it('reserves memory for the duration of a disk read', async () => {
     const { disk, memory, run } = await world(12);
     disk.hold('read');
     const first = Promise.resolve(run([['a', 0]]));
-    await until('the read has begun', () => disk.held > 0);
+    await until('the read has started', () => disk.held > 0);
     const second = Promise.resolve(run([['a', 0]]));
     disk.release();
     expect([sizes(await first), sizes(await second)]).toEqual([[SIZE * 8], [SIZE]]);
     expect(memory.takenBytes).toBe(0);
   });
 
-  it('takes all that came in the turn in which it is answered', async () => {
+  it('returns everything that was appended in the tick in which it completes', async () => {
     const { run, a, b } = await world(0);
     const asked = [
       ['a', 0],
@@ -129,7 +129,7 @@ describe('a fetch', () => {
     expect(sizes(await answer)).toEqual([SIZE * 2, SIZE]);
   });
 
-  it('that reads the disk hears that a partition failed meanwhile', async () => {
+  it('notices a partition that failed while it read the disk', async () => {
     const { disk, run, b } = await world(2);
     disk.hold('read');
     const answer = Promise.resolve(
@@ -141,13 +141,13 @@ describe('a fetch', () => {
         { minBytes: SIZE * 9 },
       ),
     );
-    await until('the read has begun', () => disk.held > 0);
+    await until('the read has started', () => disk.held > 0);
     b.delete();
     disk.release();
     expect((await answer).map(({ errorCode }) => errorCode)).toEqual([3, 0]);
   });
 
-  it('does not count what was there before the offset it asks for', async () => {
+  it('does not count bytes before the requested offset', async () => {
     const { clock, delayed, run, a, b } = await world(5);
     for (let left = 5; left > 0; left--) b.append(batch(), undefined);
     await until('it is committed', () => b.highWatermark === 5);
@@ -168,7 +168,7 @@ describe('a fetch', () => {
     expect([delayed.waiting, clock.pending <= 1]).toEqual([0, true]);
   });
 
-  it('counts no more of a partition than it takes of it', async () => {
+  it('counts at most the partition limit of each partition', async () => {
     const { clock, delayed, run, a, b } = await world(0);
     const asked = [
       ['a', 0],
@@ -185,14 +185,14 @@ describe('a fetch', () => {
     expect(sizes(await again)).toEqual([SIZE, SIZE]);
   });
 
-  it('wants no more bytes than it may take', async () => {
+  it('caps min_bytes at max_bytes', async () => {
     const { run, b } = await world(0);
     const answer = Promise.resolve(run([['b', 0]], { minBytes: SIZE * 9, bytesMax: SIZE }));
     b.append(batch(), undefined);
     expect(sizes(await answer)).toEqual([SIZE]);
   });
 
-  it('hears of a new leader', async () => {
+  it('completes when the leader changes', async () => {
     const { run, b } = await world(0);
     const answer = Promise.resolve(run([['b', 0]]));
     await b.become({ ...LEADER, leaderEpoch: 1 as Epoch, leader: nodeId(2), replicas: [HERE, nodeId(2)] });

@@ -6,32 +6,32 @@ import type { FetchPartition } from './fetch-partition.js';
 import { PARKED_PARTITION_BYTES, type ParkedFetches } from './parked-fetches.js';
 import { type FindPartition, type Reader, Reading } from './reading.js';
 
-/** What a fetch wants of all its partitions together. */
+/** The parameters that apply to all partitions of a fetch. */
 export interface FetchWishes {
   readonly maxWaitMs: number;
-  /** Answer only when there is so much, or the time is over. */
+  /** Respond only when this many bytes are available, or after `maxWaitMs`. */
   readonly minBytes: number;
-  /** The whole answer's records, but for one batch that is larger. */
+  /** The limit on the records of the whole response. A single larger batch is still returned. */
   readonly bytesMax: number;
   readonly reader: Reader;
 }
 
-/** What fetches share. */
+/** The dependencies that all fetches share. */
 export interface FetchServices {
   readonly find: FindPartition;
   readonly delayed: Delayed;
-  /** Answers on their way: a fetch takes no more than is left of it, and one batch all the same. */
+  /** The budget of unsent responses. A fetch stays within what is left, but returns at least one batch. */
   readonly memory: MemoryBudget;
   /** Default: parked fetches may watch any number of partitions. */
   readonly parked?: ParkedFetches;
 }
 
 /**
- * One fetch, from its first read to its answer (KIP-74, Kafka's DelayedFetch).
+ * One fetch, from its first read to its response (KIP-74, Kafka's DelayedFetch).
  *
- * It reads every partition; with enough bytes, an error that the client has not heard of, or a divergence it is done.
- * Else it parks: its readings watch their partitions, count the bytes that come below the high watermark, and the one
- * that makes it enough reads again and answers, in the turn of the append.
+ * It reads every partition, and completes if it finds enough bytes, a new error or a divergence. Otherwise it parks and
+ * watches its partitions, counting the bytes that become committed. The append that reaches `minBytes` triggers a
+ * second read and the response, in the same tick.
  */
 export class FetchRun extends Waiting {
   readonly #readings: readonly Reading[];
@@ -48,7 +48,7 @@ export class FetchRun extends Waiting {
     this.#readings = partitions.map((of) => new Reading(of, wishes.reader, this.#moved));
   }
 
-  /** The readings, in the order of the partitions: at once, or when there is something to say, or in `maxWaitMs`. */
+  /** Returns the results in partition order: immediately, when there is something to return, or after `maxWaitMs`. */
   run(): readonly Reading[] | Promise<readonly Reading[]> {
     const waits = this.#readAll(false);
     return waits === undefined ? this.#decide() : waits.then(() => this.#decide());
@@ -74,7 +74,7 @@ export class FetchRun extends Waiting {
 
   #decide(): readonly Reading[] | Promise<readonly Reading[]> {
     if (this.wishes.maxWaitMs <= 0 || this.#readings.length === 0 || this.#hasNews()) return this.#readings;
-    // While the disk was read, more may have come: nobody was watching yet.
+    // Records may have arrived during the disk read, before the partitions were watched.
     for (const reading of this.#readings) this.#count(reading);
     if (this.#readings.some(({ isStale }) => isStale) || this.#isEnough()) return this.#readAgain();
     return this.#park();
@@ -100,7 +100,7 @@ export class FetchRun extends Waiting {
   }
 
   #park(): readonly Reading[] | Promise<readonly Reading[]> {
-    // Not longer than the first that is throttled: it is read again then.
+    // Wait no longer than the shortest throttle, so that the throttled partition is read again in time.
     const waitMs = this.#readings.reduce(
       (leastMs, { throttledMs }) => (throttledMs > 0 ? Math.min(leastMs, throttledMs) : leastMs),
       this.wishes.maxWaitMs,
@@ -112,7 +112,7 @@ export class FetchRun extends Waiting {
     return new Promise((resolve) => (this.#answer = resolve));
   }
 
-  /** Answers when the turn's appends are through, so that one answer takes all that came in one turn. */
+  /** Responds after the current tick's appends, so that one response includes all of them. */
   readonly #moved = (reading: Reading): void => {
     if (!reading.isStale && !reading.isWord) {
       this.#count(reading);
@@ -142,7 +142,7 @@ export class FetchRun extends Waiting {
     return waits === undefined ? this.#readings : waits.then(() => this.#readings);
   }
 
-  /** Memory that the disk fills is reserved before: what is in the tail's cache is there anyhow. */
+  /** Reserves memory for disk reads. Batches in the tail cache are in memory already. */
   #readAll(again: boolean): Promise<void> | undefined {
     const { memory } = this.services;
     const bytesMax = Math.max(0, Math.min(this.wishes.bytesMax, memory.leftBytes));
@@ -153,8 +153,8 @@ export class FetchRun extends Waiting {
   }
 
   /**
-   * In order, because what one partition takes is missing for the next. Synchronous as long as memory has it. `again`:
-   * of a fetch over many partitions few have changed while it was parked.
+   * Reads sequentially, because each partition reduces the budget of the next. Stays synchronous while the data is in
+   * memory. With `again`, unchanged partitions are skipped: in a wide fetch, few change while it is parked.
    */
   #readFrom(first: number, bytesMax: number, atLeastOne: boolean, again: boolean): Promise<void> | undefined {
     let left = bytesMax;

@@ -1,14 +1,17 @@
 import type { Uuid } from '@trunkline/kernel';
 import { FetchPartition, type PartitionWish, type Tellable, keyOf } from './fetch-partition.js';
 
-/** Epochs of a session run from 1 and over to 1 again. */
+/** Session epochs start at 1 and wrap around to 1. */
 const LAST_EPOCH = 0x7fff_ffff;
 
 export function epochAfter(epoch: number): number {
   return epoch === LAST_EPOCH ? 1 : epoch + 1;
 }
 
-/** What a fetch of a session adds, changes and forgets. Below version 13 ids are zero, from there on names are empty. */
+/**
+ * The partitions that a session fetch adds, changes and forgets. Ids are zero before version 13; names are empty from
+ * then on.
+ */
 export interface SessionChanges {
   readonly topics: readonly {
     readonly topic: string;
@@ -23,11 +26,11 @@ export interface SessionChanges {
 }
 
 /**
- * What a client and this broker both remember between its fetches (KIP-227): the partitions asked for, and what was
- * last told of each. The order is that in which they are served: who got data goes to the end.
+ * The state that a client and this broker share between fetches (KIP-227): the requested partitions, and what was last
+ * sent for each. A partition that returned data moves to the end of the serving order.
  */
 export class FetchSession {
-  /** The epoch that the next fetch must name. */
+  /** The epoch that the next fetch must have. */
   epoch = 1;
   usedMs: number;
   #weight = 0;
@@ -52,7 +55,7 @@ export class FetchSession {
     return this.#partitions.size;
   }
 
-  /** In the order in which they are to be served. */
+  /** The partitions in serving order. */
   get partitions(): readonly FetchPartition[] {
     return [...this.#partitions.values()];
   }
@@ -66,7 +69,7 @@ export class FetchSession {
     }
   }
 
-  /** Of these, what an incremental answer must hold; it counts as told. */
+  /** Selects the results that an incremental response must include, and marks them as sent. */
   tell<Answer extends Tellable & { readonly of: FetchPartition }>(answers: readonly Answer[]): readonly Answer[] {
     const news = answers.filter((answer) => answer.of.isNews(answer));
     for (const answer of news) {
@@ -100,8 +103,8 @@ export class FetchSession {
 }
 
 /**
- * What a full fetch asks for. Only one of name and id tells the topic apart; the other is empty or zero. Of a partition
- * that stands more than once the last wish holds, in the place of the first, as in Kafka.
+ * The partitions of a full fetch. A topic is identified by either its name or its id; the other is empty or zero. As in
+ * Kafka, a duplicated partition keeps its first position and its last parameters.
  */
 export function partitionsOf(topics: SessionChanges['topics']): FetchPartition[] {
   const asked = new Map<string, FetchPartition>();

@@ -64,7 +64,10 @@ const answer = (of: FetchPartition, said: Said = {}) => ({
 
 const names = (partitions: readonly FetchPartition[]) => partitions.map(({ topic, index }) => `${topic}-${index}`);
 
-/** Finishes with the answers of `said`, empty ones for the rest; what was told, by name. */
+/**
+ * Finishes a fetch with the given results, and empty ones for other partitions. Returns the names of those that are
+ * sent.
+ */
 function finish(context: FetchContext, said: Record<string, Said> = {}) {
   const answers = context.partitions.map((of) => answer(of, said[`${of.topic}-${of.index}`]));
   const { error, sessionId, tell } = context.finish(answers);
@@ -72,7 +75,7 @@ function finish(context: FetchContext, said: Record<string, Said> = {}) {
 }
 
 describe('fetch sessions', () => {
-  it('begin with a full answer, and are found again by id and epoch', () => {
+  it('start with a full response, and are looked up by id and epoch', () => {
     const { cache } = sessions();
     const first = finish(cache.begin(request(NEW, { t: [0, 1] }), false));
     expect(first).toEqual({ error: 'NONE', sessionId: 1, told: ['t-0', 't-1'] });
@@ -82,21 +85,21 @@ describe('fetch sessions', () => {
     expect(finish(cache.begin(request({ sessionId: 1, sessionEpoch: 2 }, {}), false)).error).toBe('NONE');
   });
 
-  it('are not made for a fetch of epoch -1', () => {
+  it('are not created for a fetch with epoch -1', () => {
     const { cache } = sessions();
     const context = cache.begin(request({ sessionId: 0, sessionEpoch: -1 }, { t: [0] }), false);
     expect(finish(context)).toEqual({ error: 'NONE', sessionId: 0, told: ['t-0'] });
     expect(cache.size).toBe(0);
   });
 
-  it('may begin without partitions, and get them with the next fetch', () => {
+  it('may start without partitions and add them in the next fetch', () => {
     const { cache } = sessions();
     expect(finish(cache.begin(request(NEW, {}), false)).sessionId).toBe(1);
     const next = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, { t: [0] }), false);
     expect(finish(next)).toEqual({ error: 'NONE', sessionId: 1, told: ['t-0'] });
   });
 
-  it('tell data, moved watermarks and log starts, errors, and an error’s end; nothing else', () => {
+  it('send only data, new watermarks and log starts, errors, and recovery from an error', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0, 1, 2, 3, 4, 5] }), false), { 't-5': { errorCode: 6, highWatermark: -1 } });
     let epoch = 1;
@@ -115,7 +118,7 @@ describe('fetch sessions', () => {
     expect(next({ ...said, 't-0': { highWatermark: 1, diverges: true }, 't-3': {} })).toEqual(['t-0']);
   });
 
-  it('know which error was told, until the partition is asked anew', () => {
+  it('remember a sent error until the partition is requested again', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0] }), false), { 't-0': { errorCode: 6 } });
     const [known] = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false).partitions;
@@ -136,7 +139,7 @@ describe('fetch sessions', () => {
     expect(cache.partitionCount).toBe(2);
   });
 
-  it('serve a partition that got data last the next time', () => {
+  it('move a partition that returned data to the end', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0, 1, 2] }), false));
     finish(cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false), { 't-0': { sizeBytes: 5 } });
@@ -144,7 +147,7 @@ describe('fetch sessions', () => {
     expect(names(third.partitions)).toEqual(['t-1', 't-2', 't-0']);
   });
 
-  it('end when everything was forgotten', () => {
+  it('are removed when all partitions are forgotten', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0] }), false));
     const last = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}, { t: [0] }), false);
@@ -152,14 +155,14 @@ describe('fetch sessions', () => {
     expect([cache.size, cache.partitionCount]).toEqual([0, 0]);
   });
 
-  it('end when their client starts anew', () => {
+  it('are removed when their client starts over', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0] }), false));
     finish(cache.begin(request({ sessionId: 1, sessionEpoch: -1 }, { t: [0] }), false));
     expect(cache.size).toBe(0);
   });
 
-  it('refuse an unknown id, a wrong epoch, and a client that changes between names and ids', () => {
+  it('reject an unknown id, a wrong epoch, and a client that switches between names and ids', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0] }), false));
     const error = (sessionId: number, sessionEpoch: number, usesIds: boolean) =>
@@ -170,7 +173,7 @@ describe('fetch sessions', () => {
     expect(error(1, 1, false)).toBe('NONE');
   });
 
-  it('refuse the answer of a fetch that was overtaken', () => {
+  it('fail a fetch that a later one has overtaken', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0] }), false));
     const slow = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false);
@@ -179,7 +182,7 @@ describe('fetch sessions', () => {
     expect(finish(slow)).toEqual({ error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: 1, told: [] });
   });
 
-  it('keep topics apart by id from version 13 on', () => {
+  it('identify topics by id from version 13 on', () => {
     const { cache } = sessions();
     const topics = [{ topic: '', topicId: ID_A, partitions: [wish(0)] }];
     finish(cache.begin({ ...NEW, topics, forgottenTopicsData: [] }, true));
@@ -191,20 +194,20 @@ describe('fetch sessions', () => {
     );
   });
 
-  it('run over from the last epoch to 1', () => {
+  it('wrap from the last epoch to 1', () => {
     expect([epochAfter(1), epochAfter(0x7fff_fffe), epochAfter(0x7fff_ffff)]).toEqual([2, 0x7fff_ffff, 1]);
   });
 });
 
-describe('the slots of fetch sessions', () => {
-  it('are not taken from a client that uses its session', () => {
+describe('fetch session eviction', () => {
+  it('spares a session that is in use', () => {
     const { cache } = sessions({ slotsMax: 1 });
     finish(cache.begin(request(NEW, { t: [0] }), false));
     expect(finish(cache.begin(request(NEW, { t: [0, 1] }), false)).sessionId).toBe(0);
     expect(finish(cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false)).error).toBe('NONE');
   });
 
-  it('are taken from the one that nobody used for two minutes', () => {
+  it('evicts a session that was unused for two minutes', () => {
     const { cache, clock } = sessions({ slotsMax: 2 });
     finish(cache.begin(request(NEW, { t: [0, 1, 2] }), false));
     finish(cache.begin(request(NEW, { u: [0] }), false));
@@ -218,7 +221,7 @@ describe('the slots of fetch sessions', () => {
     expect(cache.evictions).toBe(1);
   });
 
-  it('are taken from an old session by a larger one only', () => {
+  it('evicts an old session only for a larger one', () => {
     const { cache, clock } = sessions({ slotsMax: 1 });
     finish(cache.begin(request(NEW, { t: [0, 1] }), false));
     clock.advance(100_000);
@@ -228,7 +231,7 @@ describe('the slots of fetch sessions', () => {
     expect(finish(cache.begin(request(NEW, { u: [0, 1, 2] }), false)).sessionId).toBe(2);
   });
 
-  it('hold no more partitions than allowed', () => {
+  it('keeps the total number of partitions within the limit', () => {
     const { cache } = sessions({ partitionsMax: 3 });
     finish(cache.begin(request(NEW, { t: [0, 1] }), false));
     expect(finish(cache.begin(request(NEW, { u: [0, 1] }), false)).sessionId).toBe(0);

@@ -17,20 +17,20 @@ type Answers<Answer> = {
   readonly tell: readonly Answer[];
 };
 
-/** What one fetch asks for, and how its answer is cut down to what the client does not know. */
+/** The partitions of one fetch, and how to reduce its response to what the client does not know yet. */
 export interface FetchContext {
   readonly error: SessionErrorName;
   readonly partitions: readonly FetchPartition[];
-  /** Call it once, with the answers in the order of `partitions`. */
+  /** Call it once, with the results in the order of `partitions`. */
   finish<Answer extends Tellable & { readonly of: FetchPartition }>(answers: readonly Answer[]): Answers<Answer>;
 }
 
 export interface FetchSessionLimits {
   /** max.incremental.fetch.session.cache.slots */
   readonly slotsMax: number;
-  /** Partitions that all sessions together may remember. */
+  /** The limit on the partitions of all sessions together. */
   readonly partitionsMax: number;
-  /** A session that was not used for so long may be evicted by any other (Kafka: 2 minutes). */
+  /** A session that is unused for this long may be evicted by any other (2 minutes in Kafka). */
   readonly evictionMs: number;
 }
 
@@ -46,10 +46,10 @@ const NO_SESSION_EPOCH = -1;
 const SESSION_ID_LIMIT = 0x7fff_ffff;
 
 /**
- * The fetch sessions of this broker (KIP-227), the least recently used first.
+ * The fetch sessions of this broker (KIP-227), least recently used first.
  *
- * Not promised: that a client gets a session, or keeps it. Without one it is answered in full, and told id 0; with one
- * that went away it is told FETCH_SESSION_ID_NOT_FOUND and asks in full again.
+ * A client is not guaranteed to get or keep a session. Without one it gets full responses with session id 0. After an
+ * eviction it gets FETCH_SESSION_ID_NOT_FOUND, and sends a full fetch again.
  */
 export class FetchSessions {
   readonly #sessions = new Map<number, FetchSession>();
@@ -69,12 +69,12 @@ export class FetchSessions {
   get partitionCount(): number {
     return this.#partitions;
   }
-  /** Sessions that had to go for another, since the start. */
+  /** The number of sessions evicted since startup. */
   get evictions(): number {
     return this.#evictions;
   }
 
-  /** What this request asks for. `usesTopicIds`: Fetch 13 and up. */
+  /** Resolves the partitions of a request. `usesTopicIds` is true from Fetch 13 on. */
   begin(request: SessionRequest, usesTopicIds: boolean): FetchContext {
     const { sessionId, sessionEpoch } = request;
     if (sessionEpoch === NEW_SESSION_EPOCH || sessionEpoch === NO_SESSION_EPOCH) {
@@ -144,7 +144,7 @@ export class FetchSessions {
     return session;
   }
 
-  /** Frees a slot: of the one that nobody used for long, else of the smallest old one if the newcomer is larger. */
+  /** Evicts the session that has long been unused, or else the smallest old session if the new one is larger. */
   #evict(size: number, now: number): boolean {
     const { evictionMs } = this.limits;
     const [stalest] = this.#sessions.values();

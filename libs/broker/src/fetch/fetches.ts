@@ -13,9 +13,9 @@ export interface FetchesOptions {
   readonly random: Random;
   readonly replicas: ReplicaManager;
   readonly delayed: Delayed;
-  /** fetch.max.bytes: no answer takes more records than this, but for one batch that is larger. */
+  /** fetch.max.bytes: the limit on the records of a response. A single larger batch is still returned. */
   readonly bytesMax: number;
-  /** Answers on their way, of all connections: connections count what they write, fetches what they read from disk. */
+  /** The budget of unsent responses. Connections charge what they write, and fetches what they read from disk. */
   readonly memory: MemoryBudget;
   /** max.incremental.fetch.session.cache.slots */
   readonly sessionSlotsMax: number;
@@ -23,33 +23,33 @@ export interface FetchesOptions {
   readonly sessionPartitionsMax?: number;
   /** Partitions in all parked fetches. Default: no limit. */
   readonly parkedPartitionsMax?: number;
-  /** Which replica a client in this rack should read (KIP-392); undefined: the leader. */
+  /** The replica that a client in this rack should read (KIP-392), or undefined for the leader. */
   readonly nearest: (rack: string, partition: Partition, fetchOffset: Offset) => NodeId | undefined;
 }
 
 type Wanted = [partition: Partition, fetchOffset: Offset];
 const HERE = (): undefined => undefined;
 
-/** A fetch as the client asked it, its session apart. */
+/** The parameters of a fetch request, apart from its session. */
 export interface FetchAsked {
   readonly maxWaitMs: number;
   readonly minBytes: number;
   readonly maxBytes: number;
   readonly readCommitted: boolean;
-  /** Asked by a client that does not know that followers may be read. */
+  /** The client does not support fetching from followers. */
   readonly leaderOnly: boolean;
-  /** Asked as a follower. */
+  /** Set if a follower sent the request. */
   readonly replica: FetchingReplica | undefined;
-  /** Where the client stands; empty: not said. */
+  /** The client's rack; empty if it gave none. */
   readonly rack: string;
 }
 
-/** What fetch requests share: the sessions, the limit of an answer, and how partitions are found. */
+/** The state that fetch requests share: the sessions, the response limit and the partition lookup. */
 export class Fetches {
   readonly sessions: FetchSessions;
   readonly #parked: ParkedFetches;
 
-  /** What answers hold that no client has taken yet. */
+  /** The budget of responses that clients have not read yet. */
   get memory(): MemoryBudget {
     return this.options.memory;
   }
@@ -62,7 +62,7 @@ export class Fetches {
     this.#parked = new ParkedFetches(options.parkedPartitionsMax ?? Infinity);
   }
 
-  /** The session part of a request. `usesTopicIds`: Fetch 13 and up. */
+  /** Resolves the session of a request. `usesTopicIds` is true from Fetch 13 on. */
   begin(request: SessionRequest, usesTopicIds: boolean): FetchContext {
     return this.sessions.begin(request, usesTopicIds);
   }
@@ -94,7 +94,7 @@ export class Fetches {
     ).run();
   }
 
-  /** A session remembers what an id was called: gone is then told apart from made anew under the same name. */
+  /** A session remembers the name of each topic id, which distinguishes a deleted topic from a re-created one. */
   readonly #find: FindPartition = (of) => {
     const { replicas } = this.options;
     if (of.topicId === ZERO_UUID) {

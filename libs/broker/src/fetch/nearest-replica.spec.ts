@@ -6,7 +6,7 @@ import { nearestReplica } from './nearest-replica.js';
 
 const LEADER = nodeId(1);
 const IDS = [1, 2, 3, 4, 5].map(nodeId);
-/** All but the leader stand in the rack of the reader. */
+/** All brokers except the leader are in the consumer's rack. */
 const brokers = (fenced: readonly number[] = []): Map<BrokerImage['id'], BrokerImage> =>
   new Map(
     IDS.map((id) => [
@@ -39,14 +39,14 @@ function partition(ends: readonly number[]) {
   return { replication, isr, leader: LEADER };
 }
 
-it('sends a reader to the replica of its rack that is furthest: in sync, not fenced, with what is asked for (KIP-392)', () => {
+it('picks the most advanced replica in the rack that is in sync, unfenced and has the offset (KIP-392)', () => {
   const of = partition([6, 8, 4, 10]);
   const ask = (at: number, rack = 'near', fenced: readonly number[] = []) =>
     nearestReplica({ brokers: brokers(fenced) }, rack, of, offset(at));
   expect(ask(3)).toBe(3); // Not 5, which has more and is not in sync.
   expect(ask(3, 'near', [3])).toBe(2);
-  expect(ask(7, 'near', [3])).toBeUndefined(); // The others do not have it yet.
-  expect(ask(1)).toBeUndefined(); // Nor do they any more.
+  expect(ask(7, 'near', [3])).toBeUndefined(); // The others do not have the offset yet.
+  expect(ask(1)).toBeUndefined(); // They have already deleted this offset.
   expect(ask(3, 'far')).toBeUndefined();
   expect(ask(3, 'elsewhere')).toBeUndefined();
 });

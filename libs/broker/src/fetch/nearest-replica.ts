@@ -3,9 +3,9 @@ import type { MetadataImage } from '@trunkline/metadata';
 import type { Partition } from '../replica/partition.js';
 
 /**
- * The replica that a consumer in `rack` should read (KIP-392, Kafka's RackAwareReplicaSelector): in sync, not fenced, in
- * that rack, with the offset that is asked for; of several the one that is furthest. undefined: the leader, because it
- * stands there too, or nobody does.
+ * The replica that a consumer in `rack` should read (KIP-392, Kafka's RackAwareReplicaSelector): the most advanced one
+ * in that rack that is in sync, unfenced and has the requested offset. Returns undefined, meaning the leader, if the
+ * leader is in that rack or no replica qualifies.
  */
 export function nearestReplica(
   image: Pick<MetadataImage, 'brokers'>,

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { ParkedFetches } from './parked-fetches.js';
 
 describe('parked fetches', () => {
-  it('are answered oldest first when they watch too many partitions, but never the newest', () => {
+  it('complete oldest first when they watch too many partitions, except the newest', () => {
     const parked = new ParkedFetches(10);
     const stopped: number[] = [];
     const fetches = [4, 3, 2, 6, 50].map((size) => ({ partitionCount: size, stop: () => void stopped.push(size) }));

@@ -4,7 +4,7 @@ export const PARKED_PARTITION_BYTES = 700;
 /** A parked fetch, as its registry sees it. */
 export interface ParkedFetch {
   readonly partitionCount: number;
-  /** Responds now with what there is. */
+  /** Responds now with the data that is available. */
   stop(): void;
 }
 

@@ -6,39 +6,39 @@ import type { PartitionWatcher } from '../replica/partition-parts.js';
 import type { ReplicaFlow } from '../replica/throttle/replica-flow.js';
 import type { FetchPartition, Tellable } from './fetch-partition.js';
 
-/** Where a partition is found, or why it is not. */
+/** Looks up a partition, or returns the error for it. */
 export type FindPartition = (of: FetchPartition) => Partition | ErrorName;
 
-/** A follower that copies its leader. */
+/** A follower that fetches from its leader. */
 export interface FetchingReplica {
   readonly id: NodeId;
-  /** Of its broker; -1: not said. */
+  /** The follower's broker epoch; -1 if it gave none. */
   readonly brokerEpoch: bigint;
-  /** What goes from here to followers. */
+  /** The replication traffic from this node to followers. */
   readonly flow: ReplicaFlow;
 }
 
-/** Who fetches. */
+/** The consumer or follower that sent a fetch. */
 export interface Reader {
   readonly readCommitted: boolean;
-  /** Does not know that followers may be read (Fetch below 11). */
+  /** The client does not support fetching from followers (before Fetch 11). */
   readonly leaderOnly: boolean;
   readonly replica: FetchingReplica | undefined;
-  /** A nearer replica that the reader should go to (KIP-392); undefined: read here. */
+  /** A nearer replica that the client should read (KIP-392), or undefined to read here. */
   readonly nearest: (partition: Partition, fetchOffset: Offset) => NodeId | undefined;
 }
 
-/** How much of a partition one read may take. */
+/** The limit on one read of a partition. */
 export interface ReadBudget {
   readonly bytesMax: number;
-  /** One batch may be more than `bytesMax` (KIP-74). */
+  /** The first batch may exceed `bytesMax` (KIP-74). */
   readonly atLeastOne: boolean;
 }
 
 const UNKNOWN = -1;
 const NO_CHUNKS: readonly Uint8Array[] = [];
 
-/** What a fetch found in one partition, and, while the fetch is parked, how much more there would be by now. */
+/** The result of a fetch for one partition. While the fetch is parked, it tracks how much more has become readable. */
 export class Reading implements Tellable, PartitionWatcher {
   errorCode = 0;
   highWatermark = UNKNOWN;
@@ -46,19 +46,19 @@ export class Reading implements Tellable, PartitionWatcher {
   logStartOffset = UNKNOWN;
   chunks = NO_CHUNKS;
   sizeBytes = 0;
-  /** The client's log and ours part here (KIP-320, KIP-595). */
+  /** Where the client's log diverges from this one (KIP-320, KIP-595). */
   diverging: { readonly epoch: number; readonly endOffset: number } | undefined;
   preferredReadReplica = UNKNOWN;
-  /** Missing when it was not found. */
+  /** Undefined if the partition was not found. */
   partition: Partition | undefined;
-  /** Nothing was read because the rate of throttled replicas is used up (KIP-73), for so long; 0: it was. */
+  /** If positive, nothing was read because the replication throttle applies for this long (KIP-73). */
   throttledMs = 0;
-  /** What of this reading the fetch has counted so far. */
+  /** The bytes of this partition that the fetch has counted towards `minBytes`. */
   countedBytes = 0;
   #ended: ApiError | undefined;
   #committedBytes = 0;
   #leaderEpoch = UNKNOWN;
-  /** What the log had when it was read: for followers. */
+  /** The log end offset at the time of the read, for followers. */
   #endOffset = UNKNOWN;
   #isNoted = false;
 
@@ -72,13 +72,13 @@ export class Reading implements Tellable, PartitionWatcher {
     return this.diverging !== undefined;
   }
 
-  /** Whether the partition has changed hands, failed or gone since it was read: reading it again will tell. */
+  /** Whether the partition has changed leader, failed or been deleted since the read. A new read reports which. */
   get isStale(): boolean {
     const { partition } = this;
     return partition !== undefined && (partition.ended !== this.#ended || partition.leaderEpoch !== this.#leaderEpoch);
   }
 
-  /** Whether it found nothing, and would find the same again. */
+  /** Whether the read found nothing, and a new read would give the same result. */
   get isUnchanged(): boolean {
     const { partition } = this;
     return (
@@ -94,7 +94,10 @@ export class Reading implements Tellable, PartitionWatcher {
     );
   }
 
-  /** Whether a follower must hear of it at once: a watermark it waits for, a log start, or all of a partition it begins with. */
+  /**
+   * Whether a follower needs a response now: the partition is new to it, or the awaited watermark or the log start has
+   * moved.
+   */
   get isWord(): boolean {
     const { partition, of } = this;
     if (this.reader.replica === undefined || partition === undefined || this.errorCode !== 0) return false;
@@ -102,12 +105,12 @@ export class Reading implements Tellable, PartitionWatcher {
     return partition.log.startOffset > of.logStartOffset && of.logStartOffset >= 0;
   }
 
-  /** Bytes that a read would give now, as far as it counts for `min_bytes`: no more than the client takes of it. */
+  /** The bytes that a read would return now, for `min_bytes`. Capped at the client's limit for the partition. */
   get readableBytes(): number {
     const { partition } = this;
     if (partition === undefined || this.throttledMs > 0) return this.sizeBytes;
     if (this.reader.replica !== undefined) {
-      // Followers take whatever there is: their bytes above the watermark are not counted.
+      // Followers take any new data, so the bytes above the watermark are not counted exactly.
       return partition.log.endOffset > this.#endOffset ? Math.max(this.of.bytesMax, 1) : this.sizeBytes;
     }
     if (partition.highWatermark <= this.of.fetchOffset) return this.sizeBytes;
@@ -115,7 +118,7 @@ export class Reading implements Tellable, PartitionWatcher {
     return Math.min(bytes, Math.max(this.of.bytesMax, this.sizeBytes, 1));
   }
 
-  /** Reads anew. A promise when the disk is needed; what goes wrong becomes the reading's error. */
+  /** Reads the partition. Returns a promise if the disk is needed. A failure becomes `errorCode`. */
   read(find: FindPartition, budget: ReadBudget): Promise<void> | undefined {
     this.#clear();
     const found = find(this.of);
@@ -145,7 +148,7 @@ export class Reading implements Tellable, PartitionWatcher {
 
   #readFrom(partition: Partition, budget: ReadBudget): LogRead | Promise<LogRead> | undefined {
     const { of, reader } = this;
-    const leaderEpoch = Math.max(of.currentLeaderEpoch, NO_EPOCH); // As in Kafka, every epoch below zero is none.
+    const leaderEpoch = Math.max(of.currentLeaderEpoch, NO_EPOCH); // As in Kafka, any negative epoch means none.
     if (reader.leaderOnly || reader.replica !== undefined) partition.mustLead(leaderEpoch);
     else partition.mustServe(leaderEpoch);
     this.#look(partition);
@@ -163,7 +166,7 @@ export class Reading implements Tellable, PartitionWatcher {
     return partition.read(of.fetchOffset, this.#until(partition), bytesMax, budget.atLeastOne);
   }
 
-  /** What a follower that is not in sync may have of a throttled partition now (KIP-73). */
+  /** The bytes that an out-of-sync follower may read from a throttled partition now (KIP-73). */
   #allowedBytes(partition: Partition): number {
     const { replica } = this.reader;
     if (replica?.flow.throttles(partition) !== true || partition.isr.includes(replica.id)) return Infinity;
@@ -179,26 +182,28 @@ export class Reading implements Tellable, PartitionWatcher {
   }
 
   #until({ log, lastStableOffset, highWatermark }: Partition): Offset {
-    if (this.reader.replica !== undefined) return log.endOffset; // Their disks sync it while this one does.
+    if (this.reader.replica !== undefined) return log.endOffset; // Followers sync in parallel with the leader.
     return this.reader.readCommitted ? lastStableOffset : highWatermark;
   }
 
-  /** How far the follower is: before it is read, so that the watermark and what waits for it move in this very turn. */
+  /**
+   * Records the follower's position before the read, so that the watermark and its waiters advance in the same tick.
+   */
   #note(partition: Partition, { id, brokerEpoch }: FetchingReplica): void {
     const { fetchOffset, logStartOffset } = this.of;
     partition.mustHold(fetchOffset);
-    if (this.#isNoted) return; // When it is read again, the follower is no further.
+    if (this.#isNoted) return; // A second read of the same fetch says nothing new about the follower.
     this.#isNoted = true;
     partition.followerFetched({ replica: id, brokerEpoch, endOffset: fetchOffset, startOffset: logStartOffset });
     this.#look(partition);
   }
 
-  /** Whether the client's log has parted from ours: it must truncate before it gets anything. */
+  /** Whether the client's log has diverged from this one. If so, the client must truncate before it gets data. */
   #parts({ log, name }: Partition): boolean {
     const { fetchOffset, lastFetchedEpoch } = this.of;
     const end = log.endOffsetForEpoch(epoch(lastFetchedEpoch));
     if (end === undefined || fetchOffset < log.startOffset) {
-      throw new ApiError('OFFSET_OUT_OF_RANGE', `${name} knows no epoch ${lastFetchedEpoch} at offset ${fetchOffset}`);
+      throw new ApiError('OFFSET_OUT_OF_RANGE', `${name} has no leader epoch ${lastFetchedEpoch} at offset ${fetchOffset}`);
     }
     if (end.epoch >= lastFetchedEpoch && end.endOffset >= fetchOffset) return false;
     this.diverging = { epoch: end.epoch, endOffset: end.endOffset };

@@ -32,8 +32,8 @@ async function produce(name: string): Promise<string> {
 
 const CALM = { underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0, offline: 0, withoutPreferredLeader: 0 };
 
-describe('the figures of a cluster', () => {
-  it('tell of lost brokers and their replicas, and of their return', async () => {
+describe('the stats of a cluster', () => {
+  it('reflect lost brokers and their replicas, and their return', async () => {
     cluster = await startTestCluster({ nodes: 3, config: { 'auto.leader.rebalance.enable': 'false' } });
     await create('t', [
       [1, 2, 3],
@@ -46,13 +46,13 @@ describe('the figures of a cluster', () => {
     expect([figures(2).partitions.led, figures(2).isActiveController]).toEqual([1, false]);
 
     await cluster.crash(3);
-    await until('3 is missed', () => figures().fencedBrokers === 1 && figures().partitions.underReplicated === 2);
+    await until('broker 3 is fenced', () => figures().fencedBrokers === 1 && figures().partitions.underReplicated === 2);
     expect(figures().partitions).toMatchObject({ atMinIsr: 2, underMinIsr: 0, offline: 1, withoutPreferredLeader: 1 });
     const { events } = cluster.node(1).broker.parts;
     expect([events.isrShrinks, events.isrExpands]).toEqual([2, 0]);
 
     await cluster.crash(2);
-    await until('2 is missed', () => figures().partitions.underMinIsr === 3);
+    await until('broker 2 is fenced', () => figures().partitions.underMinIsr === 3);
     expect(figures()).toMatchObject({ activeBrokers: 1, fencedBrokers: 2 });
     expect(figures().partitions).toMatchObject({ led: 3, atMinIsr: 0, underReplicated: 3, withoutPreferredLeader: 2 });
     expect(await produce('t')).toBe('NOT_ENOUGH_REPLICAS');
@@ -62,11 +62,11 @@ describe('the figures of a cluster', () => {
     expect(figures()).toMatchObject({ activeBrokers: 3, fencedBrokers: 0 });
     expect(figures().partitions).toMatchObject({ underMinIsr: 0, atMinIsr: 0, offline: 0, withoutPreferredLeader: 1 });
     expect(events.isrExpands).toBeGreaterThanOrEqual(3);
-    // Whoever was killed may have lost records, and of `alone` nobody else had them.
+    // A killed broker may have lost records, and `alone` had no other replica.
     expect(events.uncleanElections).toBe(1);
   });
 
-  it('tell how much is copied, and who lacks what', async () => {
+  it('report replicated bytes and voter lag', async () => {
     cluster = await startTestCluster({ nodes: 3, voters: 3 });
     await create('t', [[1, 2, 3]]);
     expect(await produce('t')).toBe('NONE');
@@ -83,8 +83,8 @@ describe('the figures of a cluster', () => {
     expect(figures(follower).quorum.lagOfVoters.size).toBe(0);
     await cluster.crash(follower);
     await create('later', [[leaderId]]);
-    await until('it lacks the topic', () => (told().lagOfVoters.get(follower) ?? 0) > 0);
+    await until('the voter lags', () => (told().lagOfVoters.get(follower) ?? 0) > 0);
     await cluster.restart(follower);
-    await until('it has it', () => told().lagOfVoters.get(follower) === 0);
+    await until('the voter has caught up', () => told().lagOfVoters.get(follower) === 0);
   });
 });

@@ -2,35 +2,35 @@ import { topicConfigText } from '@trunkline/metadata';
 import type { Parts } from '../parts.js';
 import { type PartitionFigures, partitionFigures } from './partition-figures.js';
 
-/** How the metadata quorum is, as this node sees it. */
+/** The state of the metadata quorum, as this node sees it. */
 export interface QuorumFigures {
-  /** -1: not known. */
+  /** -1 if unknown. */
   readonly leaderId: number;
   readonly epoch: number;
   readonly highWatermark: number;
   readonly logEndOffset: number;
-  /** Records that each voter lacks, by its id; only the leader knows them. */
+  /** The records that each voter lacks, by node id. Only the leader knows them. */
   readonly lagOfVoters: ReadonlyMap<number, number>;
 }
 
-/** How a node and its cluster are now. Counters are in BrokerMetrics. */
+/** A snapshot of a node and its cluster. Counters are in `BrokerMetrics`. */
 export interface Figures {
   readonly partitions: PartitionFigures;
   /** Replicas of this node whose log cannot be used. */
   readonly offlineReplicas: number;
   /** Replicas of this node in which a read has found damaged records. */
   readonly damagedReplicas: number;
-  /** Records by which the furthest behind of this node's followers lacks what its leader has committed. */
+  /** The largest lag of a follower on this node behind its leader's high watermark, in records. */
   readonly followerLagMax: number;
   readonly isActiveController: boolean;
   readonly activeBrokers: number;
   readonly fencedBrokers: number;
-  /** Everything below it has been taken in of the metadata. */
+  /** All metadata records below this offset have been applied. */
   readonly metadataOffset: number;
   readonly quorum: QuorumFigures;
 }
 
-/** Looks at everything there is: for a scrape, not for a request. */
+/** Visits every partition, so it is meant for scrapes and not for requests. */
 export function figuresOf(parts: Parts): Figures {
   const { metadata, config } = parts;
   const { image } = metadata;
@@ -66,7 +66,7 @@ function replicaFigures({
   return { offlineReplicas, damagedReplicas, followerLagMax };
 }
 
-/** A cluster of one has no quorum, and tells of its log. */
+/** A single node has no quorum, and reports its own metadata log. */
 function quorumFigures({ quorum, metadata, config }: Parts): QuorumFigures {
   if (quorum === undefined) {
     const { endOffset } = metadata.image;

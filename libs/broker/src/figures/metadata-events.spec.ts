@@ -20,7 +20,7 @@ const WHOLE: PartitionImage = {
   lastKnownElr: [],
 };
 
-/** What node 1 counts of one partition that becomes one after the other. */
+/** The counters of node 1 after a partition goes through these states. */
 function counted(...steps: readonly Partial<PartitionImage>[]): string {
   const events = new MetadataEvents(nodeId(1));
   const topic = (partition: PartitionImage): TopicImage => ({ name: 't', id: ZERO_UUID, partitions: [partition] });
@@ -33,16 +33,16 @@ function counted(...steps: readonly Partial<PartitionImage>[]): string {
   return `${events.isrShrinks} shrinks, ${events.isrExpands} expands, ${events.uncleanElections} unclean`;
 }
 
-it('counts who falls out of sync and comes back, where the partition is led', () => {
+it('counts ISR shrinks and expansions on the leader only', () => {
   expect(counted({ isr: ids(1, 2) }, { isr: ids(1) }, { isr: ids(1, 2, 3) })).toBe('2 shrinks, 1 expands, 0 unclean');
   expect(counted({ leader: nodeId(2), isr: ids(2, 3) }, { isr: ids(2) })).toBe('0 shrinks, 0 expands, 0 unclean');
 });
 
-it('counts no replica that a reassignment takes away', () => {
+it('does not count a replica that a reassignment removes', () => {
   expect(counted({ replicas: ids(1, 2), isr: ids(1, 2) })).toBe('0 shrinks, 0 expands, 0 unclean');
 });
 
-it('counts a leader that was neither in sync nor eligible, once', () => {
+it('counts an unclean election once', () => {
   const { recovering } = LEADER_RECOVERY_STATES;
   const alone = { isr: ids(2), leader: nodeId(2) };
   const lost = { leader: nodeId(-1) };

@@ -1,18 +1,18 @@
 import type { NodeId } from '@trunkline/kernel';
 import { LEADER_RECOVERY_STATES, type MetadataDelta, type PartitionImage } from '@trunkline/metadata';
 
-/** What happened to partitions since the start, as the metadata told it. */
+/** Counts partition events since startup, derived from metadata changes. */
 export class MetadataEvents {
-  /** Replicas that stay replicas left the ISR of a partition that this node leads. */
+  /** Changes in which a replica that stays assigned left the ISR of a partition that this node leads. */
   isrShrinks = 0;
-  /** Replicas joined the ISR of a partition that this node leads. */
+  /** Changes in which a replica joined the ISR of a partition that this node leads. */
   isrExpands = 0;
-  /** In the whole cluster: somebody leads who may lack records that were acknowledged. */
+  /** Elections in the whole cluster of a leader that may lack acknowledged records. */
   uncleanElections = 0;
 
   constructor(private readonly nodeId: NodeId) {}
 
-  /** Looks at what changed, and at nothing else. */
+  /** Visits only the changed partitions. */
   apply({ changedTopics }: Pick<MetadataDelta, 'changedTopics'>): void {
     for (const { before, after, partitions } of changedTopics) {
       for (const index of partitions) {

@@ -2,26 +2,26 @@ import type { NodeId } from '@trunkline/kernel';
 import { type PartitionImage, type TopicsImage, isReassigning } from '@trunkline/metadata';
 import { effectiveMinIsr } from '../replica/isr.js';
 
-/** How the partitions are that a node holds, and those of its cluster, as its metadata says. */
+/** Partition counts of a node and its cluster, according to the node's metadata. */
 export interface PartitionFigures {
-  /** Replicas that this node holds. */
+  /** Replicas that this node hosts. */
   readonly held: number;
-  /** Partitions that this node leads; the next four are of these. */
+  /** Partitions that this node leads. The next four counts are subsets of these. */
   readonly led: number;
-  /** Fewer in sync than there are replicas; those that a reassignment adds are not missed yet. */
+  /** Partitions with replicas out of sync, not counting replicas that a reassignment is adding. */
   readonly underReplicated: number;
-  /** Fewer in sync than min.insync.replicas: acks=all is refused. */
+  /** Partitions below min.insync.replicas, which reject acks=all. */
   readonly underMinIsr: number;
-  /** As many as that: one more loss, and acks=all is refused. */
+  /** Partitions exactly at min.insync.replicas, which reject acks=all after one more failure. */
   readonly atMinIsr: number;
   readonly reassigning: number;
-  /** Of the whole cluster: nobody leads them. */
+  /** Partitions in the whole cluster that have no leader. */
   readonly offline: number;
-  /** Of the whole cluster: not led by their first replica. */
+  /** Partitions in the whole cluster that are not led by their preferred replica. */
   readonly withoutPreferredLeader: number;
 }
 
-/** Walks over all partitions: for a scrape, not for a request. `minIsrOf`: min.insync.replicas of a topic. */
+/** Visits every partition, so it is meant for scrapes. `minIsrOf` returns a topic's min.insync.replicas. */
 export function partitionFigures(
   topics: TopicsImage,
   nodeId: NodeId,

@@ -37,7 +37,7 @@ import { PartitionShardLog } from './partition-shard-log.js';
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig;
   readonly metadata: MetadataManager;
-  /** Makes the topic of groups. */
+  /** Creates the offsets topic. */
   readonly autoTopics: TopicAutoCreation;
   readonly replicas: ReplicaManager;
   readonly clock: Clock;
@@ -52,14 +52,14 @@ export interface GroupCoordinatorOptions {
 
 export type GroupShardRuntime = ShardRuntime<GroupInput, GroupRecord, GroupShard>;
 
-/** Where a group's coordinator is, for clients. */
+/** The address of a group's coordinator, for clients. */
 export interface CoordinatorEndpoint {
   readonly nodeId: NodeId;
   readonly host: string;
   readonly port: number;
 }
 
-/** A log of this size is loaded while whoever made, or started, something waits; a larger one in the background. */
+/** Startup and metadata updates wait for a log up to this size to load. A larger one loads in the background. */
 const AWAITED_LOG_BYTES_MAX = 1024 * 1024;
 
 interface RunningShard {
@@ -73,7 +73,7 @@ interface RunningShard {
 /**
  * The consumer groups that this node coordinates: one shard for each partition of `__consumer_offsets` that it leads.
  *
- * Follows the metadata behind the replica manager, so that a partition's log is open before its shard is loaded.
+ * It subscribes to the metadata after the replica manager, so a partition's log is open before its shard is loaded.
  */
 export class GroupCoordinator {
   readonly inProcessMembers: InProcessMembers;
@@ -91,7 +91,10 @@ export class GroupCoordinator {
     this.inProcessMembers = new InProcessMembers(options.runId);
   }
 
-  /** Starts to load what this node leads, and follows the metadata from then on. Loading goes on afterwards. */
+  /**
+   * Starts loading the shards that this node leads, and subscribes to metadata changes. Loading may continue
+   * afterwards.
+   */
   static async open(options: GroupCoordinatorOptions): Promise<GroupCoordinator> {
     const coordinator = new GroupCoordinator(options);
     await options.metadata.subscribe((delta, image) => coordinator.#apply(delta, image));
@@ -99,8 +102,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * The shard of a group. Throws ApiError NOT_COORDINATOR when it is not here, or may not be any more: members that this
-   * node went on to confirm would work beside those to whom the next coordinator has given their partitions.
+   * Returns the shard of a group. Throws ApiError NOT_COORDINATOR if this node does not lead it, or may have lost it
+   * without knowing. A stale coordinator would keep members alive whose partitions the new coordinator has reassigned.
    */
   shardOf(groupId: string): GroupShardRuntime {
     const partitionCount = this.#topic?.partitions.length ?? 0;
@@ -109,7 +112,7 @@ export class GroupCoordinator {
     const { clock, config } = this.#options;
     const silentMs = config.integer('broker.session.timeout.ms');
     if (shard.partition.replication?.isFollowed(clock.monotonicMs(), silentMs) === false) {
-      throw new ApiError('NOT_COORDINATOR', `no replica has followed this node for ${silentMs} ms: another may lead`);
+      throw new ApiError('NOT_COORDINATOR', `no follower has fetched for ${silentMs} ms; another node may be the coordinator`);
     }
     return shard.runtime;
   }
@@ -120,8 +123,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Where a group's coordinator is on a listener. The first question makes the topic and is answered like any other.
-   * Rejects with COORDINATOR_NOT_AVAILABLE while nobody leads the group's partition.
+   * Returns the address of a group's coordinator on a listener. The first call creates the offsets topic and waits for
+   * it. Rejects with COORDINATOR_NOT_AVAILABLE while the group's partition has no leader.
    */
   async find(groupId: string, listenerName: string): Promise<CoordinatorEndpoint> {
     const { partitions } = await this.#ensureTopic();
@@ -129,17 +132,17 @@ export class GroupCoordinator {
     const broker = leader === undefined ? undefined : this.#options.metadata.image.brokers.get(leader);
     const endPoint = broker?.endPoints.find(({ name }) => name === listenerName);
     if (broker === undefined || broker.fenced || endPoint === undefined) {
-      throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'the group has no coordinator now');
+      throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'the group has no coordinator at the moment');
     }
     return { nodeId: broker.id, host: endPoint.host, port: endPoint.port };
   }
 
-  /** The broker stops: who waits for other members is told NOT_COORDINATOR, what is being written is finished. */
+  /** Prepares for shutdown: members that wait for a rebalance get NOT_COORDINATOR, and pending writes complete. */
   drain(): void {
     for (const { runtime } of this.#shards.values()) runtime.drain();
   }
 
-  /** Who waits is told NOT_COORDINATOR. */
+  /** Fails all waiting requests with NOT_COORDINATOR. */
   close(): void {
     this.#closed = true;
     for (const index of this.#shards.keys()) this.#stop(index);
@@ -155,7 +158,7 @@ export class GroupCoordinator {
         throw new ApiError('COORDINATOR_NOT_AVAILABLE', asError(reason).message, { cause: reason });
       });
     }
-    if (this.#topic === undefined) throw new ApiError('COORDINATOR_NOT_AVAILABLE', `${OFFSETS_TOPIC} is not there yet`);
+    if (this.#topic === undefined) throw new ApiError('COORDINATOR_NOT_AVAILABLE', `${OFFSETS_TOPIC} does not exist yet`);
     return this.#topic;
   }
 
@@ -170,7 +173,7 @@ export class GroupCoordinator {
     if (deleted.size > 0) await this.#forget(deleted);
   }
 
-  /** Shards where this node leads, none where it does not; a new reign begins with a new shard. */
+  /** Runs a shard for each partition that this node leads, and stops the others. Each leader epoch gets a new shard. */
   async #place(image: MetadataImage): Promise<void> {
     const loading: Promise<void>[] = [];
     for (const { index, leader, leaderEpoch } of image.topics.byName(OFFSETS_TOPIC)?.partitions ?? []) {
@@ -182,11 +185,11 @@ export class GroupCoordinator {
     await Promise.all(loading);
   }
 
-  /** Resolves when the shard's log is read, or at once when there is so much to read that nobody should wait for it. */
+  /** Resolves when the shard is loaded, or immediately if its log is too large to wait for. */
   async #start(index: number, leaderEpoch: number): Promise<void> {
     const { config, replicas, clock, logger, crc32c, compression } = this.#options;
     const partition = replicas.partition(OFFSETS_TOPIC, index);
-    if (partition === undefined) return; // Its log is offline, and said so.
+    if (partition === undefined) return; // Its log is offline, which has been logged.
     const log = new PartitionShardLog(partition, crc32c, compression);
     const groupConfig = groupConfigOf(config);
     let machine: BoundedGroupShard | undefined;
@@ -228,7 +231,7 @@ export class GroupCoordinator {
     this.#shards.delete(index);
   }
 
-  /** Offsets of topics that are gone go, too. A shard that is loading or late is left to their expiry. */
+  /** Deletes the offsets of deleted topics. In a shard that is loading or times out, they are left to expire. */
   async #forget(topics: ReadonlySet<string>): Promise<void> {
     const forgetting: Promise<void>[] = [];
     for (const { runtime } of this.#shards.values()) {

@@ -8,7 +8,7 @@ import type { BrokerConfig } from '../config.js';
 
 const MINUTE_MS = 60_000;
 
-/** Limits and times of groups, from Kafka's names. */
+/** Reads the limits and timeouts of groups from their Kafka settings. */
 export function groupConfigOf(config: BrokerConfig): GroupConfig {
   const integer = (name: string): number => config.integer(name);
   return {

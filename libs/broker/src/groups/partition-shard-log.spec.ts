@@ -21,7 +21,7 @@ const SEEDS = Number(process.env['CRASH_SEEDS'] ?? 25);
 const TOPIC_ID = 'aaaaaaaaaaaaaaaaaaaaaA' as Uuid;
 const KEYS = 12;
 
-/** Small segments, so that a snapshot lets go of whole ones. */
+/** Small segments, so that a snapshot frees whole segments. */
 const CONFIG: TopicConfig = {
   ...DEFAULT_LOG_CONFIG,
   segmentBytesMax: 4_096,
@@ -92,7 +92,7 @@ function committed(runtime: Runtime, partition: number): number {
 }
 
 describe('a shard over a partition’s log', () => {
-  it('loses nothing that it acknowledged, whenever the power goes, and keeps its log small', async () => {
+  it('loses nothing that it acknowledged in any power cut, and keeps its log small', async () => {
     let snapshots = 0;
     let acknowledgedInAll = 0;
     for (let seed = 1; seed <= SEEDS; seed++) {
@@ -133,7 +133,7 @@ describe('a shard over a partition’s log', () => {
     expect(acknowledgedInAll).toBeGreaterThan(20 * SEEDS);
   }, 60_000);
 
-  it('reads batches that were written together, and of which the start was moved into the middle', async () => {
+  it('reads from a start offset in the middle of a batch', async () => {
     const log = await openLog(new SimDisk({ seed: 1 }).process());
     const record = (name: string) => ({ key: utf8(name), value: utf8('v') });
     await log.append([record('a'), record('b'), record('c')], 1);
@@ -145,7 +145,7 @@ describe('a shard over a partition’s log', () => {
     expect(log.endOffset).toBe(4);
   });
 
-  it('spreads many bytes over several batches, all committed or none told', async () => {
+  it('splits large appends into several batches, and resolves only when all are committed', async () => {
     const log = await openLog(new SimDisk({ seed: 1 }).process());
     const large = { key: utf8('k'), value: new Uint8Array(700) };
     await log.append(

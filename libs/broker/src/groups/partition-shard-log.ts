@@ -6,10 +6,13 @@ import type { Partition } from '../replica/partition.js';
 /** A batch is closed before it grows beyond this, unless one record alone is larger. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
-/** What a compressed batch may grow to. Ours are not compressed; those of a log that came from elsewhere may be. */
+/** The limit on a decompressed batch. This broker writes uncompressed batches here, but an imported log may differ. */
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A coordinator's shard in a partition of an internal topic: its records in Kafka's batches, committed at the high watermark. */
+/**
+ * Stores a coordinator shard's records as batches in a partition of an internal topic. They commit at the high
+ * watermark.
+ */
 export class PartitionShardLog implements ShardLog {
   constructor(
     readonly partition: Partition,
@@ -30,7 +33,7 @@ export class PartitionShardLog implements ShardLog {
     try {
       for (const bytes of rest) committed.push(this.#append(bytes));
     } catch (reason) {
-      committed.push(Promise.reject(reason)); // The first is in the log: this is no refusal any more.
+      committed.push(Promise.reject(reason)); // The first batch is in the log, so this must not throw as if nothing was.
     }
     return Promise.all(committed).then(() => {});
   }
@@ -75,7 +78,7 @@ export class PartitionShardLog implements ShardLog {
     await this.partition.log.advanceStartOffset(offset as Offset);
   }
 
-  /** Throws at once when the log takes nothing. */
+  /** Throws synchronously if the log rejects the append. */
   #append(bytes: Uint8Array): Promise<void> {
     let settle: (error?: Error) => void = () => {};
     const committed = new Promise<void>((resolve, reject) => {

@@ -25,13 +25,13 @@ const ACKS_LEADER = 1;
 const ACKS_NONE = 0;
 const ZSTD_SINCE = 7;
 const TOPIC_IDS_SINCE = 13;
-/** From here on an answer says who leads instead (KIP-951). */
+/** From this version on, a response names the current leader (KIP-951). */
 const CURRENT_LEADER_SINCE = 10;
-/** Up to here KAFKA_STORAGE_ERROR is told as NOT_LEADER_OR_FOLLOWER. */
+/** Up to this version, KAFKA_STORAGE_ERROR is reported as NOT_LEADER_OR_FOLLOWER. */
 const NO_STORAGE_ERROR_UNTIL = 3;
-/** Java's admin client may write to the broker's own topics, and nobody else (as in Kafka). */
+/** As in Kafka, only this client id of Java's admin client may write to internal topics. */
 const ADMIN_CLIENT_ID = '__admin_client';
-/** Errors that say nothing of the log, so that its start is not told with them. */
+/** Errors that are reported without the log start offset. */
 const WITHOUT_LOG_START: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'UNKNOWN_TOPIC_ID',
@@ -47,14 +47,14 @@ const WITHOUT_LOG_START: ReadonlySet<string> = new Set([
 
 const NO_RECORD_ERRORS: readonly RecordErrorAnswer[] = [];
 
-/** One partition of the request, and its part of the answer: what is encoded is this very object. */
+/** The state of one partition of the request. The same object is encoded as its part of the response. */
 class Row extends ProducedPartition implements PartitionAnswer {
   errorCode = 0;
   errorMessage: string | null = null;
   recordErrors = NO_RECORD_ERRORS;
   currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | undefined;
 
-  /** Nothing was appended. */
+  /** Records an error for a batch that was not appended. */
   refuse(error: ApiError, partition: Partition | undefined): void {
     this.settle(error.code);
     this.errorMessage = error.detail;
@@ -70,24 +70,24 @@ class Row extends ProducedPartition implements PartitionAnswer {
 }
 
 /**
- * Produce (0), versions 3 to 13 (0 to 13 are shown, as Kafka does; 0 to 2 end the connection): appends one batch a
- * partition.
+ * Produce (0), v3 to v13: appends one batch per partition. Like Kafka, the broker advertises v0 to v13, but v0 to v2
+ * close the connection.
  *
- * Each partition succeeds or fails for itself. Appends happen in the tick of the request, so requests in flight share an
- * fdatasync. A request that needs longer continues in the scheduler's time slices, and the connection's later requests
- * queue behind it: batches are always appended in the order in which a connection sent them.
+ * Each partition succeeds or fails independently. Appends happen in the tick of the request, so requests in flight
+ * share an fdatasync. A request that needs longer continues in the scheduler's time slices, and the connection's later
+ * requests queue behind it: batches are always appended in the order in which a connection sent them.
  *
- * `acks` 1 and -1 are answered when
- * the flush mode is satisfied and, for -1, the high watermark is past; with one replica that is one moment. When too few
- * replicas are in sync, -1 is NOT_ENOUGH_REPLICAS before the append and NOT_ENOUGH_REPLICAS_AFTER_APPEND behind it. 0 is not answered;
- * after an error the connection ends. An exact repetition of one of a producer's last five batches is answered with the
- * first offsets. After `timeout_ms`, at least a second: REQUEST_TIMED_OUT, though the batch is in the log. A fault of our
- * own is KAFKA_STORAGE_ERROR, never UNKNOWN_SERVER_ERROR: after that Java's client writes duplicates (Redpanda #5355).
- * The bytes are appended as they came, but for offsets and epoch, unless the topic names a codec of its own.
+ * `acks` 1 and -1 respond once the flush mode is satisfied and, for -1, the high watermark has passed the batch; with
+ * one replica these coincide. If too few replicas are in sync, -1 gets NOT_ENOUGH_REPLICAS before the append and
+ * NOT_ENOUGH_REPLICAS_AFTER_APPEND after it. `acks` 0 gets no response, and an error closes the connection. An exact
+ * duplicate of one of a producer's last five batches gets the original offsets. After `timeout_ms`, or at least a
+ * second, the result is REQUEST_TIMED_OUT although the batch is in the log. Internal errors are reported as
+ * KAFKA_STORAGE_ERROR, because UNKNOWN_SERVER_ERROR makes the Java client write duplicates (Redpanda #5355). Batches
+ * are stored as received, except for offsets and epoch, unless the topic sets its own compression type.
  *
- * Not done: transactions. Their batches are INVALID_PRODUCER_ID_MAPPING, as for a transactional id that the coordinator
- * has never heard of; without a transactional id the whole request is TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Kafka.
- * Quotas: `throttle_time_ms` is 0.
+ * Transactions are not supported. Their batches get INVALID_PRODUCER_ID_MAPPING, as for an unknown transactional id.
+ * Without a transactional id the whole request gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Kafka. Quotas are not
+ * supported: `throttle_time_ms` is 0.
  */
 export const produce = handler({
   api: Produce,
@@ -156,7 +156,7 @@ function respond(producing: Producing): Answer<typeof Produce> | Promise<Answer<
   });
 }
 
-/** What is wrong with the request as a whole, as Kafka tells it in each partition. */
+/** The error of the request as a whole, if any. As in Kafka, it is reported for each partition. */
 function refusalOfAll({ transactionalId, topicData }: ProduceRequest, { delayed }: Parts, context: RequestContext) {
   if (transactionalId === null) {
     for (const { partitionData } of topicData) {
@@ -167,7 +167,7 @@ function refusalOfAll({ transactionalId, topicData }: ProduceRequest, { delayed 
     }
   }
   if (delayed.hasRoom(context)) return undefined;
-  return new ApiError('REQUEST_TIMED_OUT', 'too many requests of this connection, or of all, wait for the disk');
+  return new ApiError('REQUEST_TIMED_OUT', 'too many requests are waiting on this connection or broker; retry later');
 }
 
 /** Appends batches in the order of the request, for one time slice at most. Returns whether all are done. */
@@ -217,10 +217,10 @@ function append(row: Row, topic: TopicAnswer, records: Uint8Array | null, produc
     partition = find(topic, row.index, producing);
     const { acks } = request;
     if (acks !== ACKS_ALL && acks !== ACKS_LEADER && acks !== ACKS_NONE) {
-      throw new ApiError('INVALID_REQUIRED_ACKS', `acks is -1, 0 or 1, not ${acks}`);
+      throw new ApiError('INVALID_REQUIRED_ACKS', `acks must be -1, 0 or 1, got ${acks}`);
     }
     if (INTERNAL_TOPICS.has(partition.topic) && context.clientId !== ADMIN_CLIENT_ID) {
-      throw new ApiError('INVALID_TOPIC_EXCEPTION', `${partition.topic} is the broker's own`);
+      throw new ApiError('INVALID_TOPIC_EXCEPTION', `cannot produce to the internal topic ${partition.topic}`);
     }
     partition.mustLead();
     if (acks === ACKS_ALL) partition.mustHaveMinIsr();
@@ -228,11 +228,11 @@ function append(row: Row, topic: TopicAnswer, records: Uint8Array | null, produc
     const world = { crc32c: parts.crc32c, compression: producing.codecs, nowMs: parts.clock.nowMs() };
     const batch = validateProduced(records, rules, world);
     if (batch.isTransactional) {
-      const why = `transactional id ${request.transactionalId} has no producer id: transactions are not served yet`;
+      const why = `transactional id ${request.transactionalId} has no producer id: this broker does not support transactions`;
       throw new ApiError('INVALID_PRODUCER_ID_MAPPING', why);
     }
     if (acks !== ACKS_NONE) row.expect();
-    const { recordCount, sizeBytes } = batch; // Read before the bytes belong to the log.
+    const { recordCount, sizeBytes } = batch; // Read before the log takes ownership of the bytes.
     const waitsFor = acks === ACKS_ALL ? 'commit' : 'disk';
     const appended = partition.append(batch, acks === ACKS_NONE ? undefined : row, waitsFor);
     row.baseOffset = appended.baseOffset;
@@ -256,7 +256,7 @@ function find({ name, topicId }: TopicAnswer, index: number, { parts, context }:
   throw new ApiError(found, `there is no partition ${index} of ${byId ? topicId : `"${name}"`}`);
 }
 
-/** Whatever went wrong with one partition, as something that its client may be told. */
+/** Converts the failure of one partition to an error that can be sent to the client. */
 function asAnswer(reason: unknown): ApiError {
   if (!(reason instanceof ApiError)) throw reason;
   return isErrorName(reason.code) ? reason : new ApiError('KAFKA_STORAGE_ERROR', reason.message, { cause: reason });

@@ -17,14 +17,14 @@ type PartitionAnswer = TopicAnswer['partitions'][number];
 
 const READ_UNCOMMITTED = 0;
 const READ_COMMITTED = 1;
-/** From here on the replica's id stands in `replica_state`. */
+/** From this version on, the replica id is in `replica_state`. */
 const REPLICA_STATE_SINCE = 15;
-/** From here on a client knows that followers may be read (KIP-392). */
+/** From this version on, clients support fetching from followers (KIP-392). */
 const FOLLOWERS_SINCE = 11;
 const TOPIC_IDS_SINCE = 13;
-/** From here on an answer says who leads instead (KIP-951). */
+/** From this version on, a response names the current leader (KIP-951). */
 const CURRENT_LEADER_SINCE = 16;
-/** Up to here KAFKA_STORAGE_ERROR is told as NOT_LEADER_OR_FOLLOWER. */
+/** Up to this version, KAFKA_STORAGE_ERROR is reported as NOT_LEADER_OR_FOLLOWER. */
 const NO_STORAGE_ERROR_UNTIL = 5;
 const NOT_HERE: ReadonlySet<number> = new Set([
   ERROR_CODES.NOT_LEADER_OR_FOLLOWER.code,
@@ -37,22 +37,22 @@ const UNKNOWN: ReadonlySet<number> = new Set([
 const NO_BYTES: readonly Uint8Array[] = [];
 
 /**
- * Fetch (1), versions 4 to 18: whole batches from an offset on, up to the high watermark (`read_committed`: the last
- * stable offset).
+ * Fetch (1), v4 to v18: returns whole batches from an offset up to the high watermark, or to the last stable offset for
+ * `read_committed`.
  *
- * Answered at once with `min_bytes`, no wait, no partitions, a diverging epoch, or an error that the session has not
- * told; else parked, and answered in the turn of the append that makes it enough, when a partition changes hands, fails
- * or is deleted, or after `max_wait_ms`. At least one batch comes whatever the limits (KIP-74), and never a part of one.
- * Sessions (7+, KIP-227) answer what changed. Topic ids from 13 on; epochs are checked (9+) and divergence told (12+).
- * A partition without data has an empty records field, never null. No down-conversion: zstd is sent as it is.
+ * The response is immediate if there are `min_bytes`, no wait, no partitions, a diverging epoch, or an error that is
+ * new to the session. Otherwise the fetch parks until an append supplies enough bytes (it responds in that tick), a
+ * partition changes leader, fails or is deleted, or `max_wait_ms` passes. At least one batch is returned whatever the
+ * limits (KIP-74), and never part of one. Sessions (v7+, KIP-227) return only what changed. Epochs are checked from v9,
+ * divergence is reported from v12, and topic ids are used from v13. A partition without data has an empty records
+ * field, never null. There is no down-conversion: zstd is sent as it is.
  *
- * Followers read up to the log's end, and it is noted how far they are before anything is read, so that the watermark
- * moves, and produces are answered, in that turn. A follower hears at once of a partition that is new in its session, of
- * a moved log start and, when it says which one it knows (18+), of a moved watermark. A consumer (11+) is served by
- * followers too, up to what they know of the watermark, and with a rack is told of a nearer replica (KIP-392).
+ * Followers read up to the log end. Their position is recorded before the read, so the watermark advances and produces
+ * complete in the same tick. A follower gets an immediate response for a partition that is new in its session, a new
+ * log start and, if it sends its watermark (v18+), a new watermark. Followers also serve consumers (v11+) up to the
+ * watermark that they know, and a consumer with a rack is pointed to a nearer replica (KIP-392).
  *
- * Not done: quotas, and transactions: as long as none can be open, `aborted_transactions` is empty (null for
- * `read_uncommitted`).
+ * Quotas and transactions are not supported, so `aborted_transactions` is empty (null for `read_uncommitted`).
  */
 export const fetch = handler({
   api: Fetch,
@@ -60,7 +60,7 @@ export const fetch = handler({
   handle(request, parts, context) {
     if (asksForMetadata(request)) return answerRaft(fetchForm, request, parts);
     if (request.isolationLevel !== READ_UNCOMMITTED && request.isolationLevel !== READ_COMMITTED) {
-      throw new ApiError('INVALID_REQUEST', `the isolation level is 0 or 1, not ${request.isolationLevel}`);
+      throw new ApiError('INVALID_REQUEST', `the isolation level must be 0 or 1, got ${request.isolationLevel}`);
     }
     const fetching = parts.fetches.begin(request, context.apiVersion >= TOPIC_IDS_SINCE);
     if (fetching.error !== 'NONE') return sessionError(fetching.error);
@@ -153,7 +153,7 @@ function errorAnswer(reading: Reading, answering: Answering, to: NodeEndpoints):
     partitionIndex: of.index,
     errorCode: told,
     highWatermark: -1,
-    abortedTransactions: UNKNOWN.has(code) ? [] : null, // As Kafka does; nobody looks at it.
+    abortedTransactions: UNKNOWN.has(code) ? [] : null, // Matches Kafka; clients ignore it.
     records: NO_BYTES,
   };
   if (apiVersion < CURRENT_LEADER_SINCE || !NOT_HERE.has(told)) return answer;

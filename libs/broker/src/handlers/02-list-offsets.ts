@@ -9,7 +9,7 @@ type TopicRequest = ListOffsetsRequest['topics'][number];
 type PartitionRequest = TopicRequest['partitions'][number];
 type PartitionResponse = ListOffsetsResponse['topics'][number]['partitions'][number];
 
-/** What a timestamp below zero means, and the first version that may say it. */
+/** The meaning of each negative timestamp, and the first version that supports it. */
 const SENTINELS = {
   latest: { timestamp: -1n, since: 1 },
   earliest: { timestamp: -2n, since: 1 },
@@ -23,7 +23,7 @@ type Sentinel = keyof typeof SENTINELS;
 const CONSUMER = -1;
 const READ_UNCOMMITTED = 0;
 const READ_COMMITTED = 1;
-/** From here on a client knows OFFSET_NOT_AVAILABLE (KIP-207). */
+/** From this version on, clients know OFFSET_NOT_AVAILABLE (KIP-207). */
 const OFFSET_NOT_AVAILABLE_SINCE = 5;
 const LEADER_EPOCH_SINCE = 4;
 const NONE = -1;
@@ -37,21 +37,20 @@ interface Found {
 const NOTHING: Found = { timestamp: NONE, offset: NONE, leaderEpoch: NONE };
 
 /**
- * ListOffsets (2), versions 1 to 11: the offset at a timestamp, or at either end of a log.
+ * ListOffsets (2), v1 to v11: returns the offset at a timestamp or at either end of a log.
  *
- * The latest is the high watermark, for `read_committed` (2+) the last stable offset, for anything that does not call
- * itself a consumer the log's end. A timestamp gives the first record at or after it, looked up inside compressed
- * batches; later than everything: -1, -1, no error. A client with stale metadata is fenced (4+, KIP-320). A partition
- * that stands twice in a request is INVALID_REQUEST, told once; a sentinel that the version does not know UNSUPPORTED_VERSION.
+ * The latest offset is the high watermark, the last stable offset for `read_committed` (v2+), or the log end for a
+ * client that is not a consumer. A timestamp returns the first record at or after it, also inside compressed batches,
+ * or -1 without an error if there is none. A client with a stale leader epoch is fenced (v4+, KIP-320). A duplicated
+ * partition gets one INVALID_REQUEST. A special timestamp that the version lacks gets UNSUPPORTED_VERSION.
  *
- * Not done: tiered storage. What asks for it (-5, -6) is answered as a log without it: -1; -4 is the log's start;
- * `timeout_ms` (10+), which bounds remote reads, is not looked at.
+ * Tiered storage is not supported: -5 and -6 return -1, -4 returns the log start, and `timeout_ms` (v10+) is ignored.
  */
 export const listOffsets = handler({
   api: ListOffsets,
   async handle(request, parts, { apiVersion }) {
     if (request.isolationLevel !== READ_UNCOMMITTED && request.isolationLevel !== READ_COMMITTED) {
-      throw new ApiError('INVALID_REQUEST', `the isolation level is 0 or 1, not ${request.isolationLevel}`);
+      throw new ApiError('INVALID_REQUEST', `the isolation level must be 0 or 1, got ${request.isolationLevel}`);
     }
     const asked = countAsked(request.topics);
     const topics: ListOffsetsResponse['topics'][number][] = [];
@@ -60,7 +59,7 @@ export const listOffsets = handler({
       for (const wish of partitions) {
         const key = keyOf(name, wish);
         const times = asked.get(key);
-        if (times === undefined) continue; // It stands more than once, and was answered once.
+        if (times === undefined) continue; // A duplicate, which already has its response.
         asked.delete(key);
         answers.push(await listOne(wish, { name, isTwice: times > 1, request, parts, apiVersion }));
       }
@@ -89,7 +88,7 @@ async function listOne(wish: PartitionRequest, asked: Asked): Promise<PartitionR
   const { partitionIndex } = wish;
   const { apiVersion } = asked;
   try {
-    if (asked.isTwice) throw new ApiError('INVALID_REQUEST', `${asked.name}-${partitionIndex} stands twice`);
+    if (asked.isTwice) throw new ApiError('INVALID_REQUEST', `${asked.name}-${partitionIndex} is listed twice`);
     const sentinel = sentinelOf(wish.timestamp, apiVersion);
     const partition = asked.parts.replicas.mustFind(asked.name, partitionIndex);
     partition.mustLead(wish.currentLeaderEpoch);
@@ -109,7 +108,7 @@ function sentinelOf(timestamp: bigint, apiVersion: number): Sentinel | undefined
     const { timestamp: meant, since } = SENTINELS[name];
     if (timestamp === meant && apiVersion >= since) return name;
   }
-  throw new ApiError('UNSUPPORTED_VERSION', `timestamp ${timestamp} means nothing in version ${apiVersion}`);
+  throw new ApiError('UNSUPPORTED_VERSION', `timestamp ${timestamp} is not supported in version ${apiVersion}`);
 }
 
 async function find(
@@ -147,7 +146,9 @@ async function find(
   }
 }
 
-/** Until a new leader's watermark is above where its reign began, nobody may be told less than was told before. */
+/**
+ * Until a new leader's watermark reaches the start of its epoch, it could report an offset below an earlier response.
+ */
 function mustHaveReachedItsReign(partition: Partition, until: Offset): void {
   if (until < partition.epochStartOffset) {
     const where = `${partition.name}: the high watermark has not reached offset ${partition.epochStartOffset}`;
@@ -159,7 +160,7 @@ function keyOf(topic: string, { partitionIndex }: PartitionRequest): string {
   return `${partitionIndex} ${topic}`;
 }
 
-/** How often each partition stands in the request. */
+/** Counts the occurrences of each partition in the request. */
 function countAsked(topics: readonly TopicRequest[]): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { name, partitions } of topics) {

@@ -19,19 +19,19 @@ type TopicAnswer = Answer['topics'][number];
 type PartitionAnswer = TopicAnswer['partitions'][number];
 type Wanted = NonNullable<MetadataRequest['topics']>[number];
 
-/** What a broker may be asked for by id, from this version on. */
+/** From this version on, topics can be requested by id. */
 const BY_ID_FROM = 12;
-/** Clients of later versions are told LISTENER_NOT_FOUND. */
+/** From this version on, clients know LISTENER_NOT_FOUND. */
 const LISTENER_NOT_FOUND_FROM = 6;
 
 /**
- * Metadata (3), v0 to v13: brokers, topics, partitions and their leaders.
+ * Metadata (3), v0 to v13: returns brokers, topics, partitions and their leaders.
  *
- * A topic that may make itself is made before the answer, which has it already (10-seen, item 1). Topics are answered
- * in the order of the request, each once. One that could not be made is UNKNOWN_TOPIC_OR_PARTITION, or
- * INVALID_TOPIC_EXCEPTION when its name is to blame.
+ * An auto-created topic is created before the response, which includes it. Topics are returned in request order, each
+ * once. A topic that could not be created gets UNKNOWN_TOPIC_OR_PARTITION, or INVALID_TOPIC_EXCEPTION if its name is
+ * the reason.
  *
- * Not done: authorization; REBOOTSTRAP_REQUIRED is never told.
+ * Authorization is not supported, and REBOOTSTRAP_REQUIRED is never returned.
  */
 export const metadata = handler<typeof Metadata>({
   api: Metadata,
@@ -52,21 +52,21 @@ export const metadata = handler<typeof Metadata>({
   }),
 });
 
-/** The topics that are asked for; undefined: all. */
+/** The requested topics, or undefined for all. */
 function wantedTopics({ topics }: MetadataRequest, apiVersion: number): readonly Wanted[] | undefined {
   if (topics === null || (apiVersion === 0 && topics.length === 0)) return undefined;
   const seen = new Set<string>();
   return topics.filter(({ name, topicId }) => {
     if (topicId !== ZERO_UUID && apiVersion < BY_ID_FROM) {
-      throw new ApiError('INVALID_REQUEST', `topics are asked for by id from version ${BY_ID_FROM} on`);
+      throw new ApiError('INVALID_REQUEST', `requesting topics by id needs version ${BY_ID_FROM} or later`);
     }
-    if (name === null && apiVersion < BY_ID_FROM) throw new ApiError('INVALID_REQUEST', 'a topic without a name');
+    if (name === null && apiVersion < BY_ID_FROM) throw new ApiError('INVALID_REQUEST', 'a topic has no name');
     const key = topicId === ZERO_UUID ? `name ${name}` : `id ${topicId}`;
     return !seen.has(key) && seen.add(key);
   });
 }
 
-/** Names of topics that are not there and may make themselves. */
+/** The names of missing topics that may be auto-created. */
 function creatable(wanted: readonly Wanted[], request: MetadataRequest, parts: Parts): readonly string[] {
   const { topics } = parts.metadata.image;
   if (!request.allowAutoTopicCreation || !parts.config.flag('auto.create.topics.enable')) return [];
@@ -141,7 +141,7 @@ function topicAnswer({ name, id, partitions }: TopicImage, view: LeaderView, api
 function partitionAnswer(partition: PartitionImage, view: LeaderView, apiVersion: number): PartitionAnswer {
   const { index, leader, leaderEpoch, replicas, isr } = partition;
   const leads = view.reaches(leader);
-  const isFirst = apiVersion === 0; // Only clients of v0 expect to hear of live replicas only, and of those away.
+  const isFirst = apiVersion === 0; // Only v0 clients expect live replicas only, and an error if some are down.
   const isAway = isFirst && leads && (view.reached(replicas) !== replicas || view.reached(isr) !== isr);
   const leaderCode = view.errorCodeOf(leader, apiVersion >= LISTENER_NOT_FOUND_FROM);
   return {

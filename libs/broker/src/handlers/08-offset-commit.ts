@@ -4,20 +4,20 @@ import type { MetadataImage, TopicImage } from '@trunkline/metadata';
 import { OffsetCommit, type OffsetCommitRequest, type OffsetCommitResponse, errorCode } from '@trunkline/protocol';
 import { handler } from '../server/handler.js';
 
-/** A stale epoch and an unknown group are told apart (KIP-848). */
+/** From this version on, a stale epoch and an unknown group have different errors (KIP-848). */
 const MEMBER_EPOCH_SINCE = 9;
-/** Topics are named by id. */
+/** From this version on, topics are identified by id. */
 const TOPIC_ID_SINCE = 10;
 
 type TopicRequest = OffsetCommitRequest['topics'][number];
 
 /**
- * OffsetCommit (8), versions 2 to 10: stores how far a group has come.
+ * OffsetCommit (8), v2 to v10: stores a group's offsets, and responds once they are in the log.
  *
- * Per partition: UNKNOWN_TOPIC_OR_PARTITION (by id, 10+: UNKNOWN_TOPIC_ID), OFFSET_METADATA_TOO_LARGE; what is wrong
- * with the member or its generation stands in every partition. An unknown group with a generation is ILLEGAL_GENERATION
- * up to version 8 and GROUP_ID_NOT_FOUND from 9 on. Offset, metadata and leader epoch (6+) come back unchanged; the
- * offset itself is not judged. Answered when it is in the log.
+ * Per-partition errors are UNKNOWN_TOPIC_OR_PARTITION (UNKNOWN_TOPIC_ID from v10) and OFFSET_METADATA_TOO_LARGE. A
+ * member or generation error is reported for every partition. An unknown group with a generation gets
+ * ILLEGAL_GENERATION up to v8 and GROUP_ID_NOT_FOUND from v9. The offset, metadata and leader epoch (v6+) are stored
+ * unchanged; the offset is not validated.
  */
 export const offsetCommit = handler({
   api: OffsetCommit,
@@ -63,7 +63,7 @@ function topicOf(image: MetadataImage, { name, topicId }: TopicRequest, apiVersi
   return topicId === ZERO_UUID ? undefined : image.topics.byId(topicId);
 }
 
-/** Those of partitions that exist, in the request's order. */
+/** The offsets of the partitions that exist, in request order. */
 function offsetsOf({ partitions }: TopicRequest, { name, id, partitions: there }: TopicImage): CommittedOffset[] {
   return partitions
     .filter(({ partitionIndex }) => there[partitionIndex] !== undefined)

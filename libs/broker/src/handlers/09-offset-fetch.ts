@@ -7,11 +7,11 @@ import { handler } from '../server/handler.js';
 import { partitionError } from './partition-error.js';
 import { ResponseBudget, totalBytes } from './response-budget.js';
 
-/** An error for the whole group has a place of its own. */
+/** From this version on, a group-level error has its own field. */
 const GROUP_ERROR_SINCE = 2;
-/** Several groups in one request (KIP-709). */
+/** From this version on, a request may name several groups (KIP-709). */
 const BATCH_SINCE = 8;
-/** Topics are named by id. */
+/** From this version on, topics are identified by id. */
 const TOPIC_ID_SINCE = 10;
 
 type GroupResponse = NonNullable<OffsetFetchResponse['groups']>[number];
@@ -24,20 +24,20 @@ interface TopicWish {
   readonly partitionIndexes: readonly number[];
 }
 
-/** Null topics ask for everything. */
+/** Null `topics` requests all offsets of the group. */
 interface GroupWish {
   readonly groupId: string;
   readonly topics: readonly TopicWish[] | null;
 }
 
 /**
- * OffsetFetch (9), versions 1 to 10: how far groups have come.
+ * OffsetFetch (9), v1 to v10: returns the committed offsets of groups.
  *
- * Nothing committed, an unknown topic, partition or group: offset -1, leader epoch -1, empty metadata, no error; by id
- * (10+) an unknown topic is UNKNOWN_TOPIC_ID. Null topics (2+) mean all that has a commit. An offset that was committed
- * for an earlier topic of the same name is none. Only what is in the log is told, so RequireStable (7+) has nothing to
- * wait for as long as there are no transactions. Member id and epoch (9+) are for groups of the new protocol and are not
- * looked at.
+ * Without a commit, or for an unknown topic, partition or group, the result is offset -1, leader epoch -1, empty
+ * metadata and no error. An unknown topic id (v10+) gets UNKNOWN_TOPIC_ID. Null topics (v2+) return every committed
+ * offset. An offset of an earlier topic with the same name is ignored. Only offsets in the log are returned, so without
+ * transactions RequireStable (v7+) never waits. Member id and epoch (v9+) belong to the new group protocol and are
+ * ignored.
  */
 export const offsetFetch = handler({
   api: OffsetFetch,
@@ -91,7 +91,7 @@ function fetchTopic(
   return { name, topicId, partitions };
 }
 
-/** By id only topics that exist can be named. */
+/** Versions that use topic ids omit topics that no longer exist. */
 function everything(machine: GroupShard, groupId: string, image: MetadataImage, apiVersion: number): TopicResponse[] {
   const topics: TopicResponse[] = [];
   for (const [name, offsets] of machine.offsets(groupId)) {
@@ -124,7 +124,7 @@ function nothing(partitionIndex: number, code = 0): PartitionResponse {
   return { partitionIndex, committedOffset: -1n, committedLeaderEpoch: -1, metadata: '', errorCode: code };
 }
 
-/** Up to version 1 the error of a group stands in each partition. */
+/** Up to v1, a group-level error is reported for each partition. */
 function refused({ groupId, topics }: GroupWish, { code }: ApiError, apiVersion: number): GroupResponse {
   const error = errorCode(code);
   if (apiVersion >= GROUP_ERROR_SINCE) return { groupId, topics: [], errorCode: error };

@@ -11,20 +11,20 @@ import { partitionError } from './partition-error.js';
 
 const KEY_TYPES = { group: 0, transaction: 1, share: 2 } as const;
 
-/** From here on a request may name several keys (KIP-699). */
+/** From this version on, a request may name several keys (KIP-699). */
 const BATCH_SINCE = 4;
 
 type Coordinator = NonNullable<FindCoordinatorResponse['coordinators']>[number];
 
 /**
- * FindCoordinator (10), versions 0 to 6: where the coordinator of a group is, on the listener that asked.
+ * FindCoordinator (10), v0 to v6: returns the address of a group's coordinator on the client's listener.
  *
- * The first question makes `__consumer_offsets` and is answered when it is there; Kafka answers
- * COORDINATOR_NOT_AVAILABLE until then, and does it for ever for a client that does not retry. An empty group id has a
- * coordinator, too. One key up to version 3, several with an error each from 4 on.
+ * The first request creates `__consumer_offsets` and waits for it. Kafka returns COORDINATOR_NOT_AVAILABLE until then,
+ * which a client that does not retry never gets past. An empty group id has a coordinator too. Up to v3 there is one
+ * key; from v4 there are several, each with its own error.
  *
- * Not done: coordinators of transactions (1) and of share groups (2). They are INVALID_REQUEST, as Kafka says of share
- * groups that are switched off, so that a client fails at once instead of asking for ever.
+ * Transaction (1) and share group (2) coordinators are not supported. They get INVALID_REQUEST, as disabled share
+ * groups do in Kafka, so that the client fails immediately instead of retrying indefinitely.
  */
 export const findCoordinator = handler({
   api: FindCoordinator,
@@ -57,16 +57,16 @@ async function find(key: string, keyType: number, parts: Parts, listenerName: st
 }
 
 function notServed(keyType: number): string {
-  if (keyType === KEY_TYPES.transaction) return 'this broker does not serve transactions yet';
-  if (keyType === KEY_TYPES.share) return 'this broker does not serve share groups yet';
-  return `there is no coordinator type ${keyType}`;
+  if (keyType === KEY_TYPES.transaction) return 'this broker does not support transactions';
+  if (keyType === KEY_TYPES.share) return 'this broker does not support share groups';
+  return `unknown coordinator type ${keyType}`;
 }
 
 function refused(key: string, error: ApiError): Coordinator {
   return { key, errorCode: errorCode(error.code), errorMessage: error.detail, nodeId: -1, host: '', port: -1 };
 }
 
-/** Up to version 3 success is told as the text NONE, as Kafka does. */
+/** Up to v3, the error message of a success is the string NONE, as in Kafka. */
 function single(found: Coordinator): FindCoordinatorResponse {
   const { errorCode: code, errorMessage, nodeId, host, port } = found;
   return { errorCode: code, errorMessage: code === 0 ? 'NONE' : (errorMessage ?? null), nodeId, host, port };

@@ -5,19 +5,20 @@ import { handler } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
 import { mustNameGroup } from './group-request.js';
 
-/** Before, there was one timeout for sessions and rebalances. */
+/** Earlier versions have one timeout for both sessions and rebalances. */
 const REBALANCE_TIMEOUT_SINCE = 1;
-/** A dynamic member gets an id first, and joins with it (KIP-394). */
+/** From this version on, a dynamic member first gets an id and then joins with it (KIP-394). */
 const ID_REQUIRED_SINCE = 4;
-/** The protocol's name may be null. */
+/** From this version on, the protocol name may be null. */
 const NULL_PROTOCOL_SINCE = 7;
-/** A static leader that comes back may be told to keep the assignment (KIP-814). */
+/** From this version on, a returning static leader may be told to skip the assignment (KIP-814). */
 const SKIP_ASSIGNMENT_SINCE = 9;
 
 /**
- * JoinGroup (11), versions 0 to 9: becomes, or stays, a member of a group, and waits for its next generation.
+ * JoinGroup (11), v0 to v9: joins or rejoins a group, and waits for its next generation.
  *
- * Answered when the rebalance ends: the connection's later requests wait for it. All rules are the coordinator's.
+ * The response is sent when the rebalance ends, and the connection's later requests wait for it. The coordinator
+ * implements all rules.
  */
 export const joinGroup = handler({
   api: JoinGroup,
@@ -55,7 +56,7 @@ function toJoin(
     sessionTimeoutMs,
     rebalanceTimeoutMs: apiVersion < REBALANCE_TIMEOUT_SINCE ? sessionTimeoutMs : rebalanceTimeoutMs,
     protocolType,
-    // Kept for as long as the member is one: not as views on what the connection received.
+    // Copied, because the member keeps them and a view would retain the connection's receive buffer.
     protocols: protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) })),
     idRequired: apiVersion >= ID_REQUIRED_SINCE,
     mayBeToldToSkip: apiVersion >= SKIP_ASSIGNMENT_SINCE,

@@ -4,9 +4,9 @@ import { handler } from '../server/handler.js';
 import { mustNameGroup } from './group-request.js';
 
 /**
- * Heartbeat (12), versions 0 to 4: a member says that it lives, and hears whether it is to join again.
+ * Heartbeat (12), v0 to v4: keeps a member's session alive, and tells it whether to rejoin.
  *
- * While the coordinator is loading a member has done nothing wrong and can do nothing better: NONE, as Kafka says.
+ * While the coordinator is loading, the member can do nothing useful about it, so the result is NONE, as in Kafka.
  */
 export const heartbeat = handler({
   api: Heartbeat,

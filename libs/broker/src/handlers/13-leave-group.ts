@@ -3,13 +3,13 @@ import { LeaveGroup, type LeaveGroupRequest, errorCode } from '@trunkline/protoc
 import { handler } from '../server/handler.js';
 import { mustNameGroup } from './group-request.js';
 
-/** From here on several members may leave at once, each with an error of its own (KIP-345). */
+/** From this version on, several members may leave in one request, each with its own error (KIP-345). */
 const BATCH_SINCE = 3;
 
 /**
- * LeaveGroup (13), versions 0 to 5: members go; a rebalance begins, and the next member gets their partitions.
+ * LeaveGroup (13), v0 to v5: removes members and starts a rebalance of their partitions.
  *
- * From version 3 on an administrator may remove static members by their instance id, with an empty member id.
+ * From v3, an administrator may remove static members by instance id, with an empty member id.
  */
 export const leaveGroup = handler({
   api: LeaveGroup,

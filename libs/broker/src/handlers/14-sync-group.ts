@@ -4,21 +4,21 @@ import { SyncGroup, type SyncGroupRequest, errorCode } from '@trunkline/protocol
 import { handler } from '../server/handler.js';
 import { mustNameGroup } from './group-request.js';
 
-/** Type and name of the protocol must be told, and are checked (KIP-559). */
+/** From this version on, the protocol type and name are required and checked (KIP-559). */
 const PROTOCOL_SINCE = 5;
 
 /**
- * SyncGroup (14), versions 0 to 5: a member asks for its assignment; the leader brings everybody's.
+ * SyncGroup (14), v0 to v5: returns a member's assignment. The group leader supplies the assignments of all members.
  *
- * The leader is answered when the generation is in the log, the others with it. From version 5 on protocol type and
- * name must be told: without them INCONSISTENT_GROUP_PROTOCOL.
+ * All members get their response once the generation is in the log. From v5, a missing protocol type or name gets
+ * INCONSISTENT_GROUP_PROTOCOL.
  */
 export const syncGroup = handler({
   api: SyncGroup,
   async handle(request, parts, { apiVersion }) {
     const { groupId, protocolType, protocolName } = request;
     if (apiVersion >= PROTOCOL_SINCE && (protocolType === null || protocolName === null)) {
-      throw new ApiError('INCONSISTENT_GROUP_PROTOCOL', 'protocol type and name must be told');
+      throw new ApiError('INCONSISTENT_GROUP_PROTOCOL', 'protocol type and name are required');
     }
     mustNameGroup(groupId);
     const syncing = toSync(request);
@@ -49,7 +49,7 @@ function toSync(request: SyncGroupRequest): SyncRequest {
     instanceId: groupInstanceId,
     protocolType,
     protocol: protocolName,
-    // Kept until the next generation: not as views on what the connection received.
+    // Copied, because they are kept until the next generation and a view would retain the receive buffer.
     assignments: assignments.map((each) => ({ memberId: each.memberId, assignment: new Uint8Array(each.assignment) })),
   };
 }

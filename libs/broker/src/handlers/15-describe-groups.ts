@@ -6,19 +6,19 @@ import { handler } from '../server/handler.js';
 import { partitionError } from './partition-error.js';
 import { ResponseBudget, totalBytes } from './response-budget.js';
 
-/** An unknown group is an error (KIP-1043); before, it is a dead one. */
+/** From this version on, an unknown group is an error (KIP-1043). Before, it is reported as Dead. */
 const NOT_FOUND_SINCE = 6;
-/** READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS: what may be done to a group where nobody is refused. */
+/** READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS: without an authorizer, every group operation is allowed. */
 const ALL_GROUP_OPERATIONS = (1 << 3) | (1 << 6) | (1 << 8) | (1 << 10) | (1 << 11);
 const NOT_ASKED = -2147483648;
 
 type Described = DescribeGroupsResponse['groups'][number];
 
 /**
- * DescribeGroups (15), versions 0 to 6: groups with state, protocol and members.
+ * DescribeGroups (15), v0 to v6: returns the state, protocol and members of groups, in request order.
  *
- * A group that does not exist is Dead, without an error up to version 5, as GROUP_ID_NOT_FOUND from 6 on. Metadata and
- * assignments are told of a stable group only. Answers stand in the order of the request.
+ * An unknown group is Dead, without an error up to v5 and with GROUP_ID_NOT_FOUND from v6. Member metadata and
+ * assignments are returned only for a stable group.
  */
 export const describeGroups = handler({
   api: DescribeGroups,

@@ -6,11 +6,11 @@ import { handler } from '../server/handler.js';
 const CLASSIC = 'classic';
 
 /**
- * ListGroups (16), versions 0 to 5: the groups that this node coordinates, filtered by state (4+, KIP-518) and type
- * (5+, KIP-848).
+ * ListGroups (16), v0 to v5: lists the groups that this node coordinates, filtered by state (v4+, KIP-518) and type
+ * (v5+, KIP-848).
  *
- * Filters match in any case; a state or type that does not exist matches nothing; an empty filter matches all. While a
- * shard is loading the list would be short of its groups: COORDINATOR_LOAD_IN_PROGRESS for all.
+ * Filters ignore case. An unknown state or type matches nothing, and an empty filter matches everything. While a shard
+ * is loading the list would be incomplete, so the request gets COORDINATOR_LOAD_IN_PROGRESS.
  */
 export const listGroups = handler({
   api: ListGroups,
@@ -40,7 +40,7 @@ function lowerCased(filter: readonly string[]): ReadonlySet<string> {
   return new Set(filter.map((word) => word.toLowerCase()));
 }
 
-/** A shard that is not here any more has no groups. */
+/** A shard that this node no longer leads has no groups. */
 function listed(list: () => readonly ListedGroup[]): readonly ListedGroup[] {
   try {
     return list();

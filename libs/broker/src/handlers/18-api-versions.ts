@@ -5,17 +5,17 @@ import type { Parts } from '../parts.js';
 import { NODE_SOFTWARE_NAME } from '../peers/peer-versions.js';
 import { type AnyHandler, handler, shownVersions } from '../server/handler.js';
 
-/** From here on a client names its software. */
+/** From this version on, a client sends its software name and version. */
 const NAMES_SOFTWARE_FROM = 3;
-/** From here on features whose least level is 0 may be told (KAFKA-17011). */
+/** From this version on, features with a minimum level of 0 may be listed (KAFKA-17011). */
 const ZERO_LEVELS_FROM = 4;
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;
 
 /**
- * ApiVersions (18), v0 to v4: reads the list of handlers, so what is said and what is done cannot differ.
+ * ApiVersions (18), v0 to v4: derived from the list of handlers, so the advertised and served APIs cannot differ.
  *
- * An unknown version is answered by the router, in v0 and with our own range (semantics, item 5). A software name or
- * version that cannot be one: INVALID_REQUEST (item 6). What nodes ask each other is told to nodes only.
+ * The router responds to an unknown version in v0, with the supported range. An invalid software name or version gets
+ * INVALID_REQUEST. Inter-node APIs are advertised only to nodes.
  */
 export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler {
   return handler<typeof ApiVersions>({
@@ -34,7 +34,7 @@ export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler {
   });
 }
 
-/** The list with ApiVersions at its place; it tells of itself too. */
+/** Adds ApiVersions, which also lists itself, and sorts the handlers by API key. */
 export function withApiVersions(handlers: readonly AnyHandler[]): readonly AnyHandler[] {
   const all: AnyHandler[] = [...handlers];
   all.push(apiVersions(all));
@@ -69,8 +69,8 @@ function features({ metadata: { image } }: Parts, apiVersion: number): Partial<R
 
 function refuseOddSoftware(what: string, text: string): void {
   if (text.length <= SOFTWARE_LENGTH_MAX && SOFTWARE.test(text)) return;
-  throw new ApiError('INVALID_REQUEST', `the software ${what} may hold letters, digits, dots and hyphens only`);
+  throw new ApiError('INVALID_REQUEST', `the software ${what} may contain only letters, digits, dots and hyphens`);
 }
 
-/** Characters; longer ones only make a regular expression work. */
+/** In characters. Bounds the work of the regular expression. */
 const SOFTWARE_LENGTH_MAX = 1024;

@@ -12,16 +12,16 @@ type TopicAnswer = ResponseOf<typeof CreateTopics>['topics'][number];
 type TopicRequest = CreateTopicsRequest['topics'][number];
 
 const THROTTLED_FROM = 6;
-/** From here on the answer tells what was made. */
+/** From this version on, the response includes the configs of the created topic. */
 const TELLS_CONFIGS_FROM = 5;
 
 /**
- * CreateTopics (19), v2 to v7: makes topics, each for itself. Answered when they can be used on this broker.
+ * CreateTopics (19), v2 to v7: creates each topic independently, and responds once they are usable on this broker.
  *
- * -1 stands for the broker's defaults in every version, as in Kafka. A name that stands twice is answered once, with
- * INVALID_REQUEST. `validate_only` goes through every check.
+ * As in Kafka, -1 selects the broker's default in every version. A duplicated name gets one INVALID_REQUEST.
+ * `validate_only` runs every check.
  *
- * Not done: policies (POLICY_VIOLATION is told for `max.partitions` only), quotas, authorization.
+ * Policy plugins, quotas and authorization are not supported. POLICY_VIOLATION only reports the broker's own limits.
  */
 export const createTopics = handler<typeof CreateTopics>({
   api: CreateTopics,
@@ -66,7 +66,7 @@ function refusalOf(name: string, error: ApiError, apiVersion: number): TopicAnsw
   return { name, ...adminError(error, apiVersion, THROTTLED_FROM), configs: [] };
 }
 
-/** What is in force for the topic that was made, or would be: by name, as Kafka orders them. */
+/** The effective configs of the new topic, sorted by name as in Kafka. */
 function configsOf({ configs }: TopicRequest, { metadata, config }: Parts): NonNullable<TopicAnswer['configs']> {
   const own: ConfigMap = new Map(configs.map(({ name, value }) => [name, value ?? '']));
   return topicEntries(own, metadata.image.configs, config.statics)

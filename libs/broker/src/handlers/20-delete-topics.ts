@@ -10,27 +10,27 @@ type TopicAnswer = ResponseOf<typeof DeleteTopics>['responses'][number];
 
 const BY_ID_FROM = 6;
 const THROTTLED_FROM = 5;
-/** Clients before it do not know TOPIC_DELETION_DISABLED. */
+/** Clients of earlier versions do not know TOPIC_DELETION_DISABLED. */
 const DISABLED_FROM = 3;
 
-/** What a request says of one topic: a name, or an id, or both or neither by mistake. */
+/** A topic as the request identifies it: by name, by id, or mistakenly by both or neither. */
 interface Named {
   readonly name: string | null;
   readonly topicId: Uuid;
 }
 
-/** A topic to be answered for, in the order of the request. */
+/** A topic that gets an entry in the response, in request order. */
 interface Place extends Named {
   readonly target: TopicTarget | undefined;
   readonly fault: ApiError | undefined;
 }
 
 /**
- * DeleteTopics (20), v1 to v6: deletes topics by name or by id, each for itself. Answered when they are gone here: a
- * topic of the same name may be made at once.
+ * DeleteTopics (20), v1 to v6: deletes each topic independently, by name or id. Responds once they are deleted on this
+ * broker, so a topic of the same name can be created immediately.
  *
- * A topic that stands twice is answered once, with INVALID_REQUEST, and stays. The broker's own topics cannot be
- * deleted: TOPIC_DELETION_DISABLED, where Kafka would lose all groups' offsets.
+ * A duplicated topic gets one INVALID_REQUEST and is not deleted. Internal topics get TOPIC_DELETION_DISABLED; Kafka
+ * would delete them and lose the offsets of all groups.
  */
 export const deleteTopics = handler<typeof DeleteTopics>({
   api: DeleteTopics,
@@ -77,7 +77,7 @@ function placesOf(named: readonly Named[], { topics }: MetadataImage): readonly 
     const isNamedTwice = topic !== undefined && namedIds.has(topic.id) && namedIds.has(`name of ${topic.id}`);
     if (!isNamedTwice) return [place];
     if (place.name === null) return [];
-    const fault = new ApiError('INVALID_REQUEST', `Topic ${topic.name} is told by its name and by its id`);
+    const fault = new ApiError('INVALID_REQUEST', `Topic ${topic.name} is listed both by name and by id`);
     return [{ name: topic.name, topicId: topic.id, target: undefined, fault }];
   });
 }
@@ -87,13 +87,13 @@ function targetOf(name: string | null, topicId: Uuid, isTwin: boolean): Pick<Pla
     target: undefined,
     fault: new ApiError('INVALID_REQUEST', why),
   });
-  if (isTwin) return refuse('The topic stands twice in the request');
+  if (isTwin) return refuse('The topic is listed twice in the request');
   if (name !== null) {
     return topicId === ZERO_UUID
       ? { target: { name }, fault: undefined }
-      : refuse('A topic is told by name or by id, not by both');
+      : refuse('Specify either the topic name or the topic id, not both');
   }
-  return topicId === ZERO_UUID ? refuse('A topic is told by name or by id') : { target: { topicId }, fault: undefined };
+  return topicId === ZERO_UUID ? refuse('Specify a topic name or a topic id') : { target: { topicId }, fault: undefined };
 }
 
 function told(error: ApiError | undefined, apiVersion: number): ReturnType<typeof adminError> {

@@ -14,11 +14,13 @@ type PartitionResult = DeleteRecordsResponse['topics'][number]['partitions'][num
 const NO_WATERMARK = -1;
 
 /**
- * DeleteRecords (21), versions 0 to 2: moves a partition's log start forward, for good when it is answered.
+ * DeleteRecords (21), v0 to v2: advances a partition's log start offset. The change is durable when the response is
+ * sent.
  *
- * -1 is the high watermark; above it, or below zero: OFFSET_OUT_OF_RANGE; at or below the log's start: nothing happens
- * and no error. Whole segments behind it go at once, the rest of one with retention. Answered once all replicas in sync
- * have moved their start as well, with the lowest of them; after `timeout_ms`: REQUEST_TIMED_OUT, and they follow later.
+ * Offset -1 means the high watermark. A higher or otherwise negative offset gets OFFSET_OUT_OF_RANGE, and one at or
+ * below the log start succeeds without effect. Whole segments below the new start are deleted immediately, and a
+ * partial one by retention. The response waits for all in-sync replicas to advance their start, and has the lowest.
+ * After `timeout_ms` it is REQUEST_TIMED_OUT, and the replicas follow later.
  */
 export const deleteRecords = handler({
   api: DeleteRecords,
@@ -56,7 +58,7 @@ async function deleteOne(
   try {
     const partition = parts.replicas.mustFind(topic, partitionIndex);
     if (INTERNAL_TOPICS.has(topic)) {
-      throw new ApiError('INVALID_TOPIC_EXCEPTION', `${topic} is the broker's own: its records are not for deleting`);
+      throw new ApiError('INVALID_TOPIC_EXCEPTION', `cannot delete records of the internal topic ${topic}`);
     }
     const start = await partition.deleteRecords(clampedOffset(offset));
     const pending = new PendingDeletion(partition, start);
@@ -71,7 +73,7 @@ async function deleteOne(
 }
 
 function tooMany(): ApiError {
-  return new ApiError('REQUEST_TIMED_OUT', 'too many requests of this connection, or of all, wait');
+  return new ApiError('REQUEST_TIMED_OUT', 'too many requests are waiting on this connection or broker; retry later');
 }
 
 function refused(partitionIndex: number, error: ApiError): PartitionResult {

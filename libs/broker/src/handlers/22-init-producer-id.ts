@@ -6,15 +6,15 @@ import { handler } from '../server/handler.js';
 const NONE = -1;
 
 /**
- * InitProducerId (22), versions 0 to 5: gives an idempotent producer its id.
+ * InitProducerId (22), v0 to v5: assigns an id to an idempotent producer.
  *
- * Without a transactional id: always a new id with epoch 0, whatever id the producer says it had (KIP-360). Of id and
- * epoch (3+) only one set: INVALID_REQUEST.
+ * Without a transactional id, the producer always gets a new id with epoch 0, whatever id it had (KIP-360). Setting
+ * only one of id and epoch (v3+) gets INVALID_REQUEST.
  *
- * Not done: transactions. With a transactional id the request is checked as Kafka checks it (an empty id:
- * INVALID_REQUEST; a timeout of nothing or over `transaction.max.timeout.ms`: INVALID_TRANSACTION_TIMEOUT), then answered
- * with COORDINATOR_NOT_AVAILABLE, which is what Kafka says while no coordinator can be reached. Version 6 (KIP-939) is not
- * shown, as in Kafka.
+ * Transactions are not supported. A request with a transactional id is validated as in Kafka (INVALID_REQUEST for an
+ * empty id, INVALID_TRANSACTION_TIMEOUT for a timeout outside 1 to `transaction.max.timeout.ms`), and then gets
+ * COORDINATOR_NOT_AVAILABLE, like a Kafka cluster without a reachable coordinator. As in Kafka, v6 (KIP-939) is not
+ * advertised.
  */
 export const initProducerId = handler({
   api: InitProducerId,
@@ -29,14 +29,14 @@ export const initProducerId = handler({
 function refuse(request: InitProducerIdRequest, { config }: Parts): void {
   const { transactionalId, transactionTimeoutMs, producerId, producerEpoch } = request;
   if ((producerId === -1n) !== (producerEpoch === NONE)) {
-    throw new ApiError('INVALID_REQUEST', 'producer id and producer epoch must be given both or not at all');
+    throw new ApiError('INVALID_REQUEST', 'producer id and producer epoch must be set together');
   }
   if (transactionalId === null) return;
   if (transactionalId === '') throw new ApiError('INVALID_REQUEST', 'the transactional id is empty');
   const timeoutMsMax = config.integer('transaction.max.timeout.ms');
   if (transactionTimeoutMs <= 0 || transactionTimeoutMs > timeoutMsMax) {
-    const allowed = `transactions may take 1 to ${timeoutMsMax} ms`;
-    throw new ApiError('INVALID_TRANSACTION_TIMEOUT', `${allowed}, not ${transactionTimeoutMs}`);
+    const allowed = `the transaction timeout must be 1 to ${timeoutMsMax} ms`;
+    throw new ApiError('INVALID_TRANSACTION_TIMEOUT', `${allowed}, got ${transactionTimeoutMs}`);
   }
-  throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'transactions are not served yet');
+  throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'this broker does not support transactions');
 }

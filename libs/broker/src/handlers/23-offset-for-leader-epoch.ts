@@ -7,14 +7,14 @@ import { partitionError } from './partition-error.js';
 type EpochEnd = OffsetForLeaderEpochResponse['topics'][number]['partitions'][number];
 
 /**
- * OffsetForLeaderEpoch (23), versions 2 to 4: where a leader epoch ended, so that a consumer or a follower finds out
- * where its log and ours part (KIP-101, KIP-279, KIP-320).
+ * OffsetForLeaderEpoch (23), v2 to v4: returns where a leader epoch ended, so that a consumer or follower can find
+ * where its log diverges (KIP-101, KIP-279, KIP-320).
  *
- * The current epoch ends at the log's end. An older one: the largest epoch we know that is not larger, and where the
- * next begins. An epoch we have not heard of: -1, -1, no error. A wrong answer makes consumers rewind, so it is the
- * log's epoch cache that answers, and nothing else.
+ * The current epoch ends at the log end. For an older one, the result is the largest known epoch that is not larger,
+ * and the start of the next. An unknown epoch returns -1, -1 without an error. A wrong result makes consumers rewind,
+ * so only the log's epoch cache is consulted.
  *
- * `replica_id` is not looked at: followers learn of it with their fetches (KIP-595), and may ask here all the same.
+ * `replica_id` is ignored. Followers detect divergence through their fetches (KIP-595), but may use this API too.
  */
 export const offsetForLeaderEpoch = handler({
   api: OffsetForLeaderEpoch,

@@ -23,13 +23,13 @@ type ResourceRequest = DescribeConfigsRequest['resources'][number];
 type ResourceAnswer = ResponseOf<typeof DescribeConfigs>['results'][number];
 
 /**
- * DescribeConfigs (32), v1 to v4: every config of a topic, of this broker, of all brokers (an empty name: what was set
- * for them and nothing else), of a group or of client metrics, with where its value comes from.
+ * DescribeConfigs (32), v1 to v4: returns the configs, with their sources, of a topic, this broker, a group or a client
+ * metrics subscription. An empty broker name returns only the cluster-wide defaults that were set.
  *
- * Null or no keys: all of them; keys nobody knows are left out. Another broker's configs: INVALID_REQUEST, that broker
- * tells them. The text of a success is empty, not null, as in Kafka (10-seen, item 5).
+ * Null or empty keys select all configs, and unknown keys are omitted. Another broker's configs get INVALID_REQUEST. As
+ * in Kafka, the error message of a success is empty, not null.
  *
- * Not done: loggers; there are none to change.
+ * Broker loggers are not supported.
  */
 export const describeConfigs = handler<typeof DescribeConfigs>({
   api: DescribeConfigs,
@@ -113,7 +113,7 @@ function entriesOf({ resourceType, resourceName }: ResourceRequest, parts: Parts
     case CONFIG_RESOURCE_TYPES.clientMetrics:
       return clientMetricsEntries(resourceName, configs, config.statics);
     default:
-      throw new ApiError('INVALID_REQUEST', `Resources of type ${resourceType} have no configs here`);
+      throw new ApiError('INVALID_REQUEST', `Resource type ${resourceType} is not supported`);
   }
 }
 
@@ -121,12 +121,12 @@ function refuseUnknownTopic(name: string, { metadata }: Parts): void {
   const fault = topicNameFault(name);
   if (fault !== undefined) throw new ApiError('INVALID_TOPIC_EXCEPTION', fault);
   if (metadata.image.topics.byName(name) !== undefined) return;
-  throw new ApiError('UNKNOWN_TOPIC_OR_PARTITION', `There is no topic ${name}`);
+  throw new ApiError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist`);
 }
 
 function refuseOtherBroker(name: string, { config }: Parts): void {
   if (name === String(config.nodeId)) return;
-  throw new ApiError('INVALID_REQUEST', `This is broker ${config.nodeId}; each broker tells its own configs`);
+  throw new ApiError('INVALID_REQUEST', `This is broker ${config.nodeId}; request a broker's configs from that broker`);
 }
 
 function refuseEmptyName(name: string): void {

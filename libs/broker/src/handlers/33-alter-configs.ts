@@ -4,11 +4,10 @@ import { adminError } from './admin-error.js';
 import { alteredConfigs } from './altered-configs.js';
 
 /**
- * AlterConfigs (33), v0 to v2: replaces everything that was set on a resource; what is not named goes back to its
- * default (semantics, item 169). In force when answered.
+ * AlterConfigs (33), v0 to v2: replaces all overrides of a resource, so omitted configs revert to their defaults. The
+ * change is in effect when the response is sent.
  *
- * A broker config that cannot change at run time may be written back with the value it has (item 167); Kafka refuses
- * that too.
+ * A read-only broker config may be written back with its current value, which Kafka rejects.
  */
 export const alterConfigs = handler<typeof AlterConfigs>({
   api: AlterConfigs,

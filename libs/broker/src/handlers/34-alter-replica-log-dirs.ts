@@ -6,11 +6,11 @@ import { handler } from '../server/handler.js';
 import { LARGE_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 /**
- * AlterReplicaLogDirs (34), versions 1 and 2: moves replicas of this broker to other directories of it (KIP-113).
+ * AlterReplicaLogDirs (34), v1 and v2: moves replicas between the directories of this broker (KIP-113).
  *
- * Answered once the move has begun; DescribeLogDirs tells how far it is. Another directory asked for meanwhile ends it,
- * and so does the one where the replica is. While a directory is offline nothing is moved: KAFKA_STORAGE_ERROR. A replica
- * that is not here yet will be made in that directory, and is answered with REPLICA_NOT_AVAILABLE, as in Kafka.
+ * Responds once the move has started; DescribeLogDirs shows its progress. Requesting another directory, or the
+ * replica's current one, cancels the move. While any directory is offline, the result is KAFKA_STORAGE_ERROR. As in
+ * Kafka, a replica that does not exist here yet gets REPLICA_NOT_AVAILABLE, and is later created in that directory.
  */
 export const alterReplicaLogDirs = handler({
   api: AlterReplicaLogDirs,
@@ -65,13 +65,13 @@ async function moveReplica(
   partition: number,
 ): Promise<ErrorName> {
   const replica = directories.placed({ topic, partition });
-  if (replica === undefined) return 'NONE'; // In the only directory there is.
+  if (replica === undefined) return 'NONE'; // There is only one directory.
   if (directories.moves.of(replica)?.to.path === path) return 'NONE';
   await directories.moves.cancel(replica);
   if (replica.at.path === path) return 'NONE';
   const { online, all } = directories;
   const to = online.find((directory) => directory.path === path);
-  // A copy may lie in the one that is offline, and two would be made of it.
+  // The offline directory may already hold a copy, and a new move would create a second one.
   if (to === undefined || online.length < all.length) return 'KAFKA_STORAGE_ERROR';
   if (directories.placed({ topic, partition }) !== replica) return 'REPLICA_NOT_AVAILABLE'; // It was deleted meanwhile.
   await directories.moves.begin(replica, to);

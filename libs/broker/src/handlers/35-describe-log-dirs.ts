@@ -15,12 +15,12 @@ type PartitionResult = Result['topics'][number]['partitions'][number];
 const UNKNOWN = -1;
 
 /**
- * DescribeLogDirs (35), versions 1 to 5: what this broker's directories hold, with sizes, and copies that are being made.
+ * DescribeLogDirs (35), v1 to v5: lists the replicas and in-progress copies in this broker's directories, with sizes.
  *
- * Null topics are all topics; partitions that are not here are left out. A volume's size and what is left of it come with
- * 4+. A directory that is offline, or whose size cannot be read, is told with KAFKA_STORAGE_ERROR.
+ * Null topics select all topics. Partitions that are not hosted here are omitted. Total and usable bytes are returned
+ * from v4. A directory that is offline, or whose size cannot be read, gets KAFKA_STORAGE_ERROR.
  *
- * `offset_lag` is what a copy lacks; of a replica it is 0, as in Kafka. Not done: directories are never cordoned (KIP-1066).
+ * `offset_lag` is the lag of a copy; for a replica it is 0, as in Kafka. Cordoning (KIP-1066) is not supported.
  */
 export const describeLogDirs = handler({
   api: DescribeLogDirs,

@@ -8,11 +8,11 @@ import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 const THROTTLED_FROM = 3;
 
 /**
- * CreatePartitions (37), v0 to v3: adds partitions to topics, each for itself; every topic has its result. Answered when
- * the partitions can be used on this broker.
+ * CreatePartitions (37), v0 to v3: adds partitions to each topic independently, and responds once they are usable on
+ * this broker.
  *
- * A name that stands twice is answered once, with INVALID_REQUEST. The number of partitions of the broker's own topics
- * is fixed: INVALID_PARTITIONS, where Kafka would lose the way to all groups.
+ * A duplicated name gets one INVALID_REQUEST. Internal topics get INVALID_PARTITIONS, because more partitions would
+ * change the coordinator of every group; Kafka allows it.
  */
 export const createPartitions = handler<typeof CreatePartitions>({
   api: CreatePartitions,

@@ -6,9 +6,9 @@ import { partitionError } from './partition-error.js';
 import { LARGE_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 /**
- * DeleteGroups (42), versions 0 to 2: removes empty groups with their offsets, each for itself.
+ * DeleteGroups (42), v0 to v2: deletes empty groups and their offsets.
  *
- * NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND; the others of the request still go. A group that stands twice is told once.
+ * NON_EMPTY_GROUP and GROUP_ID_NOT_FOUND affect only their own group. A duplicated group gets one result.
  */
 export const deleteGroups = handler({
   api: DeleteGroups,

@@ -9,20 +9,20 @@ import { CHANGED_MAX, refuseLarge } from './request-size.js';
 
 type TopicResult = ResponseOf<typeof ElectLeaders>['replicaElectionResults'][number];
 
-/** Before it, each partition alone says what is wrong. */
+/** Earlier versions have only per-partition errors. */
 const ERROR_SINCE = 1;
-/** By Kafka's numbers. */
+/** Indexed by Kafka's election type. */
 const KINDS: readonly Election['type'][] = ['preferred', 'unclean'];
 
 /**
- * ElectLeaders (43), v0 to v2: gives leadership to the preferred replicas, or to any replica where there is no leader
- * (v1+; may lose records). No list: all partitions, and only those are answered whose leader changed or could not.
+ * ElectLeaders (43), v0 to v2: elects the preferred replica or, for a leaderless partition, any replica (v1+; may lose
+ * records). A null list selects all partitions, and returns only those whose election succeeded or failed.
  */
 export const electLeaders = handler<typeof ElectLeaders>({
   api: ElectLeaders,
   handle: async ({ electionType, topicPartitions, timeoutMs }, { metadata, clock }) => {
     const type = KINDS[electionType];
-    if (type === undefined) throw new ApiError('INVALID_REQUEST', `There is no election of type ${electionType}`);
+    if (type === undefined) throw new ApiError('INVALID_REQUEST', `Unknown election type ${electionType}`);
     refuseLarge(topicPartitions?.reduce((sum, { partitions }) => sum + partitions.length, 0) ?? 0, CHANGED_MAX);
     const partitions = topicPartitions ?? undefined;
     const work = metadata.submit((controller) => controller.electLeaders({ type, partitions }));

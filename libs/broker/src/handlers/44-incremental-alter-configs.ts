@@ -7,15 +7,15 @@ import { alteredConfigs } from './altered-configs.js';
 
 type Change = IncrementalAlterConfigsRequest['resources'][number]['configs'][number];
 
-/** By Kafka's numbers. */
+/** Indexed by Kafka's operation code. */
 const OPERATIONS: readonly ConfigOperation[] = ['set', 'delete', 'append', 'subtract'];
 
 /**
- * IncrementalAlterConfigs (44), v0 and v1: sets, deletes, appends to and subtracts from single configs; all others stay
- * (KIP-339). In force when answered.
+ * IncrementalAlterConfigs (44), v0 and v1: sets, deletes, appends to or subtracts from individual configs (KIP-339).
+ * The change is in effect when the response is sent.
  *
- * A key that stands twice, or an operation nobody knows: INVALID_REQUEST for the whole resource. A broker config that
- * cannot change at run time may be written back with the value it has (semantics, item 167); Kafka refuses that too.
+ * A duplicated key or an unknown operation gets INVALID_REQUEST for the whole resource. A read-only broker config may
+ * be written back with its current value, which Kafka rejects.
  */
 export const incrementalAlterConfigs = handler<typeof IncrementalAlterConfigs>({
   api: IncrementalAlterConfigs,
@@ -47,7 +47,7 @@ function changesOf(configs: readonly Change[]): readonly ConfigChange[] | ApiErr
   for (const { name, configOperation, value } of configs) {
     const operation = OPERATIONS[configOperation];
     if (operation === undefined) {
-      return new ApiError('INVALID_REQUEST', `There is no operation ${configOperation}; 0 to 3 are known`);
+      return new ApiError('INVALID_REQUEST', `Unknown config operation ${configOperation}; expected 0 to 3`);
     }
     changes.push({ name, operation, value });
   }

@@ -6,8 +6,8 @@ import { CHANGED_MAX, refuseLarge } from './request-size.js';
 import { SMALL_ELEMENT_HEAP_BYTES } from '../server/request-limits.js';
 
 /**
- * AlterPartitionReassignments (45), v0 and v1: gives partitions other replicas, each for itself; null takes back what is
- * under way. Answered when it has begun; it ends when all of them are in sync (KIP-455).
+ * AlterPartitionReassignments (45), v0 and v1: reassigns each partition independently; null replicas cancel a
+ * reassignment. Responds once it has started. It completes when all new replicas are in sync (KIP-455).
  */
 export const alterPartitionReassignments = handler<typeof AlterPartitionReassignments>({
   api: AlterPartitionReassignments,

@@ -6,8 +6,8 @@ import { byTopic } from './by-topic.js';
 import { DESCRIBED_MAX, refuseLarge } from './request-size.js';
 
 /**
- * ListPartitionReassignments (46), v0: the reassignments under way, of some partitions or of all. Answered from this
- * node's image: what another broker was asked for is in it once that is answered.
+ * ListPartitionReassignments (46), v0: lists ongoing reassignments of some or all partitions. Served from this node's
+ * metadata image, which includes any change that another broker has acknowledged.
  */
 export const listPartitionReassignments = handler<typeof ListPartitionReassignments>({
   api: ListPartitionReassignments,

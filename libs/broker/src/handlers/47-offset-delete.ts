@@ -4,11 +4,11 @@ import { handler } from '../server/handler.js';
 import { mustNameGroup } from './group-request.js';
 
 /**
- * OffsetDelete (47), version 0: removes committed offsets of single partitions (KIP-496).
+ * OffsetDelete (47), v0: deletes the committed offsets of individual partitions (KIP-496).
  *
- * Per partition: UNKNOWN_TOPIC_OR_PARTITION, GROUP_SUBSCRIBED_TO_TOPIC. For all: INVALID_GROUP_ID, GROUP_ID_NOT_FOUND,
- * NON_EMPTY_GROUP (members that are no consumers). Answers stand in the order of the request; Kafka puts refused
- * partitions first.
+ * Per-partition errors are UNKNOWN_TOPIC_OR_PARTITION and GROUP_SUBSCRIBED_TO_TOPIC. Top-level errors are
+ * INVALID_GROUP_ID, GROUP_ID_NOT_FOUND and NON_EMPTY_GROUP (for members that are not consumers). Results are in request
+ * order, whereas Kafka lists failed partitions first.
  */
 export const offsetDelete = handler({
   api: OffsetDelete,

@@ -9,14 +9,14 @@ type Partition = Answer['topics'][number]['partitions'][number];
 type Replica = Partition['currentVoters'][number];
 
 const UNKNOWN = -1;
-/** From here on it tells of directories and addresses (KIP-853). */
+/** From this version on, the response includes directory ids and addresses (KIP-853). */
 const TELLS_OF_DISKS = 2;
 
 /**
- * DescribeQuorum (55), v0 to v2: who leads the metadata, who votes, who only follows, and how far each is.
+ * DescribeQuorum (55), v0 to v2: returns the leader, voters and observers of the metadata quorum, with their progress.
  *
- * Answered by the leader; any node hands the question on. Another partition: UNKNOWN_TOPIC_OR_PARTITION. A cluster of
- * one tells of itself.
+ * Any node forwards the request to the leader. Other partitions get UNKNOWN_TOPIC_OR_PARTITION. A single node describes
+ * itself as the only voter.
  */
 export const describeQuorum = handler<typeof DescribeQuorum>({
   api: DescribeQuorum,
@@ -114,9 +114,9 @@ function alone({ config, directoryId, metadata, clock }: Parts): Partition {
   };
 }
 
-/** Raft's clock only goes on; people read a calendar. */
+/** Converts Raft's monotonic times to wall-clock timestamps. */
 function stateOf(replica: ReplicaProgress, { clock, config }: Parts) {
-  const isLeader = replica.id === config.nodeId; // It has all there is now, and others compare their clocks with this.
+  const isLeader = replica.id === config.nodeId; // Always caught up. Other nodes compare their clocks with this timestamp.
   const timestamp = (atMs: number | undefined): number =>
     atMs === undefined ? UNKNOWN : isLeader ? clock.nowMs() : Math.round(clock.nowMs() - (clock.monotonicMs() - atMs));
   return {

@@ -8,9 +8,9 @@ type PartitionRequest = AlterPartitionRequest['topics'][number]['partitions'][nu
 type PartitionAnswer = ResponseOf<typeof AlterPartition>['topics'][number]['partitions'][number];
 
 /**
- * AlterPartition (56), v2 and v3: a leader asks for other ISRs, each for itself, by compare-and-set on the partition's
- * epoch (KIP-497), and from v3 on on the epochs of those that shall be in it (KIP-903). Answered with the partition's
- * state once it is committed.
+ * AlterPartition (56), v2 and v3: a leader proposes ISR changes. Each is a compare-and-set on the partition epoch
+ * (KIP-497) and, from v3, on the broker epochs of the members (KIP-903). Responds with the partition's state once it is
+ * committed.
  */
 export const alterPartition = handler<typeof AlterPartition>({
   api: AlterPartition,

@@ -6,19 +6,19 @@ import { adminError } from './admin-error.js';
 import { inTime } from './in-time.js';
 import { CHANGED_MAX, refuseLarge } from './request-size.js';
 
-/** By Kafka's numbers; 0 is unknown. */
+/** Indexed by Kafka's upgrade type; 0 is unknown. */
 const KINDS: readonly (FeatureUpdate['kind'] | undefined)[] = [
   undefined,
   'upgrade',
   'safe-downgrade',
   'unsafe-downgrade',
 ];
-/** From here on the kind of a change is told; before, only whether it may go down. */
+/** From this version on, the request has an upgrade type instead of `allow_downgrade`. */
 const TELLS_KIND_FROM = 1;
-/** From here on there is one result for all features. */
+/** From this version on, there is one result for all features. */
 const ONE_RESULT_FROM = 2;
 
-/** UpdateFeatures (57), v0 to v2: raises or lowers features, all or none (KIP-584). `validate_only` from v1 on. */
+/** UpdateFeatures (57), v0 to v2: changes feature levels atomically (KIP-584). `validate_only` exists from v1. */
 export const updateFeatures = handler<typeof UpdateFeatures>({
   api: UpdateFeatures,
   handle: async ({ featureUpdates, validateOnly, timeoutMs }, { metadata, clock, quorum }, { apiVersion }) => {
@@ -40,7 +40,7 @@ function updateOf(update: UpdateFeaturesRequest['featureUpdates'][number], apiVe
   const { feature, maxVersionLevel, allowDowngrade, upgradeType } = update;
   const old = allowDowngrade ? 'safe-downgrade' : 'upgrade';
   const kind = apiVersion >= TELLS_KIND_FROM ? KINDS[upgradeType] : old;
-  if (kind === undefined) throw new ApiError('INVALID_REQUEST', `Feature ${feature}: there is no kind ${upgradeType}`);
+  if (kind === undefined) throw new ApiError('INVALID_REQUEST', `Feature ${feature}: unknown upgrade type ${upgradeType}`);
   return { feature, level: maxVersionLevel, kind };
 }
 

@@ -16,12 +16,12 @@ import { type ForwardedHandler, isForwarded } from './forwarded.js';
 import { requestReadLimits } from '../server/request-limits.js';
 
 /**
- * Envelope (58), v0: a broker hands on what a client asked it; answered by the active controller as the client would be
- * (KIP-590).
+ * Envelope (58), v0: a broker forwards a client's request to the active controller, which handles it as if the client
+ * had sent it (KIP-590).
  *
- * Envelopes of a connection overlap: one change that waits must not hold up those of other clients.
- * Only requests that change metadata are taken, and no envelope inside another: INVALID_REQUEST.
- * Not done: the principal is not looked at, as nobody is authorized yet.
+ * The envelopes of a connection overlap, so that one slow change does not block those of other clients. Only
+ * forwardable requests are accepted; others, including nested envelopes, get INVALID_REQUEST. The principal is ignored,
+ * because authorization is not supported.
  */
 export function envelope(handlers: readonly AnyHandler[]): AnyHandler {
   const inner = new Map(handlers.filter(isForwarded).map((one) => [one.api.key, one]));
@@ -30,10 +30,10 @@ export function envelope(handlers: readonly AnyHandler[]): AnyHandler {
     between: 'nodes',
     overlaps: true,
     handle: async ({ requestData, clientHostAddress }, parts, context) => {
-      if (!parts.metadata.role.isActive) throw new ApiError('NOT_CONTROLLER', 'another node decides');
+      if (!parts.metadata.role.isActive) throw new ApiError('NOT_CONTROLLER', 'this node is not the active controller');
       const received = readable(() => decodeRequestHeader(requestData));
       const asked = inner.get(received.api.key);
-      if (asked === undefined) throw new ApiError('INVALID_REQUEST', `${received.api.name} is not handed on`);
+      if (asked === undefined) throw new ApiError('INVALID_REQUEST', `${received.api.name} cannot be forwarded`);
       const clientHost = `/${addressText(clientHostAddress)}`;
       const answer = await answerOf(asked, received, parts, { ...context, clientHost });
       return { responseData: answer, errorCode: 0 };
@@ -42,7 +42,7 @@ export function envelope(handlers: readonly AnyHandler[]): AnyHandler {
   });
 }
 
-/** The answer's frame without its size, header included. */
+/** Returns the response frame with its header and without its size prefix. */
 async function answerOf(
   asked: ForwardedHandler,
   { api, apiVersion, correlationId, clientId, body }: ReceivedRequest,
@@ -51,7 +51,7 @@ async function answerOf(
 ): Promise<Uint8Array> {
   const [first, last] = servedVersions(asked);
   if (apiVersion < first || apiVersion > last) {
-    throw new ApiError('UNSUPPORTED_VERSION', `${api.name} has versions ${first} to ${last}, not ${apiVersion}`);
+    throw new ApiError('UNSUPPORTED_VERSION', `${api.name} supports versions ${first} to ${last}, got ${apiVersion}`);
   }
   const context = { ...envelopeContext, apiVersion, correlationId, clientId };
   body.limitTo(requestReadLimits(asked, parts.config.limits.requestHeapBytesMax));
@@ -66,17 +66,17 @@ async function answerOf(
   return concatBytes(encodeResponse(api, apiVersion, correlationId, answer as never)).subarray(FRAME_SIZE_BYTES);
 }
 
-/** What cannot be read was put in by a node, not by the client: the client gets an error, the connection lives on. */
+/** A node, not the client, encoded a malformed inner request, so it gets an error and the connection stays open. */
 function readable<T>(read: () => T): T {
   try {
     return read();
   } catch (reason) {
     if (!(reason instanceof ApiError) || reason.code !== MALFORMED) throw reason;
-    throw new ApiError('INVALID_REQUEST', `the request inside cannot be read: ${reason.detail}`, { cause: reason });
+    throw new ApiError('INVALID_REQUEST', `the forwarded request is malformed: ${reason.detail}`, { cause: reason });
   }
 }
 
-/** Of four bytes, or of sixteen. */
+/** Formats an IPv4 or IPv6 address. */
 function addressText(bytes: Uint8Array): string {
   if (bytes.byteLength === 4) return bytes.join('.');
   if (bytes.byteLength !== 16) return 'unknown';

@@ -9,11 +9,11 @@ const BROKERS = 1;
 const CONTROLLERS = 2;
 
 /**
- * DescribeCluster (60), v0 to v2: the cluster's id, its brokers as this listener's clients reach them, and a broker that
- * takes controller requests (any does).
+ * DescribeCluster (60), v0 to v2: returns the cluster id, the brokers' addresses on this listener, and a broker that
+ * accepts controller requests (any does). Fenced brokers are included on request (KIP-1073).
  *
- * End points of controllers as they registered (KIP-919), and which of them is active, are told on the controllers' listener of a node that is one;
- * elsewhere, and by a cluster of one: MISMATCHED_ENDPOINT_TYPE. Fenced brokers are told when asked for (KIP-1073).
+ * The registered controllers and the active one (KIP-919) are returned only on the controller listener of a controller.
+ * Other listeners, and a single node, return MISMATCHED_ENDPOINT_TYPE.
  */
 export const describeCluster = handler<typeof DescribeCluster>({
   api: DescribeCluster,
@@ -39,7 +39,7 @@ type Told = Pick<ResponseOf<typeof DescribeCluster>, 'endpointType' | 'controlle
 
 function brokers(request: DescribeClusterRequest, { metadata, random }: Parts, listenerName: string): Told {
   if (request.endpointType !== BROKERS) {
-    throw new ApiError('UNSUPPORTED_ENDPOINT_TYPE', `There are no end points of type ${request.endpointType}`);
+    throw new ApiError('UNSUPPORTED_ENDPOINT_TYPE', `Unknown endpoint type ${request.endpointType}`);
   }
   const all = [...metadata.image.brokers.values()].flatMap((broker) => {
     const endPoint = endPointOf(broker, listenerName);
@@ -54,7 +54,7 @@ function brokers(request: DescribeClusterRequest, { metadata, random }: Parts, l
 
 function controllers({ metadata, quorum, config: { cluster } }: Parts, listenerName: string): Told {
   if (quorum === undefined || !cluster.isController || listenerName !== cluster.controllerListener) {
-    throw new ApiError('MISMATCHED_ENDPOINT_TYPE', 'This is a listener of a broker; ask a controller for controllers');
+    throw new ApiError('MISMATCHED_ENDPOINT_TYPE', 'This is a broker listener; send the request to a controller listener');
   }
   const all = [...metadata.image.controllers.values()].flatMap((controller) => {
     const { id: brokerId } = controller;

@@ -12,10 +12,8 @@ const PRODUCER_BYTES = 200;
 type PartitionResult = DescribeProducersResponse['topics'][number]['partitions'][number];
 
 /**
- * DescribeProducers (61), version 0: the idempotent and transactional producers that a partition remembers, with the
- * last sequence and the start of an open transaction. It is asked of the partition's leader.
- *
- * Not done: nothing.
+ * DescribeProducers (61), v0: returns the producers that a partition has state for, with their last sequence and the
+ * start of any open transaction. Only the partition's leader serves it.
  */
 export const describeProducers = handler({
   api: DescribeProducers,

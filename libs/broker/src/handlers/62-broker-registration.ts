@@ -3,11 +3,11 @@ import { BrokerRegistration, errorCode } from '@trunkline/protocol';
 import { handler } from '../server/handler.js';
 
 /**
- * BrokerRegistration (62), v0 to v4: a broker comes up. Answered with its epoch once the registration is committed; it is
- * fenced until its heartbeats ask to be let in.
+ * BrokerRegistration (62), v0 to v4: registers a starting broker, and responds with its epoch once that is committed.
+ * The broker is fenced until a heartbeat asks to unfence it.
  *
- * Another cluster's id: INCONSISTENT_CLUSTER_ID. While another process of the id lives: DUPLICATE_BROKER_REGISTRATION.
- * Not the active controller: NOT_CONTROLLER.
+ * Errors: INCONSISTENT_CLUSTER_ID, DUPLICATE_BROKER_REGISTRATION while another process with the id is alive, and
+ * NOT_CONTROLLER.
  */
 export const brokerRegistration = handler<typeof BrokerRegistration>({
   api: BrokerRegistration,

@@ -3,11 +3,11 @@ import { BrokerHeartbeat, errorCode } from '@trunkline/protocol';
 import { handler } from '../server/handler.js';
 
 /**
- * BrokerHeartbeat (63), v0 to v2: a broker lives, how far its metadata is, and what it wants. The active controller
- * lets it in, fences it, or moves its leaders away before it goes (KIP-841).
+ * BrokerHeartbeat (63), v0 to v2: a broker reports its metadata offset and its desired state. The active controller
+ * unfences it, fences it, or moves its leaderships away before it shuts down (KIP-841).
  *
- * The connection counts too: when it ends, the broker is looked for (see `node/active-controller.ts`).
- * Not done: cordoned directories (KIP-1066).
+ * When the heartbeat connection closes, the controller probes the broker (see `ActiveController`). Cordoned directories
+ * (KIP-1066) are not supported.
  */
 export const brokerHeartbeat = handler<typeof BrokerHeartbeat>({
   api: BrokerHeartbeat,

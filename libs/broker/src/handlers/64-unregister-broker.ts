@@ -4,16 +4,16 @@ import { handler } from '../server/handler.js';
 import { adminError } from './admin-error.js';
 
 /**
- * UnregisterBroker (64), v0: forgets a broker that is gone for good. Its replicas stay assigned to it until somebody
- * reassigns them.
+ * UnregisterBroker (64), v0: removes a broker that is permanently gone. Its replicas stay assigned to it until they are
+ * reassigned.
  *
- * The node that is asked: INVALID_REQUEST in a cluster of one, which would be left without a broker.
+ * A single node cannot unregister itself, and returns INVALID_REQUEST.
  */
 export const unregisterBroker = handler<typeof UnregisterBroker>({
   api: UnregisterBroker,
   handle: async ({ brokerId }, { metadata, config }) => {
     if (config.cluster.isAlone && brokerId === config.nodeId) {
-      throw new ApiError('INVALID_REQUEST', `broker ${brokerId} is the only one, and it answers`);
+      throw new ApiError('INVALID_REQUEST', `broker ${brokerId} is the only broker and cannot be unregistered`);
     }
     await metadata.submit((controller) => controller.unregisterBroker(nodeId(brokerId)));
     return { throttleTimeMs: 0, ...adminError(undefined) };

@@ -2,7 +2,7 @@ import { nodeId } from '@trunkline/kernel';
 import { AllocateProducerIds, errorCode } from '@trunkline/protocol';
 import { handler } from '../server/handler.js';
 
-/** AllocateProducerIds (67), v0: gives a broker a block of producer ids that nobody else gets. */
+/** AllocateProducerIds (67), v0: allocates an exclusive block of producer ids to a broker. */
 export const allocateProducerIds = handler<typeof AllocateProducerIds>({
   api: AllocateProducerIds,
   between: 'nodes',

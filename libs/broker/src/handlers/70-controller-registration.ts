@@ -4,8 +4,9 @@ import { handler } from '../server/handler.js';
 import { adminError } from './admin-error.js';
 
 /**
- * ControllerRegistration (70), v0: a controller comes up, says where it is and which feature levels it can work with
- * (KIP-919). Answered once that is committed. UNSUPPORTED_VERSION for a build that cannot work at the cluster's levels.
+ * ControllerRegistration (70), v0: a starting controller registers its endpoints and supported feature levels
+ * (KIP-919). Responds once that is committed. A build that does not support the cluster's levels gets
+ * UNSUPPORTED_VERSION.
  */
 export const controllerRegistration = handler<typeof ControllerRegistration>({
   api: ControllerRegistration,

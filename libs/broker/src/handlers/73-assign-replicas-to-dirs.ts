@@ -2,7 +2,7 @@ import { nodeId } from '@trunkline/kernel';
 import { AssignReplicasToDirs, errorCode } from '@trunkline/protocol';
 import { handler } from '../server/handler.js';
 
-/** AssignReplicasToDirs (73), v0: a broker tells in which of its directories replicas are, each for itself (KIP-858). */
+/** AssignReplicasToDirs (73), v0: a broker reports the directory of its replicas. Each has its own result (KIP-858). */
 export const assignReplicasToDirs = handler<typeof AssignReplicasToDirs>({
   api: AssignReplicasToDirs,
   between: 'nodes',

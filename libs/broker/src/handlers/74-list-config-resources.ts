@@ -6,7 +6,7 @@ import { handler } from '../server/handler.js';
 type NamesOf = (image: MetadataImage) => readonly string[];
 type Resource = ResponseOf<typeof ListConfigResources>['configResources'][number];
 
-/** How the names of a type are found: topics and brokers all, the others where something was set. */
+/** Lists the names of each resource type: all topics and brokers, and other resources only if they have overrides. */
 const NAMES: ReadonlyMap<number, NamesOf> = new Map<number, NamesOf>([
   [CONFIG_RESOURCE_TYPES.group, ({ configs }) => configs.names(CONFIG_RESOURCE_TYPES.group)],
   [CONFIG_RESOURCE_TYPES.clientMetrics, ({ configs }) => configs.names(CONFIG_RESOURCE_TYPES.clientMetrics)],
@@ -16,17 +16,17 @@ const NAMES: ReadonlyMap<number, NamesOf> = new Map<number, NamesOf>([
 ]);
 
 /**
- * ListConfigResources (74): v0 the subscriptions to client metrics, v1 resources of the types that are asked for, or of
- * all (KIP-1142).
+ * ListConfigResources (74): v0 lists client metrics subscriptions; v1 lists resources of the requested types, or of all
+ * types (KIP-1142).
  *
- * A type nobody knows: UNSUPPORTED_VERSION for the whole request. Not done: loggers; there are none.
+ * An unknown type gets UNSUPPORTED_VERSION for the whole request. Broker loggers are not supported.
  */
 export const listConfigResources = handler<typeof ListConfigResources>({
   api: ListConfigResources,
   handle: ({ resourceTypes }, { metadata: { image } }, { apiVersion }) => {
     const asked = apiVersion === 0 ? [CONFIG_RESOURCE_TYPES.clientMetrics] : resourceTypes;
     const unknown = asked.find((type) => !NAMES.has(type));
-    if (unknown !== undefined) throw new ApiError('UNSUPPORTED_VERSION', `There are no resources of type ${unknown}`);
+    if (unknown !== undefined) throw new ApiError('UNSUPPORTED_VERSION', `Unknown resource type ${unknown}`);
     const configResources = [...NAMES].flatMap(([resourceType, namesOf]): Resource[] => {
       if (asked.length > 0 && !asked.includes(resourceType)) return [];
       return namesOf(image).map((resourceName) => ({ resourceName, resourceType }));

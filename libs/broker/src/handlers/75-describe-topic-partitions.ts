@@ -16,11 +16,11 @@ type TopicAnswer = Answer['topics'][number];
 type Cursor = NonNullable<DescribeTopicPartitionsRequest['cursor']>;
 
 /**
- * DescribeTopicPartitions (75), v0: topics by name, a page of partitions at a time (KIP-966).
+ * DescribeTopicPartitions (75), v0: describes topics by name, one page of partitions at a time (KIP-966).
  *
- * No topics: all of them. Answered in the order of the names; a page holds at most `max.request.partition.size.limit`
- * partitions, and the cursor says where the next begins. A cursor must stand at one of the topics that are asked for,
- * at a partition from 0 on: INVALID_REQUEST.
+ * An empty list selects all topics. Results are sorted by name. A page has at most `max.request.partition.size.limit`
+ * partitions, and the cursor marks the start of the next. A cursor with a negative partition, or with a topic that is
+ * not requested, gets INVALID_REQUEST.
  */
 export const describeTopicPartitions = handler<typeof DescribeTopicPartitions>({
   api: DescribeTopicPartitions,
@@ -56,7 +56,7 @@ export const describeTopicPartitions = handler<typeof DescribeTopicPartitions>({
   }),
 });
 
-/** The names that are asked for, each once, in order. */
+/** The requested names, deduplicated and sorted. */
 function namesOf({ topics, cursor }: DescribeTopicPartitionsRequest, image: MetadataImage): readonly string[] {
   const asked = topics.length === 0 ? Array.from(image.topics, ({ name }) => name) : topics.map(({ name }) => name);
   const names = topics.length === 0 && cursor !== null ? asked.filter((name) => name >= cursor.topicName) : asked;
@@ -64,9 +64,9 @@ function namesOf({ topics, cursor }: DescribeTopicPartitionsRequest, image: Meta
 }
 
 function refuseCursor({ topicName, partitionIndex }: Cursor, { topics }: DescribeTopicPartitionsRequest): void {
-  if (partitionIndex < 0) throw new ApiError('INVALID_REQUEST', `A cursor cannot stand at partition ${partitionIndex}`);
+  if (partitionIndex < 0) throw new ApiError('INVALID_REQUEST', `Invalid cursor partition ${partitionIndex}`);
   if (topics.length === 0 || topics.some(({ name }) => name === topicName)) return;
-  throw new ApiError('INVALID_REQUEST', 'The cursor stands at a topic that is not asked for');
+  throw new ApiError('INVALID_REQUEST', 'The cursor names a topic that is not in the request');
 }
 
 function pageSize({ responsePartitionLimit }: DescribeTopicPartitionsRequest, { config }: Parts): number {

@@ -2,8 +2,8 @@ import { quorumHandler } from '../quorum/quorum-handler.js';
 import { addRaftVoterForm } from '../quorum/wire/voter-changes.js';
 
 /**
- * AddRaftVoter (80), v0 and v1: a node gets a vote on the metadata, once it has caught up (KIP-853). One change at a
- * time: REQUEST_TIMED_OUT while another is under way.
+ * AddRaftVoter (80), v0 and v1: adds a voter to the metadata quorum once it has caught up (KIP-853). Returns
+ * REQUEST_TIMED_OUT while another voter change is in progress.
  */
 export const addRaftVoter = quorumHandler(addRaftVoterForm, (errorCode, { detail }) => ({
   throttleTimeMs: 0,

@@ -10,12 +10,12 @@ export interface NamedResource {
   readonly resourceName: string;
 }
 
-/** What both of them answer for a resource. */
+/** The result that both APIs return for a resource. */
 export type AlteredAnswer = NamedResource & AdminError;
 
 /**
- * Changes configs, each resource for itself, and answers in the order of the request. A resource that stands twice is
- * INVALID_REQUEST in each place; so is one of a type nobody knows.
+ * Alters each resource independently, and returns the results in request order. Every occurrence of a duplicated
+ * resource gets INVALID_REQUEST, as does a resource of an unknown type.
  */
 export async function alteredConfigs<Resource extends NamedResource>(
   resources: readonly Resource[],
@@ -30,12 +30,12 @@ export async function alteredConfigs<Resource extends NamedResource>(
     if (times.get(keyOf(resource)) !== 1) {
       return new ApiError(
         'INVALID_REQUEST',
-        `The resource stands more than once in the request, at place ${place} too`,
+        `The resource is listed more than once in the request, including at index ${place}`,
       );
     }
     const type = Object.values(CONFIG_RESOURCE_TYPES).find((known) => known === resource.resourceType);
     if (type !== undefined) return alterationOf(resource, type);
-    return new ApiError('INVALID_REQUEST', `There are no resources of type ${resource.resourceType}`);
+    return new ApiError('INVALID_REQUEST', `Unknown resource type ${resource.resourceType}`);
   });
   const alterations = judged.flatMap((one) => (one instanceof ApiError ? [] : [one]));
   const outcomes = await metadata.submit((controller) => controller.alterConfigs(alterations, { validateOnly }));

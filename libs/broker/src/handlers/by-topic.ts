@@ -1,4 +1,4 @@
-/** What belongs to each topic, topics in the order in which they first stand. */
+/** Groups items by topic, with topics in order of first appearance. */
 export function byTopic<T extends { readonly topic: string }>(all: readonly T[]): ReadonlyMap<string, readonly T[]> {
   const found = new Map<string, T[]>();
   for (const one of all) {

@@ -1,7 +1,9 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import type { MetadataImage } from '@trunkline/metadata';
 
-/** Which partition a client asked the wrong node for. By id where there is one, else by name. */
+/**
+ * A partition that a client requested from the wrong node. It is identified by topic id if there is one, else by name.
+ */
 export interface Misdirected {
   readonly topic: string;
   readonly topicId: Uuid;
@@ -15,14 +17,14 @@ export interface NodeEndpoint {
   readonly rack: string | null;
 }
 
-/** Whom to ask instead (KIP-951): the leader, and where it is on the listener the request came on, if it is anywhere. */
+/** The leader that the client should use (KIP-951), with its address on the request's listener if it has one. */
 export interface CurrentLeader {
   readonly leaderId: number;
   readonly leaderEpoch: number;
   readonly endpoint: NodeEndpoint | undefined;
 }
 
-/** The leader that the metadata tells; undefined when it knows no such partition. */
+/** The leader according to the metadata, or undefined for an unknown partition. */
 export function currentLeader(
   image: MetadataImage,
   { topic, topicId, index }: Misdirected,

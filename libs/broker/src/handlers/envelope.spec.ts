@@ -38,7 +38,7 @@ const wanted = {
 };
 
 describe('Envelope', () => {
-  it.each([2, 5, 7])('answers a CreateTopics v%i as the client would be answered', async (version) => {
+  it.each([2, 5, 7])('handles a CreateTopics v%i as if the client had sent it', async (version) => {
     const { error, responseData } = await send(inside(CreateTopics, version, { ...wanted, validateOnly: true }));
     expect(error).toBe('NONE');
     const { correlationId, body } = decodeResponse(CreateTopics, version, responseData!);
@@ -46,7 +46,7 @@ describe('Envelope', () => {
     expect(body.topics[0]).toMatchObject({ name: 'inside', errorCode: 0 });
   });
 
-  it('is not answered by a node that does not decide', async () => {
+  it('is rejected by a node that is not the active controller', async () => {
     const standby = active === 1 ? 2 : 1;
     expect((await send(inside(CreateTopics, 7, wanted), standby)).error).toBe('NOT_CONTROLLER');
   });
@@ -54,7 +54,7 @@ describe('Envelope', () => {
   it.each([
     ['a request that changes no metadata', () => inside(Metadata, 9, { topics: [] }), 'INVALID_REQUEST'],
     [
-      'another envelope',
+      'a nested envelope',
       () =>
         inside(Envelope, 0, {
           requestData: new Uint8Array(0),
@@ -63,10 +63,10 @@ describe('Envelope', () => {
         }),
       'INVALID_REQUEST',
     ],
-    ['a request that ends too early', () => inside(CreateTopics, 7, wanted).subarray(0, 20), 'INVALID_REQUEST'],
+    ['a truncated request', () => inside(CreateTopics, 7, wanted).subarray(0, 20), 'INVALID_REQUEST'],
     ['nothing', () => new Uint8Array(0), 'INVALID_REQUEST'],
     [
-      'a version that is not served',
+      'an unsupported version',
       () => {
         const bytes = inside(CreateTopics, 7, wanted).slice();
         bytes[3] = 99;
@@ -74,7 +74,7 @@ describe('Envelope', () => {
       },
       'UNSUPPORTED_VERSION',
     ],
-  ])('refuses %s', async (_, bytes, error) => {
+  ])('rejects %s', async (_, bytes, error) => {
     expect((await send(bytes())).error).toBe(error);
   });
 });

@@ -3,16 +3,16 @@ import type { Parts } from '../parts.js';
 import type { AnyHandler } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
 
-/** A handler whose requests are answered by the active controller, whichever broker a client asks (KIP-590). */
+/** A handler whose requests are served by the active controller, whichever broker receives them (KIP-590). */
 export interface ForwardedHandler extends AnyHandler {
-  /** Answers as the active controller. Throws NOT_CONTROLLER when this node is it no more. */
+  /** Handles a request as the active controller. Throws NOT_CONTROLLER if this node has lost that role. */
   readonly decide: AnyHandler['handle'];
 }
 
 /**
- * Makes an admin handler answer from any broker: the active controller answers itself, every other node hands the
- * request on. Either way the answer comes when live brokers have applied the change (bounded, see `AppliedEverywhere`), so
- * that the client's next request finds it wherever it is asked.
+ * Makes an admin handler available on any broker: the active controller handles the request, and other nodes forward
+ * it. The response waits, for a bounded time, until live brokers have applied the change (see `MetadataPropagation`),
+ * so the client's next request sees it on any broker.
  */
 export function forwarded(inner: AnyHandler): ForwardedHandler {
   const decide = async (request: unknown, parts: Parts, context: RequestContext): Promise<unknown> => {
@@ -39,7 +39,7 @@ export function forwarded(inner: AnyHandler): ForwardedHandler {
   };
 }
 
-/** Whether a handler is answered by the active controller. */
+/** Whether a handler's requests are served by the active controller. */
 export function isForwarded(handler: AnyHandler): handler is ForwardedHandler {
   return 'decide' in handler;
 }

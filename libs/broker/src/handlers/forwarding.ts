@@ -1,8 +1,10 @@
 import type { AnyApi } from '@trunkline/protocol';
 import type { RequestContext } from '../server/request-context.js';
 
-/** Whom a request that changes metadata may be handed to. */
+/** Forwards requests that change metadata to the active controller. */
 export interface Forwarding {
-  /** What the active controller answers to a client's request of this version. Rejects with an ApiError. */
+  /**
+   * Resolves with the active controller's response, in the version of the client's request. Rejects with an ApiError.
+   */
   forward(api: AnyApi, request: unknown, context: RequestContext): Promise<unknown>;
 }

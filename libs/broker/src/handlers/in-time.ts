@@ -1,17 +1,17 @@
 import { ApiError, type Clock } from '@trunkline/kernel';
 
-/** What a client is waited for that says 0 or less, ms. */
+/** The timeout of a request whose own timeout is 0 or less. */
 const DEFAULT_MS = 30_000;
 
 /**
- * The result of an admin request, or REQUEST_TIMED_OUT after the client's `timeoutMs`: what was begun may go on
- * (semantics, item 161).
+ * Resolves with the result of an admin request, or rejects with REQUEST_TIMED_OUT after `timeoutMs`. The work is not
+ * cancelled.
  */
 export function inTime<T>(clock: Clock, timeoutMs: number, work: Promise<T>): Promise<T> {
   const limitMs = timeoutMs > 0 ? timeoutMs : DEFAULT_MS;
   return new Promise<T>((resolve, reject) => {
     const late = clock.after(limitMs, () => {
-      reject(new ApiError('REQUEST_TIMED_OUT', `not done after ${limitMs} ms; it may be done yet`));
+      reject(new ApiError('REQUEST_TIMED_OUT', `not completed after ${limitMs} ms; it may still complete`));
     });
     work.then(resolve, reject).finally(() => late.cancel());
   });

@@ -52,7 +52,9 @@ import { removeRaftVoter } from './81-remove-raft-voter.js';
 import { updateRaftVoter } from './82-update-raft-voter.js';
 import { forwarded } from './forwarded.js';
 
-/** Every API this broker answers. ApiVersions reads it, so what is said and what is done cannot differ. */
+/**
+ * Every API that this broker serves. ApiVersions is derived from it, so the advertised and served APIs cannot differ.
+ */
 export const HANDLERS: readonly AnyHandler[] = withApiVersions(
   withEnvelope([
     produce,

@@ -2,7 +2,7 @@ import type { NodeId } from '@trunkline/kernel';
 import { type BrokerImage, type MetadataImage, endPointOf } from '@trunkline/metadata';
 import { errorCode } from '@trunkline/protocol';
 
-/** A broker as the clients of a listener reach it. */
+/** A broker with its address on one listener. */
 export interface ReachableBroker {
   readonly nodeId: NodeId;
   readonly host: string;
@@ -12,9 +12,9 @@ export interface ReachableBroker {
 
 const NOBODY: readonly NodeId[] = [];
 
-/** The brokers and leaders of an image as the clients of one listener see them (semantics, items 18, 111, 118). */
+/** The brokers and leaders of a metadata image, as the clients of one listener see them. */
 export class LeaderView {
-  /** Those that are up and have the listener. */
+  /** The unfenced brokers that have the listener. */
   readonly brokers: readonly ReachableBroker[];
   readonly #reachable: ReadonlySet<NodeId>;
 
@@ -30,17 +30,17 @@ export class LeaderView {
     return this.#reachable.has(id);
   }
 
-  /** Those of a list that can be reached; the list itself when all can. */
+  /** The reachable brokers in `ids`. Returns the same array if all are reachable. */
   reached(ids: readonly NodeId[]): readonly NodeId[] {
     return ids.every((id) => this.reaches(id)) ? ids : ids.filter((id) => this.reaches(id));
   }
 
-  /** Those of a list that cannot be reached. */
+  /** The unreachable brokers in `ids`. */
   unreached(ids: readonly NodeId[]): readonly NodeId[] {
     return ids.every((id) => this.reaches(id)) ? NOBODY : ids.filter((id) => !this.reaches(id));
   }
 
-  /** Why a partition with this leader cannot be used, or 0. LISTENER_NOT_FOUND is for clients that know it. */
+  /** The error of a partition with this leader, or 0. Only clients that know LISTENER_NOT_FOUND get it. */
   errorCodeOf(leader: NodeId, knowsListeners = true): number {
     if (this.reaches(leader)) return 0;
     const broker = this.image.brokers.get(leader);

@@ -1,6 +1,6 @@
 /**
- * What a client may do, as bits of Kafka's numbers of operations. Without an authorizer that is everything that there
- * is for the kind of resource (semantics, item 115).
+ * Encodes authorized operations as a bit set of Kafka's operation codes. Without an authorizer, every operation of a
+ * resource type is allowed.
  */
 const bits = (...operations: readonly number[]): number =>
   operations.reduce((sum, operation) => sum | (1 << operation), 0);
@@ -16,10 +16,10 @@ const DESCRIBE_CONFIGS = 10;
 const ALTER_CONFIGS = 11;
 const IDEMPOTENT_WRITE = 12;
 
-/** On a topic. */
+/** The operations on a topic. */
 export const TOPIC_OPERATIONS = bits(READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS);
 
-/** On the cluster. */
+/** The operations on the cluster. */
 export const CLUSTER_OPERATIONS = bits(
   CREATE,
   ALTER,

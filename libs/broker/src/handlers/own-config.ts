@@ -4,7 +4,10 @@ import type { Parts } from '../parts.js';
 
 const told = new WeakMap<BrokerConfig, StaticBrokerConfig>();
 
-/** What this broker was started with, as it tells it; the same object each time, so that answers can be remembered. */
+/**
+ * This broker's static config as DescribeConfigs reports it. Returns the same object each time, so results can be
+ * cached.
+ */
 export function ownConfig({ config, metadata }: Parts): StaticBrokerConfig {
   const known = told.get(config);
   if (known !== undefined) return known;

@@ -3,7 +3,7 @@ import { ApiError } from '@trunkline/kernel';
 import { errorCode } from '@trunkline/protocol';
 import { produce } from './00-produce.js';
 
-it('tells a producer of our own faults as KAFKA_STORAGE_ERROR: after an unknown one Java’s writes duplicates', () => {
+it('reports internal errors as KAFKA_STORAGE_ERROR, because an unknown error makes the Java client write duplicates', () => {
   const topicData = [{ name: 't', partitionData: [{ index: 3, records: null }] }];
   const request = { transactionalId: null, acks: -1, timeoutMs: 1, topicData };
   const told = produce.failed(request as never, new ApiError('UNKNOWN_SERVER_ERROR', 'a defect'), {} as never) as {

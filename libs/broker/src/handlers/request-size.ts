@@ -1,12 +1,12 @@
 import { ApiError } from '@trunkline/kernel';
 
-/** Topics or resources that one request may change. */
+/** The limit on topics or resources that one request may change. */
 export const CHANGED_MAX = 10_000;
-/** Resources that one request may ask about: each costs far more to answer than to name. */
+/** The limit on resources that one request may describe. A result costs far more than its name in the request. */
 export const DESCRIBED_MAX = 20_000;
 
-/** Throws POLICY_VIOLATION for a request that would keep everybody else waiting. */
+/** Throws POLICY_VIOLATION for a request that is large enough to block other clients. */
 export function refuseLarge(count: number, countMax: number): void {
   if (count <= countMax) return;
-  throw new ApiError('POLICY_VIOLATION', `The request names ${count} things; at most ${countMax} are taken at once`);
+  throw new ApiError('POLICY_VIOLATION', `The request has ${count} items; the limit is ${countMax} per request`);
 }

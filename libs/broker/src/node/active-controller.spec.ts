@@ -3,7 +3,7 @@ import { until } from '@trunkline/testing';
 import { ControllerWorld, HEARTBEAT_MS, SESSION_MS } from '../../test/controller-world.js';
 import { settled } from '../../test/server-world.js';
 
-/** Lets time pass in small steps, and everything that falls due happen. */
+/** Advances the clock in small steps, and runs everything that becomes due. */
 async function pass(world: ControllerWorld, ms: number): Promise<void> {
   for (let gone = 0; gone < ms; gone += 50) {
     world.clock.advance(50);
@@ -13,7 +13,7 @@ async function pass(world: ControllerWorld, ms: number): Promise<void> {
 }
 
 describe('ActiveController', () => {
-  it('lets a broker in that has applied its own registration', async () => {
+  it('unfences a broker that has applied its own registration', async () => {
     const world = await ControllerWorld.open();
     await world.register(2);
     expect(world.fenced).toEqual([2]);
@@ -22,7 +22,7 @@ describe('ActiveController', () => {
     expect(world.fenced).toEqual([]);
   });
 
-  it('fences a silent broker after its session, and not before', async () => {
+  it('fences a silent broker after its session timeout, and not before', async () => {
     const world = await ControllerWorld.open(2, 3);
     for (let each = 0; each < 6; each += 1) {
       await pass(world, HEARTBEAT_MS);
@@ -32,7 +32,7 @@ describe('ActiveController', () => {
     await until('2 is fenced', () => world.fenced.join() === '2');
   });
 
-  it('fences at once a broker whose connection ended where nobody listens any more', async () => {
+  it('immediately fences a broker whose connection closed and whose port refuses connections', async () => {
     const world = await ControllerWorld.open(2, 3);
     world.found = 'refused';
     world.hangUp(2);
@@ -42,7 +42,7 @@ describe('ActiveController', () => {
     expect(world.lines.join()).toContain('broker 2 is fenced');
   });
 
-  it('gives a broker whose connection ended, and that still listens, time to come back', async () => {
+  it('gives a broker that still listens time to reconnect', async () => {
     const world = await ControllerWorld.open(2);
     world.found = 'listens';
     world.hangUp(2);
@@ -53,7 +53,7 @@ describe('ActiveController', () => {
     expect(world.fenced).toEqual([]);
   });
 
-  it('fences a broker that does not come back, though something listens there', async () => {
+  it('fences a broker that does not reconnect although its port is open', async () => {
     const world = await ControllerWorld.open(2);
     world.found = 'listens';
     world.hangUp(2);
@@ -61,7 +61,7 @@ describe('ActiveController', () => {
     await until('2 is fenced', () => world.fenced.join() === '2');
   });
 
-  it('does not look for a broker whose older connection ends', async () => {
+  it('does not probe a broker when an older connection closes', async () => {
     const world = await ControllerWorld.open(2);
     const endOld = world.leaveConnection(2);
     await world.beat(2);
@@ -70,7 +70,7 @@ describe('ActiveController', () => {
     expect(world.probed).toEqual([]);
   });
 
-  it('lets a change be answered when every live broker has applied it', async () => {
+  it('acknowledges a change when every live broker has applied it', async () => {
     const world = await ControllerWorld.open(2, 3);
     await world.beat(2);
     await world.beat(3);
@@ -84,7 +84,7 @@ describe('ActiveController', () => {
     await applied;
   });
 
-  it('does not let a change wait for a broker whose connection has ended', async () => {
+  it('does not wait for a broker whose connection has closed', async () => {
     const world = await ControllerWorld.open(2, 3);
     await world.register(4);
     const applied = world.active.appliedEverywhere();
@@ -93,7 +93,7 @@ describe('ActiveController', () => {
     await applied;
   });
 
-  it('lets a change wait for a slow broker for a second at most', async () => {
+  it('waits at most a second for a slow broker', async () => {
     const world = await ControllerWorld.open(2);
     await world.register(4);
     const applied = world.active.appliedEverywhere();
@@ -101,7 +101,7 @@ describe('ActiveController', () => {
     await applied;
   });
 
-  it('refuses a heartbeat of an older uptime', async () => {
+  it('rejects a heartbeat with a stale broker epoch', async () => {
     const world = await ControllerWorld.open(2);
     world.epochs.set(2, world.epochs.get(2)! - 1n);
     await expect(world.beat(2)).rejects.toMatchObject({ code: 'STALE_BROKER_EPOCH' });

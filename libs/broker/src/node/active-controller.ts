@@ -1,4 +1,4 @@
-import { ApiError, type Address, type Clock, type Logger, type NodeId, type Timer, asError } from '@trunkline/kernel';
+import { ApiError, type Address, type Clock, type Logger, type NodeId, type Timer, asError, sleep } from '@trunkline/kernel';
 import {
   type BrokerHeartbeat,
   type BrokerHeartbeatAnswer,
@@ -10,13 +10,13 @@ import type { RequestContext } from '../server/request-context.js';
 import { AppliedEverywhere } from './applied-everywhere.js';
 import { HeartbeatConnections } from './heartbeat-connections.js';
 
-/** Whether somebody listens at an address: not asked what, only whether a connection is taken. */
+/** Checks whether an address accepts connections, without sending a request. */
 export type Probe = (address: Address) => Promise<'listens' | 'refused' | 'unknown'>;
 
 export interface ActiveControllerOptions {
   readonly nodeId: NodeId;
   readonly metadata: MetadataManager;
-  /** Where a broker is reached; undefined: not known. */
+  /** The address of a broker, or undefined if it is unknown. */
   readonly addressOf: (id: NodeId) => Address | undefined;
   readonly probe: Probe;
   readonly clock: Clock;
@@ -25,21 +25,22 @@ export interface ActiveControllerOptions {
   readonly sessionTimeoutMs: number;
   /** broker.heartbeat.interval.ms */
   readonly heartbeatMs: number;
-  /** Ends the sessions of nobody: the cluster of one node has none. */
+  /** A single node has no sessions to expire. */
   readonly isAlone: boolean;
 }
 
-/** When a suspect is tried again after its connection ended: a process that dies closes its listener a moment later. */
+/** The delays between probes after a broker's connection closes. A dying process closes its listener a moment later. */
 const PROBE_AFTER_MS = [0, 30, 100, 250, 500] as const;
 const TAKEOVER_MS_MAX = 1_000;
-/** Longest that the answer to a change waits for brokers that have not applied it. */
+/** How long the response to a change waits for brokers that have not applied it. */
 const APPLIED_MS_MAX = 1_000;
 
 /**
- * What the active controller does beside deciding: it hears brokers, finds out which have died, and fences them.
+ * The active controller's liveness tracking: it receives heartbeats, detects dead brokers and fences them.
  *
- * A broker whose heartbeat connection ends is tried at its own address: where nobody listens, it is fenced at once; else
- * it has a short grace to come back. A silent one is fenced after its session. A new active controller tries everybody.
+ * When a broker's heartbeat connection closes, its address is probed. If the connection is refused, the broker is
+ * fenced immediately; otherwise it gets a short grace period to reconnect. A silent broker is fenced when its session
+ * expires. A newly active controller probes every broker.
  */
 export class ActiveController {
   readonly #options: ActiveControllerOptions;
@@ -58,7 +59,7 @@ export class ActiveController {
     this.#roleChanged();
   }
 
-  /** Takes a broker in. Rejects with what the decision throws, NOT_CONTROLLER when another node decides. */
+  /** Registers a broker. Rejects with the controller's error, or NOT_CONTROLLER if this node is not active. */
   register(registration: BrokerRegistration): Promise<{ readonly brokerEpoch: bigint }> {
     const { metadata, clock } = this.#options;
     const liveness = this.#active();
@@ -67,7 +68,7 @@ export class ActiveController {
     );
   }
 
-  /** Hears a broker. Rejects with STALE_BROKER_EPOCH, NOT_CONTROLLER. */
+  /** Handles a broker's heartbeat. Rejects with STALE_BROKER_EPOCH or NOT_CONTROLLER. */
   async heartbeat(
     beat: BrokerHeartbeat,
     connection: Pick<RequestContext, 'connectionId' | 'closed'>,
@@ -77,7 +78,7 @@ export class ActiveController {
     const nowMs = clock.monotonicMs();
     const answer = await metadata.submit((controller) => {
       const decision = controller.brokerHeartbeat(beat, liveness, nowMs);
-      // Only a broker of the right epoch gets here.
+      // Reached only if the broker epoch is current.
       if (connection.connectionId >= 0) this.#connections.carried(beat.brokerId, connection);
       return decision;
     });
@@ -88,7 +89,7 @@ export class ActiveController {
     return answer;
   }
 
-  /** Resolves when live brokers have applied what is committed now, or cannot be waited for. Never rejects. */
+  /** Resolves when live brokers have applied everything that is committed now, or after a time limit. Never rejects. */
   async appliedEverywhere(): Promise<void> {
     const { metadata, isAlone } = this.#options;
     if (isAlone || this.#liveness === undefined) return;
@@ -104,7 +105,7 @@ export class ActiveController {
   #active(): BrokerLiveness {
     if (this.#liveness !== undefined) return this.#liveness;
     const { leaderId } = this.#options.metadata.role;
-    throw new ApiError('NOT_CONTROLLER', leaderId === -1 ? 'no active controller is known' : `ask node ${leaderId}`);
+    throw new ApiError('NOT_CONTROLLER', leaderId === -1 ? 'no active controller is known' : `the active controller is node ${leaderId}`);
   }
 
   #roleChanged(): void {
@@ -126,7 +127,7 @@ export class ActiveController {
     this.#arm();
   }
 
-  /** Longer than the time from one heartbeat to the next: a broker that lives has come back by then. */
+  /** Longer than the heartbeat interval, so that a live broker has reconnected by then. */
   #graceMs(): number {
     const { heartbeatMs, sessionTimeoutMs } = this.#options;
     return Math.min(sessionTimeoutMs, Math.ceil(1.5 * heartbeatMs) + 100);
@@ -141,7 +142,7 @@ export class ActiveController {
     this.#arm();
   }
 
-  /** Tries a suspect until it is heard of, or is known to be dead. */
+  /** Probes a suspect until it sends a heartbeat or is known to be dead. */
   #probe(id: NodeId, liveness: BrokerLiveness, turn = 0): void {
     const waitMs = PROBE_AFTER_MS[turn];
     if (waitMs === undefined) return;
@@ -161,7 +162,7 @@ export class ActiveController {
     });
   }
 
-  /** One timer, at the earliest time at which somebody may count as dead. */
+  /** Keeps one timer, set to the earliest time at which a broker may count as dead. */
   #arm(): void {
     const { clock } = this.#options;
     const atMs = this.#liveness?.wakeAtMs ?? Infinity;
@@ -184,10 +185,10 @@ export class ActiveController {
       const fenced = await metadata.submit((controller) =>
         controller.fenceExpiredBrokers(liveness, clock.monotonicMs()),
       );
-      for (const id of fenced) logger.warn(`broker ${id} is fenced: it was not heard of in time, or its process ended`);
+      for (const id of fenced) logger.warn(`broker ${id} is fenced: its heartbeats stopped or its process exited`);
     } catch (reason) {
-      logger.warn(`brokers that are not heard of cannot be fenced now: ${asError(reason).message}`);
-      await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+      logger.warn(`could not fence expired brokers; retrying: ${asError(reason).message}`);
+      await sleep(clock, RETRY_MS);
     }
     if (liveness !== this.#liveness) return;
     this.#applied.look(liveness);

@@ -8,9 +8,8 @@ interface Waiting {
 }
 
 /**
- * Lets the answer to a change wait until every live broker has applied it, so that a client's next request finds it at
- * whichever broker it asks (semantics, item 202). Best effort: who is silent, or slow, is not waited for longer than a
- * limit.
+ * Delays the response to a metadata change until every live broker has applied it, so that the client's next request
+ * sees the change on any broker. This is best effort: the wait for a silent or slow broker is bounded.
  */
 export class AppliedEverywhere {
   readonly #waiting = new Set<Waiting>();
@@ -38,12 +37,12 @@ export class AppliedEverywhere {
     });
   }
 
-  /** Somebody applied more, or is not to be waited for any more. */
+  /** Rechecks the waiters after a broker has applied more, or has become suspect. */
   look(liveness: BrokerLiveness): void {
     for (const waiting of this.#waiting) if (this.#isApplied(waiting.offset, liveness)) waiting.done();
   }
 
-  /** This node decides no more: nobody is waited for. */
+  /** Releases all waiters, because this node is no longer the active controller. */
   giveUp(): void {
     for (const waiting of this.#waiting) waiting.done();
   }

@@ -11,14 +11,14 @@ const JOIN_MS = 10_000;
 const LEAVE_MS = 5_000;
 const DIR = new SimRandom(9).uuid();
 
-/** The life of broker 2, asking an active controller in the same process. */
+/** The lifecycle of broker 2, with an active controller in the same process. */
 class World implements ControllerChannel {
   readonly asked: string[] = [];
   readonly ended: string[] = [];
-  /** Answers in the place of the controller: an error's name for each question, the first ones first. */
+  /** Error names to return instead of the controller's response, one per request. */
   readonly refusals: string[] = [];
   isSilent = false;
-  /** The question is on its way, and stays there. */
+  /** Requests stay in flight until they time out. */
   isDeaf = false;
   readonly warnings: string[] = [];
   readonly life: BrokerLife;
@@ -47,7 +47,7 @@ class World implements ControllerChannel {
   async ask<A extends AnyApi>(api: A, request: unknown, timeoutMs: number): Promise<never> {
     this.asked.push(api.name);
     if (this.isDeaf) {
-      const late = new ApiError('REQUEST_TIMED_OUT', `${api.name} was not answered`);
+      const late = new ApiError('REQUEST_TIMED_OUT', `${api.name} timed out`);
       return new Promise((_, reject) => void this.controller.clock.after(timeoutMs, () => reject(late)));
     }
     if (this.isSilent) throw new ApiError('REQUEST_TIMED_OUT', 'no active controller is known');
@@ -75,7 +75,7 @@ class World implements ControllerChannel {
     return this.asked.filter((name) => name === BrokerHeartbeat.name).length;
   }
 
-  /** Lets time pass in small steps, and everything that falls due happen. */
+  /** Advances the clock in small steps, and runs everything that becomes due. */
   async pass(ms: number): Promise<void> {
     for (let gone = 0; gone < ms; gone += 50) {
       this.controller.clock.advance(50);
@@ -93,8 +93,8 @@ class World implements ControllerChannel {
 
 const END_POINTS = [{ name: 'PLAINTEXT', host: 'host', port: 2, securityProtocol: 0 }];
 
-describe('BrokerLife', () => {
-  it('registers, catches up, is let in, and beats from then on', async () => {
+describe('BrokerLifecycle', () => {
+  it('registers, catches up, is unfenced, and then sends heartbeats', async () => {
     const world = new World(await ControllerWorld.open());
     await world.join();
     expect(world.life.state).toBe('running');
@@ -105,7 +105,7 @@ describe('BrokerLife', () => {
     expect(world.beats - before).toBeLessThanOrEqual(11);
   });
 
-  it('tells the controller of new metadata without waiting for the next heartbeat', async () => {
+  it('reports new metadata to the controller without waiting for the next heartbeat', async () => {
     const world = new World(await ControllerWorld.open());
     await world.join();
     await world.pass(HEARTBEAT_MS);
@@ -115,7 +115,7 @@ describe('BrokerLife', () => {
     expect(world.beats).toBe(before + 1);
   });
 
-  it('waits for its own last run to be out', async () => {
+  it('waits for the session of its previous run to expire', async () => {
     const world = new World(await ControllerWorld.open());
     world.refusals.push(...Array.from({ length: 5 }, () => 'DUPLICATE_BROKER_REGISTRATION'));
     await world.join();
@@ -123,25 +123,25 @@ describe('BrokerLife', () => {
   });
 
   it.each([
-    ['INCONSISTENT_CLUSTER_ID', /belongs to cluster c, and this is another one/],
-    ['INVALID_REGISTRATION', /is that of another broker/],
-    ['UNSUPPORTED_VERSION', /cannot work at the feature levels/],
-  ])('gives up in a sentence at %s', async (code, sentence) => {
+    ['INCONSISTENT_CLUSTER_ID', /belongs to cluster c, but the voters belong to another cluster/],
+    ['INVALID_REGISTRATION', /belongs to another broker/],
+    ['UNSUPPORTED_VERSION', /does not support the cluster's feature levels/],
+  ])('fails with a clear message on %s', async (code, sentence) => {
     const world = new World(await ControllerWorld.open());
     world.refusals.push(code);
     await expect(world.life.register(END_POINTS)).rejects.toThrow(sentence);
   });
 
-  it('gives up in a sentence while another process of its id lives', async () => {
+  it('fails with a clear message while another process with its id is alive', async () => {
     const world = new World(await ControllerWorld.open());
     world.refusals.push(...Array.from({ length: 1_000 }, () => 'DUPLICATE_BROKER_REGISTRATION'));
     const registering = world.life.register(END_POINTS);
     registering.catch(() => {});
     await world.pass(2 * SESSION_MS + 200);
-    await expect(registering).rejects.toThrow(/another process is registered under this id/);
+    await expect(registering).rejects.toThrow(/another running process is registered with this id/);
   });
 
-  it('says what it waits for when no controller answers', async () => {
+  it('logs what it waits for when no controller responds', async () => {
     const world = new World(await ControllerWorld.open());
     world.isDeaf = true;
     void world.life.register(END_POINTS);
@@ -151,7 +151,7 @@ describe('BrokerLife', () => {
     expect(world.warnings).toEqual([expect.stringMatching(/^no active controller yet; a majority of the voters/)]);
   });
 
-  it('registers again when the answer does not come: who was asked may have lost power', async () => {
+  it('registers again when there is no response, because the controller may have lost power', async () => {
     const world = new World(await ControllerWorld.open());
     world.isDeaf = true;
     const joined = world.life.register(END_POINTS);
@@ -162,27 +162,27 @@ describe('BrokerLife', () => {
     expect(world.life.state).not.toBe('registering');
   });
 
-  it('goes when the controller lets it', async () => {
+  it('shuts down when the controller allows it', async () => {
     const world = new World(await ControllerWorld.open());
     await world.join();
     const left = world.life.leave();
     await world.pass(200);
     await left;
-    expect(world.life.state).toBe('gone');
+    expect(world.life.state).toBe('stopped');
     expect(world.controller.fenced).toEqual([2]);
   });
 
-  it('goes all the same when nobody answers', async () => {
+  it('shuts down even if no controller responds', async () => {
     const world = new World(await ControllerWorld.open());
     await world.join();
     world.isSilent = true;
     const left = world.life.leave();
     await world.pass(LEAVE_MS + 100);
     await left;
-    expect(world.life.state).toBe('gone');
+    expect(world.life.state).toBe('stopped');
   });
 
-  it('ends in a sentence when another process takes its id', async () => {
+  it('stops with a clear message when another process takes its id', async () => {
     const world = new World(await ControllerWorld.open());
     await world.join();
     await world.controller.metadata.submit((controller) =>

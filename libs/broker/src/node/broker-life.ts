@@ -1,12 +1,12 @@
-import { ApiError, type Clock, type Logger, type NodeId, type Timer, type Uuid, asError } from '@trunkline/kernel';
+import { ApiError, type Clock, type Logger, type NodeId, type Timer, type Uuid, asError, sleep } from '@trunkline/kernel';
 import { type BrokerImage, type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkline/metadata';
 import { BrokerHeartbeat, BrokerRegistration, errorName } from '@trunkline/protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { Told } from '../peers/peers.js';
 import { StartFault } from '../start-fault.js';
 
-/** Where a broker stands between its start and its end. */
-export type LifeState = 'registering' | 'catching-up' | 'running' | 'leaving' | 'gone';
+/** The lifecycle state of a broker. */
+export type LifeState = 'registering' | 'catching-up' | 'running' | 'shutting-down' | 'stopped';
 
 export interface BrokerLifeOptions {
   readonly nodeId: NodeId;
@@ -14,7 +14,7 @@ export interface BrokerLifeOptions {
   readonly incarnationId: Uuid;
   readonly rack: string | null;
   readonly logDirs: readonly Uuid[];
-  /** The epoch of the last uptime when it ended in order; -1n: no proof. */
+  /** The epoch of the previous run if it shut down cleanly; -1n if there is no proof of that. */
   readonly previousBrokerEpoch: bigint;
   readonly metadata: MetadataManager;
   readonly channel: ControllerChannel;
@@ -26,31 +26,31 @@ export interface BrokerLifeOptions {
   readonly sessionTimeoutMs: number;
   /** initial.broker.registration.timeout.ms */
   readonly joinMsMax: number;
-  /** controlled.shutdown.max.retries times controlled.shutdown.retry.backoff.ms; 0: leaders are not moved */
+  /** controlled.shutdown.max.retries times controlled.shutdown.retry.backoff.ms; 0 disables controlled shutdown. */
   readonly leaveMsMax: number;
   /** Directories that have failed since the start. */
   readonly offlineLogDirs: () => readonly Uuid[];
-  /** The cluster does not want this broker any more, in a sentence. Called once. */
+  /** Called once if the cluster unregisters or replaces this broker. */
   readonly onEnded: (reason: StartFault) => void;
 }
 
-/** Between two heartbeats of a broker that waits to be let in, or to be let go. */
+/** The heartbeat interval of a broker that waits to be unfenced or to shut down. */
 const IMPATIENT_MS = 50;
 const LEAVING_ASK_MS = 2_000;
-/** A registration without an answer is asked again: its connection may lead to a machine that has lost power since. */
+/** A registration without a response is retried, because the controller's machine may have lost power. */
 const REGISTERING_ASK_MS = 5_000;
-/** Longer than a cluster takes to elect its first controller: whoever started this node should hear what it waits for. */
+/** Longer than the first controller election takes. After this, the node logs what it is waiting for. */
 export const UNHEARD_MS = 5_000;
 const TOLD_AGAIN_MS = 15_000;
-export const NEEDS_MAJORITY = 'a majority of the voters (controller.quorum.voters) must run, and hear each other';
-/** Longer than an election, shorter than people wait for the end of a cluster. */
+export const NEEDS_MAJORITY = 'a majority of the voters (controller.quorum.voters) must be running and able to reach each other';
+/** Longer than an election, and short enough not to delay the shutdown of a whole cluster. */
 const LEADERLESS_MS_MAX = 1_000;
 
 /**
- * The life of a broker in its cluster: it registers, applies the metadata up to its own registration, is let in, tells
- * every now and then that it lives, and before it ends lets its leaders be moved away.
+ * The lifecycle of a broker in a cluster: it registers, applies the metadata up to its registration, is unfenced, sends
+ * heartbeats, and has its leaderships moved before it shuts down.
  *
- * Not promised: that a broker which believes it is in has not been fenced meanwhile. Epochs say so to whoever matters.
+ * A broker in the `running` state may already have been fenced without knowing it. Epochs protect against that.
  */
 export class BrokerLife {
   readonly #options: BrokerLifeOptions;
@@ -59,11 +59,11 @@ export class BrokerLife {
   #deadlineMs = 0;
   #timer: Timer | undefined;
   #beating = false;
-  /** Something changed while a heartbeat was on its way: the next one follows at once. */
+  /** Something changed while a heartbeat was in flight, so the next one is sent immediately. */
   #again = false;
   #toldOffset = -1;
   #mayGo: (() => void) | undefined;
-  /** Looks whether this broker has been let in. */
+  /** Rechecks the condition on the metadata image that startup is waiting for. */
   #looking: (() => void) | undefined;
 
   constructor(options: BrokerLifeOptions) {
@@ -76,12 +76,14 @@ export class BrokerLife {
     return this.#state;
   }
 
-  /** Of the registration; -1n before it. */
+  /** The broker epoch; -1n before registration. */
   get epoch(): bigint {
     return this.#epoch;
   }
 
-  /** Takes an epoch. Rejects with a {@link StartFault} when the cluster refuses it, or does not answer in time. */
+  /**
+   * Registers and obtains an epoch. Rejects with a {@link StartFault} if the cluster rejects the broker or times out.
+   */
   async register(endPoints: readonly Endpoint[]): Promise<void> {
     const { clock, joinMsMax } = this.#options;
     this.#deadlineMs = clock.monotonicMs() + joinMsMax;
@@ -90,27 +92,30 @@ export class BrokerLife {
     this.beatNow();
   }
 
-  /** Resolves once this node's metadata holds the registration, and so everything before it. Rejects as `letIn` does. */
+  /**
+   * Resolves once this node has applied the metadata up to its registration. Rejects with a {@link StartFault} on
+   * timeout.
+   */
   async caughtUp(): Promise<void> {
     await this.#untilImage((broker) => broker.epoch === this.#epoch, this.#deadlineMs);
   }
 
-  /** Resolves once this broker has been let in and knows it. Rejects with a {@link StartFault} when that takes too long. */
+  /** Resolves once this node's metadata shows it as unfenced. Rejects with a {@link StartFault} on timeout. */
   async letIn(): Promise<void> {
     await this.#untilImage((broker) => broker.epoch === this.#epoch && !broker.fenced, this.#deadlineMs);
     this.#state = 'running';
     this.beatNow();
   }
 
-  /** Lets the leaders be moved away; resolves when that is done, or has taken too long. Never rejects. */
+  /** Performs a controlled shutdown. Resolves when the leaderships have moved, or after a time limit. Never rejects. */
   async leave(): Promise<void> {
     const { clock, logger, leaveMsMax } = this.#options;
     const isIn = this.#state === 'running' || this.#state === 'catching-up';
     if (isIn && leaveMsMax > 0) {
-      this.#state = 'leaving';
+      this.#state = 'shutting-down';
       await new Promise<void>((resolve) => {
         const late = clock.after(leaveMsMax, () => {
-          logger.warn(`leaders have not moved away within ${leaveMsMax} ms: this broker ends all the same`);
+          logger.warn(`controlled shutdown did not move all leaders within ${leaveMsMax} ms; shutting down anyway`);
           resolve();
         });
         const alone = this.#watchLeaderless(resolve);
@@ -125,7 +130,10 @@ export class BrokerLife {
     this.stop();
   }
 
-  /** Calls `give` when no node has led the metadata for a while: then the others are gone, too. Gives how to end it. */
+  /**
+   * Calls back if the quorum has had no leader for a while, which means that the other nodes are down too. Returns a
+   * cancel function.
+   */
   #watchLeaderless(give: () => void): () => void {
     const { clock, metadata, logger } = this.#options;
     let sinceMs = clock.monotonicMs();
@@ -137,25 +145,25 @@ export class BrokerLife {
         timer = clock.after(IMPATIENT_MS, look);
         return;
       }
-      logger.warn('no active controller is known that could move leaders away: this broker ends all the same');
+      logger.warn('controlled shutdown found no active controller; shutting down anyway');
       give();
     };
     timer = clock.after(IMPATIENT_MS, look);
     return () => timer.cancel();
   }
 
-  /** Says nothing more to the controller. */
+  /** Stops sending heartbeats. */
   stop(): void {
-    this.#state = 'gone';
+    this.#state = 'stopped';
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#mayGo?.();
     this.#looking?.();
   }
 
-  /** A heartbeat leaves at once: the connection to the controller ended, or there is news for it. */
+  /** Sends a heartbeat now, because the controller connection closed or there is something to report. */
   beatNow(): void {
-    if (this.#epoch === -1n || this.#state === 'gone') return;
+    if (this.#epoch === -1n || this.#state === 'stopped') return;
     if (this.#beating) this.#again = true;
     else void this.#beat();
   }
@@ -163,7 +171,7 @@ export class BrokerLife {
   async #register(endPoints: readonly Endpoint[], deadlineMs: number): Promise<bigint> {
     const { nodeId, clock, channel, sessionTimeoutMs, joinMsMax } = this.#options;
     const unheard = this.#tellUnheard();
-    // Its own last run may count as alive until its session ends.
+    // The previous run of this broker may count as alive until its session expires.
     const duplicateUntilMs = Math.min(deadlineMs, clock.monotonicMs() + 2 * sessionTimeoutMs);
     const request = {
       ...this.#identity(),
@@ -182,7 +190,7 @@ export class BrokerLife {
           throw new StartFault(text, { cause: reason });
         });
       if (told === undefined) {
-        await this.#pause(IMPATIENT_MS);
+        await sleep(clock, IMPATIENT_MS);
         continue;
       }
       unheard.cancel();
@@ -191,18 +199,20 @@ export class BrokerLife {
       const code = errorName(errorCode);
       const isLate = clock.monotonicMs() >= (code === 'DUPLICATE_BROKER_REGISTRATION' ? duplicateUntilMs : deadlineMs);
       if (isLate || !PASSING.has(code)) throw this.#refused(code);
-      await this.#pause(IMPATIENT_MS);
+      await sleep(clock, IMPATIENT_MS);
     }
   }
 
-  /** Says now and then what this node waits for, and what it knows of the quorum: whoever looks later can tell why. */
+  /**
+   * Periodically logs what this node is waiting for and what it knows of the quorum, to help diagnose a stalled start.
+   */
   #tellUnheard(): Timer {
     const { clock, metadata, logger } = this.#options;
     const tell = (): void => {
       const { leaderId, epoch } = metadata.role;
-      const leader = leaderId === -1 ? 'nobody' : `node ${leaderId}`;
+      const leader = leaderId === -1 ? 'none' : `node ${leaderId}`;
       logger.warn(
-        `no active controller yet; ${NEEDS_MAJORITY}; ${leader} leads epoch ${epoch} as far as is known here`,
+        `no active controller yet; ${NEEDS_MAJORITY}; last known leader of epoch ${epoch}: ${leader}`,
       );
       timer = clock.after(TOLD_AGAIN_MS, tell);
     };
@@ -218,8 +228,8 @@ export class BrokerLife {
   #refused(code: string): StartFault {
     const { nodeId, clusterId } = this.#options;
     const told = REFUSALS[code];
-    if (told === undefined) return new StartFault(`the cluster refuses broker ${nodeId}: ${code}`);
-    return new StartFault(`the cluster refuses broker ${nodeId}: ${told.replace('CLUSTER', clusterId)}`);
+    if (told === undefined) return new StartFault(`the cluster rejected broker ${nodeId}: ${code}`);
+    return new StartFault(`the cluster rejected broker ${nodeId}: ${told.replace('CLUSTER', clusterId)}`);
   }
 
   /** Never rejects. */
@@ -235,52 +245,52 @@ export class BrokerLife {
       brokerEpoch: this.#epoch,
       currentMetadataOffset: BigInt(offset),
       wantFence: this.#state === 'catching-up' && this.#self?.epoch !== this.#epoch,
-      wantShutDown: this.#state === 'leaving',
+      wantShutDown: this.#state === 'shutting-down',
       offlineLogDirs: this.#options.offlineLogDirs(),
     };
     try {
-      const limitMs = this.#state === 'leaving' ? LEAVING_ASK_MS : Math.max(2 * heartbeatMs, 1_000);
+      const limitMs = this.#state === 'shutting-down' ? LEAVING_ASK_MS : Math.max(2 * heartbeatMs, 1_000);
       const answer = await channel.ask(BrokerHeartbeat, request, limitMs);
       this.#toldOffset = offset;
       this.#answered(answer);
     } catch (reason) {
-      logger.debug(`a heartbeat was not answered: ${asError(reason).message}`);
+      logger.debug(`a heartbeat failed: ${asError(reason).message}`);
     }
     this.#beating = false;
     this.#plan();
   }
 
   #answered({ errorCode, shouldShutDown }: Told<typeof BrokerHeartbeat>): void {
-    if (shouldShutDown && this.#state === 'leaving') return this.#mayGo?.();
+    if (shouldShutDown && this.#state === 'shutting-down') return this.#mayGo?.();
     const code = errorName(errorCode);
     if (code === 'STALE_BROKER_EPOCH' || code === 'BROKER_ID_NOT_REGISTERED') this.#replaced();
   }
 
-  /** Another registration took the place of this one. Which one, the metadata tells; it may be a little behind. */
+  /** Handles a registration that was replaced or removed. Waits for the metadata, which may lag, to show which. */
   #replaced(): void {
     const { nodeId, metadata, onEnded, logger } = this.#options;
     const now = this.#self;
     if (now !== undefined && now.epoch <= this.#epoch) return;
     if (now === undefined && BigInt(metadata.image.endOffset) <= this.#epoch) return;
-    if (this.#state === 'gone') return;
+    if (this.#state === 'stopped') return;
     const why =
       now === undefined
-        ? `broker ${nodeId} was unregistered from the cluster while it ran`
+        ? `broker ${nodeId} was unregistered from the cluster while it was running`
         : `another process has registered as broker ${nodeId}; give each its own node.id`;
-    logger.error(`${why}: this one ends`);
+    logger.error(`${why}; shutting down`);
     this.stop();
     onEnded(new StartFault(why));
   }
 
   #plan(): void {
-    if (this.#state === 'gone') return;
+    if (this.#state === 'stopped') return;
     if (this.#again) return void this.#beat();
     const { clock, heartbeatMs } = this.#options;
     const waitMs = this.#state === 'running' ? heartbeatMs : Math.min(IMPATIENT_MS, heartbeatMs);
     this.#timer = clock.after(waitMs, () => this.beatNow());
   }
 
-  /** The controller is told soon how far this broker is: answers to changes wait for it. */
+  /** Reports a new metadata offset promptly, because responses to changes wait for it. */
   #imageChanged(): void {
     this.#looking?.();
     if (this.#options.metadata.image.endOffset - 1 > this.#toldOffset) this.beatNow();
@@ -300,19 +310,15 @@ export class BrokerLife {
         else reject(fault);
       };
       const late = clock.after(Math.max(0, deadlineMs - clock.monotonicMs()), () => {
-        end(new StartFault(`broker ${nodeId} was registered, but not let in within ${joinMsMax} ms`));
+        end(new StartFault(`broker ${nodeId} registered, but was not unfenced within ${joinMsMax} ms`));
       });
       this.#looking = () => {
         const self = this.#self;
-        if (this.#state === 'gone') end(new StartFault(`broker ${nodeId} ended before it was let in`));
+        if (this.#state === 'stopped') end(new StartFault(`broker ${nodeId} was stopped before it was unfenced`));
         else if (self !== undefined && holds(self)) end();
       };
       this.#looking();
     });
-  }
-
-  #pause(waitMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#options.clock.after(waitMs, resolve));
   }
 }
 
@@ -320,7 +326,7 @@ function isUnanswered(reason: unknown): boolean {
   return reason instanceof ApiError && reason.code === 'REQUEST_TIMED_OUT';
 }
 
-/** Answers to a registration that may be different the next time. */
+/** Registration errors that are worth retrying. */
 const PASSING = new Set([
   'DUPLICATE_BROKER_REGISTRATION',
   'REQUEST_TIMED_OUT',
@@ -329,9 +335,9 @@ const PASSING = new Set([
 ]);
 
 const REFUSALS: Readonly<Record<string, string>> = {
-  DUPLICATE_BROKER_REGISTRATION: 'another process is registered under this id and lives; give each its own node.id',
+  DUPLICATE_BROKER_REGISTRATION: 'another running process is registered with this id; give each its own node.id',
   INCONSISTENT_CLUSTER_ID:
-    'its data directory belongs to cluster CLUSTER, and this is another one; use another directory, or other voters',
-  INVALID_REGISTRATION: 'its data directory is that of another broker; was it copied from there?',
-  UNSUPPORTED_VERSION: 'this build cannot work at the feature levels of the cluster; use a neighbouring release',
+    'its data directory belongs to cluster CLUSTER, but the voters belong to another cluster; use another directory, or correct controller.quorum.voters',
+  INVALID_REGISTRATION: 'its data directory belongs to another broker; check whether it was copied',
+  UNSUPPORTED_VERSION: "this build does not support the cluster's feature levels; use an adjacent release",
 };

@@ -10,7 +10,7 @@ export interface ClockWatchOptions {
   readonly channel: ControllerChannel;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** `clockSkewMs` is kept here. */
+  /** Receives `clockSkewMs`. */
   readonly metrics: BrokerMetrics;
   /** trunkline.clock.skew.max.ms */
   readonly skewMsMax: number;
@@ -18,19 +18,19 @@ export interface ClockWatchOptions {
   readonly joinMsMax: number;
 }
 
-/** Between two looks while it runs. */
+/** The interval between checks while the node runs. */
 const LOOK_MS = 300_000;
 const ASK_MS = 5_000;
-/** A tenth of what is refused is worth a warning. */
+/** A warning is logged above this share of the limit. */
 const WARN_SHARE = 0.1;
 const QUESTION = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] };
 
 /**
- * Compares this node's clock with that of the active controller, which tells its own with DescribeQuorum. What cannot be
- * told from a slow answer does not count: the difference is never larger than it is told.
+ * Compares this node's clock with the active controller's, which DescribeQuorum returns. Skew that a slow response
+ * could explain is ignored, so the reported value is a lower bound.
  *
- * Retention by time and records without a time of their own follow the clock of their leader; a broker whose clock is far
- * off would delete or keep wrongly, so it does not start. One that runs is never ended nor fenced for it: it warns.
+ * Time-based retention and records without a timestamp use the leader's clock. A broker with a badly skewed clock would
+ * delete or keep the wrong records, so it does not start. A running broker only logs a warning.
  */
 export class ClockWatch {
   readonly #options: ClockWatchOptions;
@@ -41,13 +41,15 @@ export class ClockWatch {
     this.#options = options;
   }
 
-  /** Rejects with a {@link StartFault} when the clock is too far off. When nobody answers, others will say so. */
+  /**
+   * Rejects with a {@link StartFault} if the skew is too large. If no controller responds, registration reports that.
+   */
   async start(): Promise<void> {
     const { skewMsMax, joinMsMax, metrics } = this.#options;
     const told = await this.#look(joinMsMax);
     if (told !== undefined && Math.abs(metrics.clockSkewMs) > skewMsMax) {
-      const what = `set the clocks of both by NTP, or raise trunkline.clock.skew.max.ms (${skewMsMax})`;
-      throw new StartFault(`${told}, more than a cluster may differ: ${what}`);
+      const what = `synchronize both clocks with NTP, or raise trunkline.clock.skew.max.ms (${skewMsMax})`;
+      throw new StartFault(`${told}, which exceeds the allowed clock skew; ${what}`);
     }
     this.#plan();
   }
@@ -62,7 +64,10 @@ export class ClockWatch {
     this.#timer = this.#options.clock.after(LOOK_MS, () => void this.#look(ASK_MS).then(() => this.#plan()));
   }
 
-  /** Takes note, and warns. Gives the sentence; undefined: nobody answered, or this node is the measure. Never rejects. */
+  /**
+   * Measures the skew, warns if it is large, and returns a description. Undefined if it could not be measured. Never
+   * rejects.
+   */
   async #look(limitMs: number): Promise<string | undefined> {
     const { nodeId, channel, clock, logger, metrics, skewMsMax } = this.#options;
     const askedAtMs = clock.nowMs();
@@ -80,13 +85,16 @@ export class ClockWatch {
       if (Math.abs(clockSkewMs) > WARN_SHARE * skewMsMax) logger.warn(why, { clockSkewMs });
       return why;
     } catch (reason) {
-      logger.debug(`the active controller did not tell its time: ${asError(reason).message}`);
+      logger.debug(`could not read the active controller's clock: ${asError(reason).message}`);
       return undefined;
     }
   }
 }
 
-/** How far our clock is ahead, at least, when theirs showed `theirMs` somewhen between two of our times; below 0: behind. */
+/**
+ * The minimum lead of our clock (negative if behind), given that the other clock showed `theirMs` between two of our
+ * readings.
+ */
 export function skewOf(askedAtMs: number, theirMs: number, answeredAtMs: number): number {
   if (theirMs < askedAtMs) return askedAtMs - theirMs;
   return theirMs > answeredAtMs ? answeredAtMs - theirMs : 0;

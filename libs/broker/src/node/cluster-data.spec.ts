@@ -63,16 +63,16 @@ function changed(bytes: Uint8Array, at: number): Uint8Array {
 }
 
 describe('records on three brokers', () => {
-  it('are acknowledged when all in sync have them, and survive the death of their leader', async () => {
+  it('are acknowledged when all in-sync replicas have them, and survive a leader crash', async () => {
     cluster = await startTestCluster({ nodes: 3 });
     await createTopic(3);
     for (const value of ['a', 'b', 'c']) expect(await produce(3, value)).toBe('NONE');
     await cluster.crash(3);
-    const leader = await until('another leads', async () => {
+    const leader = await until('another broker leads', async () => {
       const told = await describeAt(1);
       return told.leader !== 3 && told.leader !== -1 && told.leader;
     });
-    await until('it takes records', async () => (await produce(leader, 'd')) === 'NONE');
+    await until('it accepts records', async () => (await produce(leader, 'd')) === 'NONE');
     expect(await valuesAt(leader)).toEqual(['a', 'b', 'c', 'd']);
     await cluster.restart(3);
     await until('3 is in sync again', async () => (await describeAt(1)).isr.join() === '1,2,3');
@@ -80,17 +80,17 @@ describe('records on three brokers', () => {
 
   it.each([
     {
-      what: 'bits have changed in its log since it was killed',
+      what: 'its log was corrupted after a crash',
       end: (id: number) => cluster!.crash(id),
       // In the record of the first of three batches.
       damage: async (log: string) => await writeFile(log, changed(await readFile(log), 66)),
     },
     {
-      what: 'its log has gone since it ended in order',
+      what: 'its log was deleted after a clean shutdown',
       end: (id: number) => cluster!.stopNode(id),
       damage: (log: string) => rm(log),
     },
-  ])('are copied anew by a broker when $what', async ({ end, damage }) => {
+  ])('are replicated again by a broker when $what', async ({ end, damage }) => {
     const told: string[] = [];
     const note = (message: string): void => void told.push(message);
     const logger = { ...silentLogger, warn: note, error: note };
@@ -102,14 +102,14 @@ describe('records on three brokers', () => {
     await damage(log);
     await cluster.restart(3);
     await until('3 is in sync again', async () => (await describeAt(1)).isr.join() === '1,2,3');
-    expect(told).toContainEqual(expect.stringMatching(/^t-0 is copied anew from node 1: .*t-0.* is damaged/));
-    expect(told).not.toContainEqual(expect.stringMatching(/copied anew.*Restore the file/)); // That is done.
+    expect(told).toContainEqual(expect.stringMatching(/^t-0 is being replicated again from node 1: .*t-0.* is damaged/));
+    expect(told).not.toContainEqual(expect.stringMatching(/replicated again.*Restore the file/)); // No manual restore is needed.
     await cluster.crash(1);
     await cluster.crash(2);
     expect(await valuesAt(3)).toEqual(['a', 'b', 'c']);
   });
 
-  it('of a topic that was deleted while a broker was away are set aside there, and gone in the end', async () => {
+  it('of a topic that was deleted while a broker was down are set aside there, and later deleted', async () => {
     const told: string[] = [];
     const logger = { ...silentLogger, warn: (message: string) => void told.push(message) };
     const config = { 'trunkline.stray.retention.ms': '1', 'log.retention.check.interval.ms': '100' };
@@ -121,11 +121,11 @@ describe('records on three brokers', () => {
     await cluster.stopNode(3);
     await cluster.send(1, DeleteTopics, 6, { topics: [{ name: 't', topicId: ZERO_UUID }], timeoutMs: 10_000 });
     await cluster.restart(3);
-    expect(told).toContain('set aside the data of a topic that is gone');
+    expect(told).toContain('set aside a stray partition that is no longer assigned to this broker');
     await until('nothing is left', async () => (await left()).length === 0);
   });
 
-  it('go on without an error of their loss while their leader ends in order', async () => {
+  it('stay available when their leader shuts down gracefully', async () => {
     cluster = await startTestCluster({ nodes: 3 });
     await createTopic(2);
     expect(await produce(2, 'a')).toBe('NONE');

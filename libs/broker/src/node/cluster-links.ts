@@ -1,12 +1,4 @@
-import {
-  type Address,
-  type Clock,
-  type Network,
-  type NodeId,
-  type Random,
-  asError,
-  systemCode,
-} from '@trunkline/kernel';
+import { type Address, type Clock, type Network, type NodeId, type Random, asError, systemCode, sleep } from '@trunkline/kernel';
 import { type MetadataImage, endPointOf } from '@trunkline/metadata';
 import { DescribeCluster } from '@trunkline/protocol';
 import type { Voter } from '@trunkline/raft';
@@ -16,7 +8,7 @@ import { endpointOf } from '../quorum/wire/wire-form.js';
 import { StartFault } from '../start-fault.js';
 import type { Probe } from './active-controller.js';
 
-/** Lanes whose questions go to a node as a controller; all others go to its broker. */
+/** The connections that use a node's controller address. All others use its broker address. */
 const QUORUM_LANE = /^(controller|metadata|quorum)/;
 
 const PROBE_MS_MAX = 500;
@@ -30,13 +22,13 @@ export interface ClusterLinksOptions {
   readonly network: Network;
   readonly clock: Clock;
   readonly random: Random;
-  /** The newest image; undefined while there is none. */
+  /** The latest metadata image; undefined until there is one. */
   readonly image: () => MetadataImage | undefined;
-  /** Those that vote now, where they are not those of the configuration any more. */
+  /** The current voters, which may differ from the configured ones. */
   readonly voters: () => readonly Voter[];
 }
 
-/** Where the other nodes are, and the connections to them. */
+/** The addresses of the other nodes, and the connections to them. */
 export class ClusterLinks {
   readonly peers: NodePeers;
   readonly #options: ClusterLinksOptions;
@@ -47,14 +39,14 @@ export class ClusterLinks {
     this.peers = new NodePeers({ nodeId, network, clock, random, addressOf: (id, lane) => this.#addressOf(id, lane) });
   }
 
-  /** Where a broker is reached by others. */
+  /** The inter-broker address of a broker. */
   readonly brokerAddress = (id: NodeId): Address | undefined => {
     const { cluster, image } = this.#options;
     const broker = image()?.brokers.get(id);
     return broker && endPointOf(broker, cluster.interBrokerListener);
   };
 
-  /** Tries whether somebody listens, and says nothing. */
+  /** Checks whether the address accepts connections, without sending anything. */
   readonly probe: Probe = async (address) => {
     try {
       const link = await this.#options.network.connect(address, PROBE_MS_MAX);
@@ -66,7 +58,7 @@ export class ClusterLinks {
     }
   };
 
-  /** The id of the cluster that a node without a vote joins: the voters know it. Rejects with a {@link StartFault}. */
+  /** Fetches the cluster id from the voters, for a node that is not a voter. Rejects with a {@link StartFault}. */
   async clusterId(limitMs: number): Promise<string> {
     const { cluster, clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + limitMs;
@@ -77,15 +69,15 @@ export class ClusterLinks {
         return (await this.peers.ask(voter.nodeId, DescribeCluster, ANY, timing)).clusterId;
       } catch (reason) {
         if (clock.monotonicMs() >= deadlineMs) {
-          const why = `no voter of controller.quorum.voters answered within ${limitMs} ms: ${asError(reason).message}`;
-          throw new StartFault(`the cluster cannot be joined: ${why}`, { cause: reason });
+          const why = `no voter in controller.quorum.voters responded within ${limitMs} ms: ${asError(reason).message}`;
+          throw new StartFault(`cannot join the cluster: ${why}`, { cause: reason });
         }
       }
-      await new Promise<void>((resolve) => void clock.after(RETRY_MS, resolve));
+      await sleep(clock, RETRY_MS);
     }
   }
 
-  /** Of a voter that came later. */
+  /** The address of a voter that was added later. */
   #voterAddress(id: NodeId): Address | undefined {
     const { voters, cluster } = this.#options;
     const found = voters().find((voter) => voter.id === id);

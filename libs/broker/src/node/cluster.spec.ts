@@ -50,13 +50,13 @@ async function partitionsAt(node: number, name: string): Promise<readonly string
   );
 }
 
-describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) => {
-  it('tells every client of all three', async () => {
+describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
+  it('lists all three brokers on every node', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     for (const node of [1, 2, 3]) expect(await brokersAt(node)).toEqual([1, 2, 3]);
   });
 
-  it('makes topics through any broker, known to all when that is answered', async () => {
+  it('creates topics through any broker, visible on all by the time of the response', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     for (const node of [1, 2, 3]) {
       expect(await create(node, `from-${node}`)).toBe(0);
@@ -64,7 +64,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     }
   });
 
-  it('fences a broker that is killed well before its session ends, and lets it in again', async () => {
+  it('fences a killed broker well before its session expires, and unfences it after a restart', async () => {
     cluster = await startTestCluster({ nodes: 3, voters, config: { 'broker.session.timeout.ms': '20000' } });
     await create(1, 't');
     const beganMs = performance.now();
@@ -75,7 +75,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     await until('3 is back', async () => (await brokersAt(2)).join() === '1,2,3');
   });
 
-  it('fences a silent broker after its session', async () => {
+  it('fences a silent broker when its session expires', async () => {
     cluster = await startTestCluster({ nodes: 3, voters, config: { 'broker.session.timeout.ms': '1500' } });
     cluster.partition(1, 3);
     cluster.partition(2, 3);
@@ -84,7 +84,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     await until('3 is back', async () => (await brokersAt(1)).join() === '1,2,3');
   });
 
-  it('moves leaders away before a broker ends', async () => {
+  it('moves leaders away before a broker shuts down', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     await create(1, 't', 6);
     await cluster.stopNode(3);
@@ -93,7 +93,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     expect(JSON.stringify(partitions)).not.toMatch(/: (3|-1) of/);
   });
 
-  it('lives on when its controller comes back', async () => {
+  it('keeps working after its controller restarts', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     await create(2, 'before');
     const controller = cluster.node(1).broker.parts.metadata.role.leaderId;
@@ -101,12 +101,12 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     await cluster.restart(controller);
     expect(await create(3, 'after')).toBe(0);
     for (const node of [1, 2, 3]) {
-      await until('all are in', async () => (await brokersAt(node)).join() === '1,2,3');
+      await until('all brokers are unfenced', async () => (await brokersAt(node)).join() === '1,2,3');
       expect(await partitionsAt(node, 'before')).toHaveLength(3);
     }
   });
 
-  it('gives each producer an id of its own, whichever broker it asks', async () => {
+  it('gives each producer a unique id, whichever broker it uses', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     const request = { transactionalId: null, transactionTimeoutMs: 0, producerId: -1n, producerEpoch: -1 };
     const answers = await Promise.all([1, 2, 3, 2, 3].map((node) => cluster!.send(node, InitProducerId, 4, request)));
@@ -114,7 +114,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     expect(new Set(answers.map(({ producerId }) => producerId)).size).toBe(5);
   });
 
-  it('makes topics by their use, and the groups’ own, through any broker', async () => {
+  it('auto-creates topics and the offsets topic through any broker', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     const { topics } = await cluster.send(3, Metadata, 12, {
       topics: [{ name: 'used' }],
@@ -126,7 +126,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     expect(await partitionsAt(1, '__consumer_offsets')).toHaveLength(50);
   });
 
-  it('changes and deletes topics through any broker, known to all when that is answered', async () => {
+  it('alters and deletes topics through any broker, visible on all by the time of the response', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     await create(1, 't');
     const change = { name: 'retention.ms', configOperation: 0, value: '12345' };
@@ -139,7 +139,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     for (const node of [1, 2, 3]) expect(await partitionsAt(node, 't')).toBe(3);
   });
 
-  it('refuses through any broker as the controller would', async () => {
+  it('returns the controller’s errors through any broker', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     await create(1, 't');
     for (const node of [1, 2]) expect(await create(node, 't')).toBe(36);
@@ -161,7 +161,7 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
     expect([listed.errorCode, elected.errorCode]).toEqual([0, 0]);
   });
 
-  it('tells its controllers where they are asked for', async () => {
+  it('describes its controllers on a controller listener', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     const request = { includeClusterAuthorizedOperations: false, endpointType: 2 };
     const all = voters === 1 ? [1] : [1, 2, 3];
@@ -175,22 +175,22 @@ describe.each([1, 3])('a cluster of three brokers with votes of %i', (voters) =>
   });
 });
 
-describe('a node that does not belong', () => {
-  it('is refused under the id of a broker that lives, in a sentence, and harms nobody', async () => {
+describe('a node that cannot join', () => {
+  it('is rejected with a clear message if a live broker has its id, and disturbs no other node', async () => {
     cluster = await startTestCluster({ nodes: 2, config: { 'broker.session.timeout.ms': '1500' } });
     const twin = cluster.startTwin(2);
-    await expect(twin).rejects.toThrow(/another process is registered under this id and lives/);
+    await expect(twin).rejects.toThrow(/another running process is registered with this id/);
     expect(await brokersAt(1)).toEqual([1, 2]);
   });
 
-  it('is refused with the directory of another cluster', async () => {
+  it('is rejected if its directory belongs to another cluster', async () => {
     cluster = await startTestCluster({ nodes: 2 });
     await cluster.stopNode(2);
     await expect(cluster.restart(2, { clusterId: 'AnotherAnotherAnotherA' })).rejects.toThrow(/is configured for cluster/);
     expect(await brokersAt(1)).toEqual([1]);
   });
 
-  it('is refused when its clock is far off, and told whose it differs from', async () => {
+  it('is rejected if its clock is skewed, with a message that names the controller', async () => {
     let aheadMs = 20_000;
     const skewMs = (node: number): number => (node === 2 ? aheadMs : 0);
     cluster = await startTestCluster({ nodes: 2, skewMs });
@@ -206,11 +206,11 @@ describe('a node that does not belong', () => {
     expect(await brokersAt(1)).toEqual([1]);
   });
 
-  it('ends in a sentence when it is unregistered', async () => {
+  it('stops with a clear message when it is unregistered', async () => {
     cluster = await startTestCluster({ nodes: 2 });
     const { errorCode } = await cluster.send(1, UnregisterBroker, 0, { brokerId: 2 });
     expect(errorCode).toBe(0);
-    await until('broker 2 ends', () => cluster!.ended.some((why) => /was unregistered/.test(why)));
+    await until('broker 2 stops', () => cluster!.ended.some((why) => /was unregistered/.test(why)));
     expect(await brokersAt(1)).toEqual([1]);
   });
 });

@@ -9,14 +9,14 @@ import { registerController } from './controller-registration.js';
 const SELF = nodeId(3);
 const NOBODY = -1 as NodeId;
 
-/** Controller 3 registers at an active controller in the same process. */
+/** Controller 3 registers with an active controller in the same process. */
 class World {
   readonly asked: string[] = [];
   readonly ended: string[] = [];
   readonly incarnationId = new SimRandom(1).uuid();
-  /** Whom the replica of controller 3 follows. */
+  /** The leader that controller 3 follows. */
   leaderId: NodeId = nodeId(1);
-  /** What the active controller says of its cluster. */
+  /** The cluster id that the active controller reports. */
   clusterId = 'c';
 
   constructor(readonly controller: ControllerWorld) {}
@@ -40,7 +40,7 @@ class World {
     });
   }
 
-  /** As another process of this id would, or this one. */
+  /** Registers a process under this id: another one by default. */
   async take(incarnationId = new SimRandom(2).uuid()): Promise<void> {
     const registration = { controllerId: SELF, incarnationId, endPoints: [], features: SUPPORTED_FEATURES };
     await this.controller.metadata.submit((controller) => controller.registerController(registration));
@@ -61,7 +61,7 @@ class World {
 }
 
 describe('registerController', () => {
-  it('takes the place of its own last run, and asks nothing else when its replica follows somebody', async () => {
+  it('replaces its previous run, and sends no other request if it follows a leader', async () => {
     const world = new World(await ControllerWorld.open());
     await world.take();
     await world.register();
@@ -70,7 +70,7 @@ describe('registerController', () => {
     expect(world.ended).toEqual([]);
   });
 
-  it('ends this process when another one registers under its id', async () => {
+  it('stops this process when another one registers under its id', async () => {
     const world = new World(await ControllerWorld.open());
     await world.register();
     await world.take();
@@ -78,23 +78,23 @@ describe('registerController', () => {
     expect(world.ended).toEqual(['another process has registered as controller 3; give each its own node.id']);
   });
 
-  it('asks whose cluster it is while it follows nobody, and registers in its own', async () => {
+  it('checks the cluster id while it follows no leader, and then registers', async () => {
     const world = new World(await ControllerWorld.open());
     world.leaderId = NOBODY;
     await world.register();
     expect(world.asked).toEqual(['DescribeCluster', 'ControllerRegistration']);
   });
 
-  it('writes nothing into another cluster', async () => {
+  it('does not register in another cluster', async () => {
     const world = new World(await ControllerWorld.open());
     world.leaderId = NOBODY;
     world.clusterId = 'another';
-    await expect(world.register()).rejects.toThrow(/its data directory belongs to cluster c, and this is another one/);
+    await expect(world.register()).rejects.toThrow(/its data directory belongs to cluster c, but the voters belong to another cluster/);
     expect(world.known).toBeUndefined();
   });
 });
 
-describe('a controller that is no broker', () => {
+describe('a controller-only node', () => {
   let cluster: TestCluster | undefined;
   afterEach(async () => {
     await cluster?.stop();
@@ -103,12 +103,12 @@ describe('a controller that is no broker', () => {
 
   it.each([
     ['of another cluster', {}],
-    ['of a first voter of another cluster', { asFirst: true }],
-  ])('ends in a sentence when its directory is %s, and changes nothing here', async (_what, options) => {
+    ['of an initial voter of another cluster', { asFirst: true }],
+  ])('stops with a clear message if its directory is %s, and changes no metadata', async (_what, options) => {
     const configOf = (id: number): Readonly<Record<string, string>> =>
       id > 3 ? {} : { 'process.roles': 'controller' };
     cluster = await startTestCluster({ nodes: 4, voters: 3, configOf });
-    const leader = await until('a node decides', () =>
+    const leader = await until('a controller is active', () =>
       cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive),
     );
     const { metadata } = leader.broker.parts;
@@ -117,10 +117,10 @@ describe('a controller that is no broker', () => {
     const stranger = leader.id === 3 ? 2 : 3;
     await cluster.stopNode(stranger);
     const before = known();
-    const sentence = /belongs to cluster AnotherAnotherAnotherA, and this is another one/;
+    const sentence = /belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/;
     const started = cluster.restart(stranger, { formattedFor: 'AnotherAnotherAnotherA', ...options });
     const refused = started.then(
-      () => until('it ends', () => cluster!.ended[0]),
+      () => until('it stops', () => cluster!.ended[0]),
       (reason: unknown) => String(reason),
     );
     expect(await refused).toMatch(sentence);

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, type NodeId, type Uuid, asError } from '@trunkline/kernel';
+import { type Clock, type Logger, type NodeId, type Uuid, asError, sleep } from '@trunkline/kernel';
 import { type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkline/metadata';
 import { ControllerRegistration, DescribeCluster, errorName } from '@trunkline/protocol';
 import { NO_LEADER } from '@trunkline/raft';
@@ -9,15 +9,15 @@ import { StartFault, clusterFault } from '../start-fault.js';
 export interface RegisterControllerOptions {
   readonly nodeId: NodeId;
   readonly incarnationId: Uuid;
-  /** Of the controllers' listener. */
+  /** The endpoints of the controller listener. */
   readonly endPoints: readonly Endpoint[];
   readonly metadata: Pick<MetadataManager, 'image' | 'role' | 'watchImage'>;
   readonly channel: ControllerChannel;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** This node is closing: it is given up. */
+  /** Whether this node is shutting down, which abandons the registration. */
   readonly isClosing: () => boolean;
-  /** Another process registered under this id later, in a sentence: this one must end. Called once. */
+  /** Called once if another process later registers under this id. This process must then stop. */
   readonly onReplaced: (reason: StartFault) => void;
 }
 
@@ -26,9 +26,9 @@ const REST_MS = 100;
 const REFUSED = new Set(['UNSUPPORTED_VERSION', 'INVALID_REGISTRATION']);
 
 /**
- * Tells the active controller, which may be this node, where this one is and what it can do (KIP-919). Asks until it is
- * answered. Rejects with a {@link StartFault} when this build cannot work at the cluster's feature levels, or the cluster
- * is not that of this node's directory.
+ * Registers this controller's endpoints and features with the active controller, which may be this node (KIP-919).
+ * Retries until it succeeds. Rejects with a {@link StartFault} if this build does not support the cluster's feature
+ * levels, or if the node's directory belongs to another cluster.
  */
 export async function registerController(options: RegisterControllerOptions): Promise<void> {
   const { nodeId: controllerId, incarnationId, endPoints: listeners, channel, clock, logger, isClosing } = options;
@@ -41,19 +41,20 @@ export async function registerController(options: RegisterControllerOptions): Pr
         if (errorCode === 0) return;
         const code = errorName(errorCode);
         if (REFUSED.has(code))
-          throw new StartFault(`the cluster refuses controller ${controllerId}: ${errorMessage ?? code}`);
+          throw new StartFault(`the cluster rejected controller ${controllerId}: ${errorMessage ?? code}`);
       }
     } catch (reason) {
       if (reason instanceof StartFault) throw reason;
       logger.debug(`controller ${controllerId} could not register yet: ${asError(reason).message}`);
     }
-    await new Promise<void>((resolve) => void clock.after(REST_MS, resolve));
+    await sleep(clock, REST_MS);
   }
 }
 
 /**
- * Whether the active controller is known to be of this node's cluster: a registration does not say whose it is. Whom the
- * own replica follows is (C18). Rejects with a {@link StartFault} when the voters follow somebody of another cluster.
+ * Whether the active controller is known to belong to this node's cluster; a registration carries no cluster id. A
+ * leader that the local replica follows does, because Raft checks the id. Rejects with a {@link StartFault} if the
+ * voters belong to another cluster.
  */
 async function isAtHome({ nodeId, metadata, channel }: RegisterControllerOptions): Promise<boolean> {
   if (metadata.role.leaderId !== NO_LEADER) return true;
@@ -64,7 +65,7 @@ async function isAtHome({ nodeId, metadata, channel }: RegisterControllerOptions
   return true;
 }
 
-/** The last to register under an id is the one that counts: two processes must not go on with one vote. */
+/** The latest registration of an id wins, because two processes must not share one vote. */
 function watchSuccessor({ nodeId, incarnationId, metadata, isClosing, onReplaced }: RegisterControllerOptions): void {
   let isRegistered = false;
   metadata.watchImage(({ controllers }) => {

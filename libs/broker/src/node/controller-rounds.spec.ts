@@ -4,7 +4,7 @@ import { ControllerWorld } from '../../test/controller-world.js';
 import { settled } from '../../test/server-world.js';
 import { ControllerRounds } from './controller-rounds.js';
 
-/** Shorter than a session: nobody beats here. */
+/** Shorter than a session, because these tests send no heartbeats. */
 const BALANCE_MS = 1_000;
 const [TWO, THREE] = [nodeId(2), nodeId(3)];
 
@@ -38,8 +38,8 @@ async function pass(world: ControllerWorld, ms: number): Promise<void> {
   for (let turn = 0; turn < 5; turn += 1) await settled();
 }
 
-describe('ControllerRounds', () => {
-  it('gives leadership back to preferred leaders every now and then', async () => {
+describe('PeriodicElections', () => {
+  it('periodically elects preferred leaders', async () => {
     const world = await astray();
     const { metadata, clock } = world;
     const rounds = new ControllerRounds({
@@ -56,7 +56,7 @@ describe('ControllerRounds', () => {
     rounds.close();
   });
 
-  it('leaves leaders alone when it is switched off, or closed', async () => {
+  it('changes no leader when it is disabled or closed', async () => {
     const world = await astray();
     const { metadata, clock } = world;
     const common = { metadata, clock, logger: silentLogger, uncleanMs: 1e9 };

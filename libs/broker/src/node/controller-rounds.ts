@@ -1,11 +1,11 @@
 import { type Clock, type Logger, type Timer, asError } from '@trunkline/kernel';
 import type { Controller, MetadataManager } from '@trunkline/metadata';
 
-/** What is done again and again while this node is the active controller. */
+/** A task that repeats while this node is the active controller. */
 interface Round {
   readonly name: string;
   readonly everyMs: number;
-  /** One step; gives whether there may be more to do at once. */
+  /** Runs one step, and returns whether more work may remain. */
   readonly step: (controller: Controller) => ReturnType<Controller['balanceLeaders']>;
 }
 
@@ -19,10 +19,10 @@ export interface ControllerRoundsOptions {
   readonly uncleanMs: number;
 }
 
-/** Steps of one round: a cluster of many partitions is balanced without keeping others waiting for long. */
+/** The limit on steps per run. Small steps let other changes through while many partitions are balanced. */
 const STEPS_MAX = 100;
 
-/** Gives leadership back to preferred replicas, and elects unclean leaders where topics ask for it, every now and then. */
+/** Periodically elects preferred leaders, and unclean leaders for topics that allow them. */
 export class ControllerRounds {
   readonly #timers = new Map<string, Timer>();
   #closed = false;
@@ -67,7 +67,7 @@ export class ControllerRounds {
     try {
       for (let step = 0; step < STEPS_MAX && !isOver(); step += 1) if (!(await metadata.submit(round.step))) break;
     } catch (reason) {
-      logger.warn(`${round.name} cannot be elected now: ${asError(reason).message}`);
+      logger.warn(`could not elect ${round.name}: ${asError(reason).message}`);
     }
     if (!isOver()) this.#plan(round);
   }

@@ -8,10 +8,10 @@ import type { ActiveController } from './active-controller.js';
 type Answer = { readonly topics: readonly { name: string; errorCode: number; errorMessage: string | null }[] };
 
 const VERSION = CreateTopics.versions[1];
-/** As a client that waits so long would ask. */
+/** The timeout in the forwarded request. */
 const TIMEOUT_MS = 10_000;
 
-/** On whose behalf: this broker's own. */
+/** The context of a request that this broker sends on its own behalf. */
 const OWN = {
   apiVersion: VERSION,
   correlationId: 0,
@@ -22,7 +22,7 @@ const OWN = {
   closed: new AbortController().signal,
 };
 
-/** Topics that this broker wants are made by the active controller, wherever it is, and known everywhere afterwards. */
+/** Creates topics for this broker through the active controller, and waits for the change to reach all brokers. */
 export function createTopicsAnywhere(
   metadata: MetadataManager,
   active: ActiveController,

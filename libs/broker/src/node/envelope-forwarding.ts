@@ -13,22 +13,22 @@ import type { Forwarding } from '../handlers/forwarding.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { RequestContext } from '../server/request-context.js';
 
-/** Longest that a client's request is handed on for; the client itself may wait longer or shorter. */
+/** The longest timeout of a forwarded request, whatever the client's own timeout. */
 const FORWARD_MS_MAX = 30_000;
-/** A request of a client that says less is given so long all the same: finding the controller takes its time. */
+/** The shortest timeout of a forwarded request, because finding the controller takes time. */
 const FORWARD_MS_MIN = 1_000;
 
-/** On whose behalf: everybody, until there is a login. */
+/** The principal of every request, because there is no authentication. */
 const ANONYMOUS = concatBytes([
   Uint8Array.of(0, 0),
   ...encodeBody(DefaultPrincipalData, 0, { type: 'User', name: 'ANONYMOUS', tokenAuthenticated: false }),
 ]);
 
-/** Hands clients' requests to the active controller inside of Envelopes (KIP-590). */
+/** Forwards clients' requests to the active controller in Envelope requests (KIP-590). */
 export class EnvelopeForwarding implements Forwarding {
   constructor(private readonly channel: ControllerChannel) {}
 
-  /** Rejects with the ApiError that the controller answered for the envelope, or REQUEST_TIMED_OUT. */
+  /** Rejects with the envelope's error code as an ApiError, or with REQUEST_TIMED_OUT. */
   async forward(api: AnyApi, request: unknown, context: RequestContext): Promise<unknown> {
     const { apiVersion, correlationId, clientId, clientHost } = context;
     const frame = encodeRequest(api, apiVersion, { correlationId, clientId }, request as never);
@@ -38,20 +38,20 @@ export class EnvelopeForwarding implements Forwarding {
       clientHostAddress: addressBytes(clientHost),
     };
     const { errorCode, responseData } = await this.channel.ask(Envelope, asked, limitOf(request));
-    if (errorCode !== 0) throw new ApiError(errorName(errorCode), 'so the active controller says');
-    if (responseData === null) throw new ApiError('UNKNOWN_SERVER_ERROR', 'the active controller gave no answer');
+    if (errorCode !== 0) throw new ApiError(errorName(errorCode), 'the active controller rejected the forwarded request');
+    if (responseData === null) throw new ApiError('UNKNOWN_SERVER_ERROR', 'the active controller returned no response');
     return decodeResponse(api, apiVersion, responseData).body;
   }
 }
 
-/** What the client itself waits, where its request says so. */
+/** The client's own timeout, if its request has one, within the bounds above. */
 function limitOf(request: unknown): number {
   const timeoutMs: unknown = typeof request === 'object' && request !== null && Reflect.get(request, 'timeoutMs');
   if (typeof timeoutMs !== 'number' || timeoutMs <= 0) return FORWARD_MS_MAX;
   return Math.min(FORWARD_MS_MAX, Math.max(FORWARD_MS_MIN, timeoutMs));
 }
 
-/** `/127.0.0.1` as four bytes; anything else is told as nobody's address. */
+/** Encodes `/127.0.0.1` as four bytes. Any host that is not IPv4 becomes 0.0.0.0. */
 function addressBytes(clientHost: string): Uint8Array {
   const parts = clientHost.replace(/^\//, '').split('.').map(Number);
   const isFour = parts.length === 4 && parts.every((part) => part >= 0 && part <= 255);

@@ -11,7 +11,7 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-/** A disk on a volume of which others have taken almost everything. */
+/** A disk on an almost full volume. */
 class CrowdedDisk extends NodeDisk {
   freeBytes = 4_000_000;
 
@@ -28,7 +28,7 @@ async function produce(): Promise<string> {
   return errorName(responses[0]!.partitionResponses[0]!.errorCode);
 }
 
-it('a follower without room waits for it, and catches up by itself', async () => {
+it('a follower without disk space waits for it, and then catches up by itself', async () => {
   const disk = new CrowdedDisk();
   cluster = await startTestCluster({
     nodes: 3,
@@ -39,7 +39,7 @@ it('a follower without room waits for it, and catches up by itself', async () =>
   const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
   await cluster.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
   const replica = (node: number) => cluster!.node(node).broker.parts.replicas.partition('t', 0)!;
-  expect(await produce()).toBe('NONE'); // Once the others are enough.
+  expect(await produce()).toBe('NONE'); // Succeeds once the ISR has shrunk.
   expect(replica(1).isr).not.toContain(nodeId(3));
   expect(replica(3).log.endOffset).toBe(0);
 

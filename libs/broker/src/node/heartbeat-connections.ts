@@ -2,15 +2,15 @@ import type { NodeId } from '@trunkline/kernel';
 import type { RequestContext } from '../server/request-context.js';
 
 /**
- * Which connection carries a broker's heartbeats. When it ends, the broker may have: a process that is killed closes its
- * connections at once, long before its session times out.
+ * Tracks the connection that carries each broker's heartbeats. A killed process closes its connections immediately,
+ * long before its session expires, so a closed connection is an early sign of failure.
  */
 export class HeartbeatConnections {
   readonly #connections = new Map<NodeId, number>();
 
   constructor(private readonly ended: (brokerId: NodeId) => void) {}
 
-  /** A heartbeat came over a connection. The newest one counts. */
+  /** Records the connection of a heartbeat. Only the latest connection counts. */
   carried(brokerId: NodeId, { connectionId, closed }: Pick<RequestContext, 'connectionId' | 'closed'>): void {
     if (this.#connections.get(brokerId) === connectionId) return;
     this.#connections.set(brokerId, connectionId);

@@ -7,16 +7,16 @@ export interface IdentityOptions {
   readonly config: BrokerConfig;
   readonly disk: Disk;
   readonly random: Random;
-  /** What the directory must say. */
+  /** The cluster id that the directory must have. */
   readonly clusterId: string | undefined;
-  /** Asks the voters which cluster theirs is. */
+  /** Fetches the cluster id from the voters. */
   readonly askVoters: () => Promise<string>;
 }
 
 /**
- * Whose directory this is: what `meta.properties` says. One that says nothing yet is given away here for a node that is
- * its own cluster, or has no vote: nobody counts on what such a directory once held. A voter's is formatted by hand, as
- * only people know whether it is a first voter or one that lost its disk (C16).
+ * Reads the node's identity from `meta.properties`. A blank directory is formatted here for a single node or a node
+ * that is not a voter, because no election depends on what it held before. A voter must be formatted explicitly: only
+ * the operator knows whether it is an initial voter or one that lost its disk.
  */
 export async function identityOf(options: IdentityOptions): Promise<MetaProperties> {
   const { config, disk, random, clusterId, askVoters } = options;

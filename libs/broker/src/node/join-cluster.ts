@@ -18,13 +18,13 @@ export interface JoinClusterOptions {
   readonly dataPath: DataPath;
   readonly links: ClusterLinks;
   readonly opened: Opened;
-  /** Where others, and clients, reach this broker. */
+  /** The addresses at which nodes and clients reach this broker. */
   readonly endPoints: readonly Endpoint[];
-  /** The cluster does not want this broker any more. */
+  /** Called if the cluster rejects or replaces this node. */
   readonly onEnded: ((reason: StartFault) => void) | undefined;
 }
 
-/** Becomes what its roles say, and stays it until the end. */
+/** Joins the cluster as a broker, a controller or both, according to `process.roles`. */
 export async function joinCluster(options: JoinClusterOptions): Promise<void> {
   const { parts, opened } = options;
   const { config, clock, logger, metrics, controllerChannel: channel } = parts;
@@ -33,7 +33,7 @@ export async function joinCluster(options: JoinClusterOptions): Promise<void> {
   const watch = new ClockWatch({ nodeId, channel, clock, logger, metrics, skewMsMax, joinMsMax: joinMsMax(config) });
   opened.add(async () => watch.close());
   if (!cluster.isBroker) {
-    // It need not wait for a leader: it may be the one that the others wait for.
+    // A controller-only node does not wait for a leader, because the election may be waiting for this node.
     Promise.all([watch.start(), joinControllers(options)]).catch((reason: unknown) => endWith(options, reason));
     return;
   }
@@ -41,7 +41,7 @@ export async function joinCluster(options: JoinClusterOptions): Promise<void> {
   await joinBrokers(options);
 }
 
-/** Registers as a controller, when it is one. */
+/** Registers as a controller if the node has that role. */
 async function joinControllers(options: JoinClusterOptions): Promise<void> {
   const { parts, endPoints, opened } = options;
   const { config, metadata, random, clock, logger, controllerChannel: channel } = parts;
@@ -62,15 +62,15 @@ async function joinControllers(options: JoinClusterOptions): Promise<void> {
 
 function endWith(options: JoinClusterOptions, reason: unknown): void {
   const fault = reason instanceof StartFault ? reason : new StartFault(asError(reason).message, { cause: reason });
-  options.parts.logger.error(`${fault.message}: this node ends`);
+  options.parts.logger.error(`${fault.message}; shutting down`);
   end(options, fault);
 }
 
-/** Once, though a node may be replaced both as a broker and as a controller. */
+/** Shuts down only once, although a node may be replaced both as a broker and as a controller. */
 function end({ parts: { logger }, opened, onEnded }: JoinClusterOptions, reason: StartFault): void {
   if (opened.isClosing) return;
   onEnded?.(reason);
-  opened.close().catch((error: unknown) => logger.error(`closing failed: ${String(error)}`));
+  opened.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
 }
 
 async function joinBrokers(options: JoinClusterOptions): Promise<void> {
@@ -96,14 +96,14 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
     offlineLogDirs: () => dataPath.offlineDirs(),
     onEnded: (reason) => end(options, reason),
   });
-  // A heartbeat comes back at once over a new connection: the controller looks for brokers whose connection has ended.
+  // Reconnect with a heartbeat immediately, because the controller suspects brokers whose connection has closed.
   links.peers.onLost((id) => {
     if (id === metadata.role.leaderId) life.beatNow();
   });
   dataPath.onDirectoryFailed = () => life.beatNow();
   opened.add(() => life.leave());
   await life.register(endPoints);
-  // Not before: who is refused because its id lives already must not take that one's place as a controller.
+  // Only after the broker registration: a duplicate process must not replace the live node's controller registration.
   await Promise.all([joinControllers(options), life.caughtUp()]);
   await checkPartitions({ config, disk: options.disk, logger }, metadata);
   await metadata.release();
@@ -112,12 +112,12 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
   await life.letIn();
 }
 
-/** How long this node may take from its start until it is let in. */
+/** How long this node may take from startup until it is unfenced. */
 export function joinMsMax(config: BrokerConfig): number {
   return config.integer('initial.broker.registration.timeout.ms');
 }
 
-/** Elections that nobody asks for; a cluster of one has nobody else to elect. */
+/** Starts the periodic leader elections. A single node does not need them. */
 export function openRounds(
   config: BrokerConfig,
   metadata: MetadataManager,

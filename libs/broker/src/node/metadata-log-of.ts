@@ -26,9 +26,9 @@ import { StartFault } from '../start-fault.js';
 
 export interface MetadataLogOptions {
   readonly config: BrokerConfig;
-  /** Whose directory it is. */
+  /** The identity in the data directory. */
   readonly identity: MetaProperties;
-  /** To the other nodes. */
+  /** The connections to the other nodes. */
   readonly peers: Peers;
   readonly disk: Disk;
   readonly network: Network;
@@ -38,30 +38,30 @@ export interface MetadataLogOptions {
   readonly logger: Logger;
 }
 
-/** The metadata log as this node's roles want it. */
+/** The metadata log of a node: a local log, or a replica of the quorum's log. */
 export interface NodeMetadataLog {
   readonly log: MetadataLog;
-  /** The same, when other nodes take part; undefined: this node is its own cluster. */
+  /** The same object as `log` in a cluster; undefined on a single node. */
   readonly quorum: QuorumMetadataLog | undefined;
-  /** Ends its connections. */
+  /** Closes the log's connections. */
   readonly close: () => void;
 }
 
-/** The metadata log's own directory in the data directory. */
+/** The name of the metadata log's directory in the data directory. */
 export const METADATA_DIR = '__cluster_metadata-0';
-/** Only a replica of a quorum has it. */
+/** A file that only a quorum replica has. */
 const QUORUM_STATE = 'quorum-state';
-/** A leader answers a fetch that has nothing to tell after so much of the fetch timeout: three in a row may be lost. */
+/** The leader parks an empty fetch for this share of the fetch timeout, so that three fetches fit into it. */
 const FETCH_WAIT_SHARE = 0.3;
 
-/** Where the metadata log lies. */
+/** The path of the metadata log. */
 export function metadataDirOf({ dataDir }: BrokerConfig): string {
   return `${dataDir}/${METADATA_DIR}`;
 }
 
 /**
- * Makes the log; nothing is opened yet. Rejects with a {@link StartFault} for a directory of the other kind or one that is
- * known as an older copy, and when this node runs already.
+ * Creates the metadata log without opening it. Rejects with a {@link StartFault} if the directory holds the other kind
+ * of log or is marked as an older copy, or if this node is already running.
  */
 export async function metadataLogOf(options: MetadataLogOptions): Promise<NodeMetadataLog> {
   const { config, identity, disk, network, clock, random, crc32c, logger } = options;
@@ -94,7 +94,7 @@ function storageOf({ config, identity, peers, ...world }: MetadataLogOptions, di
   });
 }
 
-/** Who is named in controller.quorum.voters, with the directories they were formatted with first. */
+/** The voters in controller.quorum.voters, with their initial directory ids. */
 export function firstVoters({ voters, controllerListener: name }: ClusterConfig, clusterId: string): readonly Voter[] {
   return voters.map(({ nodeId: id, host, port }) => ({
     id,
@@ -103,7 +103,7 @@ export function firstVoters({ voters, controllerListener: name }: ClusterConfig,
   }));
 }
 
-/** There are other nodes that have what is damaged here. */
+/** Whether other nodes have a copy from which a damaged log can be repaired. */
 function canRepair({ cluster: { voters, isController } }: BrokerConfig): boolean {
   return voters.length > 1 || !isController;
 }
@@ -131,16 +131,19 @@ function readRaftConfig(config: BrokerConfig, identity: MetaProperties, random: 
     });
   } catch (reason) {
     if (!(reason instanceof ApiError)) throw reason;
-    throw new StartFault(`the settings controller.quorum.* do not go together: ${reason.detail}`, { cause: reason });
+    throw new StartFault(`the controller.quorum.* settings are inconsistent: ${reason.detail}`, { cause: reason });
   }
 }
 
-/** Both kinds of log look alike, and neither knows what the other promised. */
+/**
+ * Single-node and quorum logs have the same format, but neither honors the other's guarantees, so they must not be
+ * mixed.
+ */
 function refuseOtherKind(dir: string, names: readonly string[], isAlone: boolean): void {
   const isQuorums = names.includes(QUORUM_STATE);
   if (isAlone && isQuorums) {
     const why = `${dir} is a replica of a cluster's metadata, and this node was started without controller.quorum.voters`;
-    throw new StartFault(`${why}: name the voters, or use another directory`);
+    throw new StartFault(`${why}; set the voters, or use another directory`);
   }
   if (!isAlone && !isQuorums && names.some((name) => name.endsWith('.log'))) {
     const why = `${dir} holds the metadata of a cluster of one, and controller.quorum.voters names a cluster`;

@@ -21,14 +21,14 @@ async function commit(node: number, offset: bigint): Promise<string> {
   return errorName(answer.topics[0]!.partitions[0]!.errorCode);
 }
 
-/** The group's offset as a node tells it, or why it does not. */
+/** The group's offset according to a node, or the name of the error. */
 async function shown(node: number): Promise<bigint | string> {
   const topics = [{ name: 't', partitionIndexes: [0] }];
   const answer = await cluster!.send(node, OffsetFetch, 7, { groupId: 'g', topics, requireStable: false });
   return answer.errorCode === 0 ? answer.topics[0]!.partitions[0]!.committedOffset : errorName(answer.errorCode);
 }
 
-it('shows no offset before it is committed, and holds up nothing else meanwhile', async () => {
+it('returns no offset before it is committed, and does not block metadata updates meanwhile', async () => {
   const controllerOnly = { 'process.roles': 'controller' };
   cluster = await startTestCluster({
     nodes: 4,
@@ -53,9 +53,9 @@ it('shows no offset before it is committed, and holds up nothing else meanwhile'
   await until('one of two followers has it', () => replica(next, '__consumer_offsets')!.log.endOffset === 2);
   await cluster.crash(old);
   expect(await late).not.toBe('NONE');
-  await until('the next one leads', () => offsets().leader === next);
+  await until('the next replica leads', () => offsets().leader === next);
   await createTopic('later');
-  await until('it has gone on with the metadata', () => replica(next, 'later') !== undefined);
+  await until('it has applied the later metadata', () => replica(next, 'later') !== undefined);
   expect(await shown(next)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
 
   cluster.heal();

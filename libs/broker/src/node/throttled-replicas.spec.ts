@@ -62,7 +62,7 @@ describe.each([
   ['leader', '0:1'],
   ['follower', '0:3'],
 ])('a reassignment that is throttled at the %s', (side, replicas) => {
-  it('keeps the rate', async () => {
+  it('stays within the rate', async () => {
     cluster = await startTestCluster({ nodes: 3 });
     await create('slow', [1, 2]);
     await fill('slow');
@@ -70,14 +70,14 @@ describe.each([
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, replicas);
     const beganMs = performance.now();
     await move('slow', [1, 2, 3]);
-    await until('it is there', hasJoined('slow'));
-    // A second's worth goes at once, and the last fetch is not waited for.
+    await until('the replica is in sync', hasJoined('slow'));
+    // One second's worth is sent immediately, and the last fetch is not delayed.
     const leastMs = (1000 * (BATCHES - 2) * BATCH_BYTES) / RATE - 1000;
     expect(performance.now() - beganMs).toBeGreaterThan(leastMs);
   });
 
-  it('holds up nothing else', async () => {
-    // The first fetch uses the rate up for minutes: however busy the machine is, nobody waits for the throttled one.
+  it('does not delay other partitions', async () => {
+    // The first fetch exhausts the rate for minutes, so the result does not depend on the machine's speed.
     cluster = await startTestCluster({ nodes: 3, config: { 'replication.quota.window.num': '600' } });
     for (const name of ['slow', 'quick']) {
       await create(name, [1, 2]);
@@ -87,13 +87,13 @@ describe.each([
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, replicas);
     await move('slow', [1, 2, 3]);
     await move('quick', [1, 2, 3]);
-    await until('the other is there', hasJoined('quick'));
-    await fill('quick'); // Who is in sync, and other partitions of the same fetch, go on.
+    await until('the other replica is in sync', hasJoined('quick'));
+    await fill('quick'); // In-sync replicas and other partitions of the same fetch continue.
     expect(hasJoined('slow')()).toBe(false);
   });
 
-  it('goes on at once when the throttle is taken away', async () => {
-    // The first fetch uses the rate up for minutes.
+  it('resumes immediately when the throttle is removed', async () => {
+    // The first fetch exhausts the rate for minutes.
     cluster = await startTestCluster({ nodes: 3, config: { 'replication.quota.window.num': '600' } });
     await create('slow', [1, 2]);
     await fill('slow');
@@ -101,9 +101,9 @@ describe.each([
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, '*');
     await move('slow', [1, 2, 3]);
     const copied = (): number => cluster!.node(3).broker.parts.flows.follower.bytes;
-    await until('it has begun', () => copied() > 0);
+    await until('replication has started', () => copied() > 0);
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, null);
-    await until('it is there', hasJoined('slow'));
+    await until('the replica is in sync', hasJoined('slow'));
     expect(copied()).toBeGreaterThan(BATCHES * BATCH_BYTES);
   });
 });

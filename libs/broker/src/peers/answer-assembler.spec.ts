@@ -4,8 +4,8 @@ import { AnswerAssembler } from './answer-assembler.js';
 
 const assembler = (): AnswerAssembler => new AnswerAssembler(300, (bytes) => new Uint8Array(bytes));
 
-describe('answers out of lent bytes', () => {
-  it('are whole however they are split, and keep nothing of what was lent', () => {
+describe('responses assembled from borrowed bytes', () => {
+  it('are complete however they are split, and keep no reference to the borrowed bytes', () => {
     const frames = fc.array(fc.uint8Array({ maxLength: 300, size: 'max' }));
     const cuts = fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 });
     const property = fc.property(frames, cuts, (sent, sizes) => {
@@ -22,7 +22,7 @@ describe('answers out of lent bytes', () => {
     fc.assert(property);
   });
 
-  it('say where the rest of a frame belongs, and take it from there', () => {
+  it('expose the unfilled part of a frame for reading in place', () => {
     const answers = assembler();
     expect([...answers.framesEndedBy(Uint8Array.of(0, 0))]).toEqual([]);
     expect(answers.room).toBeUndefined();
@@ -33,7 +33,7 @@ describe('answers out of lent bytes', () => {
     expect(answers.room).toBeUndefined();
   });
 
-  it.each([[[0, 0, 1, 45]], [[0xff, 0xff, 0xff, 0xff]]])('refuse the size %j', (size) => {
+  it.each([[[0, 0, 1, 45]], [[0xff, 0xff, 0xff, 0xff]]])('reject the size %j', (size) => {
     expect(() => [...assembler().framesEndedBy(Uint8Array.from(size))]).toThrow(/300 are allowed/);
   });
 });

@@ -1,28 +1,29 @@
 import { checkedFrameSize } from '../server/frame-size.js';
 
 /**
- * Copies the frames of a stream of bytes, which are only lent, into the memory that their receiver wants them in.
+ * Copies frames from a stream of borrowed bytes into memory that the receiver supplies.
  *
- * Memory is taken for what a size claims, up to `frameBytesMax`: this is for nodes that were asked, not for strangers.
+ * It allocates the announced size up front, up to `frameBytesMax`, so it is for responses from cluster nodes and not
+ * for untrusted clients.
  */
 export class AnswerAssembler {
   readonly #size = new Uint8Array(4);
-  /** What is being filled: the size, or the frame behind it. */
+  /** The buffer being filled: the size prefix, or the frame that follows it. */
   #target: Uint8Array = this.#size;
   #filled = 0;
 
   constructor(
     private readonly frameBytesMax: number,
-    /** Exactly so many bytes, for the frame that begins. */
+    /** Returns exactly `bytes` bytes for the next frame. */
     private readonly memoryFor: (bytes: number) => Uint8Array,
   ) {}
 
-  /** What is missing of the frame that has begun: bytes that are read there need no copy. Undefined between frames. */
+  /** The unfilled part of the current frame; bytes that are read into it need no copy. Undefined between frames. */
   get room(): Uint8Array | undefined {
     return this.#target === this.#size ? undefined : this.#target.subarray(this.#filled);
   }
 
-  /** Each frame that `bytes` make whole, without its size; the next is begun only when it is asked for. Throws FrameRefused. */
+  /** Lazily yields each frame that `bytes` complete, without its size prefix. Throws {@link InvalidFrameError}. */
   *framesEndedBy(bytes: Uint8Array): Generator<Uint8Array> {
     for (let at = 0; ;) {
       const target = this.#target;

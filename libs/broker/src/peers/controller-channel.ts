@@ -2,16 +2,16 @@ import type { AnyApi } from '@trunkline/protocol';
 import type { Asked, Told } from './peers.js';
 
 /**
- * To whoever is the active controller, this node itself included (then without a socket). The controller is found again
- * when it moves.
+ * Sends requests to the active controller, and follows it when it moves. If this node is the controller, no socket is
+ * used.
  *
- * Not promised: that a question is heard once. It is repeated when a connection ends or another controller takes over,
- * so ask only what is fenced by epochs, or what may happen twice.
+ * Delivery is at least once: a request is repeated when a connection closes or another controller takes over. Send only
+ * requests that are idempotent or fenced by epochs.
  */
 export interface ControllerChannel {
   /**
-   * Asks the active controller. Answers that say NOT_CONTROLLER never come back from here: the question is repeated.
-   * Rejects with ApiError REQUEST_TIMED_OUT when no controller answered within `timeoutMs`.
+   * Sends a request to the active controller. NOT_CONTROLLER is retried and never returned. Rejects with ApiError
+   * REQUEST_TIMED_OUT if no controller responds within `timeoutMs`.
    */
   ask<A extends AnyApi>(api: A, request: Asked<A>, timeoutMs: number): Promise<Told<A>>;
 }

@@ -17,7 +17,7 @@ const BEAT: Encodable<(typeof BrokerHeartbeat)['request']> = {
   wantShutDown: false,
 };
 
-/** Node 9 asks nodes that answer as the test says. */
+/** Node 9 sends requests to scripted nodes. */
 class World {
   readonly clock = new ManualClock();
   readonly cluster = new ScriptedCluster(2);
@@ -53,7 +53,7 @@ class World {
 }
 
 describe('NodePeers', () => {
-  it('asks a node over one connection a lane, and matches answers to questions', async () => {
+  it('uses one connection per node and name, and matches responses to requests', async () => {
     const world = new World();
     expect(await Promise.all([1n, 2n, 3n].map((offset) => world.beat(offset)))).toEqual([1, 2, 3]);
     expect(world.node.connections).toBe(1);
@@ -61,7 +61,7 @@ describe('NodePeers', () => {
     expect(world.node.connections).toBe(2);
   });
 
-  it('puts an answer into the memory of its asker, unless that has given up', async () => {
+  it('reads a response into the caller’s buffer, unless the request was aborted', async () => {
     const world = new World();
     const given: Uint8Array[] = [];
     const into = (bytes: number): Uint8Array => given[given.push(new Uint8Array(bytes)) - 1]!;
@@ -71,11 +71,11 @@ describe('NodePeers', () => {
     const asked = world.peers.ask(ONE, BrokerHeartbeat, BEAT, { ...ASK, into, signal: giveUp.signal });
     giveUp.abort();
     await expect(asked).rejects.toBeInstanceOf(PeerGone);
-    await world.beat(); // Its answer comes behind that one.
+    await world.beat(); // Its response follows the aborted one.
     expect(given).toHaveLength(1);
   });
 
-  it('asks in the newest version that both nodes know', async () => {
+  it('uses the highest version that both nodes support', async () => {
     const world = new World();
     world.node.on(ApiVersions, () => ({
       errorCode: 0,
@@ -88,19 +88,19 @@ describe('NodePeers', () => {
     });
   });
 
-  it('says that a node is gone when nobody listens there', async () => {
+  it('rejects with PeerGone when the connection is refused', async () => {
     const world = new World();
     world.node.isDown = true;
     await expect(world.beat()).rejects.toMatchObject({ name: 'PeerGone', refused: true });
     expect(world.lost).toEqual(['1 refused']);
   });
 
-  it('says that a node is gone when its address is not known', async () => {
+  it('rejects with PeerGone when the address is unknown', async () => {
     const world = new World();
     await expect(world.peers.ask(nodeId(7), BrokerHeartbeat, BEAT, ASK)).rejects.toBeInstanceOf(PeerGone);
   });
 
-  it('waits longer after each connection that could not be made, then connects again', async () => {
+  it('backs off after a failed connection attempt, and then reconnects', async () => {
     const world = new World({ reconnectMs: 100, reconnectMsMax: 1_000 });
     world.node.isDown = true;
     await expect(world.beat()).rejects.toBeInstanceOf(PeerGone);
@@ -112,21 +112,21 @@ describe('NodePeers', () => {
     expect(await answered).toBe(5);
   });
 
-  it('rejects everything that is on its way when a connection ends, and tells it', async () => {
+  it('rejects all in-flight requests when a connection closes, and notifies listeners', async () => {
     const world = new World();
     await world.beat();
     world.node.on(Metadata, () => 'silence');
     const first = world.peers.ask(ONE, Metadata, { topics: [] }, ASK);
     const second = world.peers.ask(ONE, Metadata, { topics: [] }, ASK);
     const settled = Promise.allSettled([first, second]);
-    await until('both are asked', () => world.node.count(Metadata) === 2);
+    await until('both requests have arrived', () => world.node.count(Metadata) === 2);
     world.node.hangUp();
     const gone = { reason: expect.any(PeerGone) };
     expect(await settled).toMatchObject([gone, gone]);
     expect(world.lost).toEqual(['1']);
   });
 
-  it('gives up a question after its time, and the connection with it', async () => {
+  it('times out a request, and closes its connection', async () => {
     const world = new World();
     await world.beat();
     world.node.on(BrokerHeartbeat, () => 'silence');
@@ -139,7 +139,7 @@ describe('NodePeers', () => {
     expect(second).toMatchObject({ reason: expect.any(PeerGone) });
   });
 
-  it('does not hold up one lane with the parked question of another', async () => {
+  it('does not block one connection behind a parked request on another', async () => {
     const world = new World();
     world.node.on(Fetch, () => 'silence');
     const parked = world.peers.ask(
@@ -153,7 +153,7 @@ describe('NodePeers', () => {
     await expect(parked).rejects.toBeInstanceOf(PeerGone);
   });
 
-  it('refuses more questions than may be on their way', async () => {
+  it('rejects requests beyond the in-flight limit', async () => {
     const world = new World({ questionsMax: 2 });
     world.node.on(BrokerHeartbeat, () => 'silence');
     const asked = [world.beat(), world.beat()];
@@ -162,7 +162,7 @@ describe('NodePeers', () => {
     expect((await Promise.allSettled(asked)).map(({ status }) => status)).toEqual(['rejected', 'rejected']);
   });
 
-  it('does not wait for an answer that nobody wants any more', async () => {
+  it('rejects an aborted request without waiting for its response', async () => {
     const world = new World();
     await world.beat();
     world.node.on(Metadata, () => 'silence');
@@ -173,18 +173,18 @@ describe('NodePeers', () => {
   });
 
   it.each([
-    ['an answer to another question', Uint8Array.of(0, 0, 0, 4, 0, 0, 3, 231)],
-    ['an answer cut short', Uint8Array.of(0, 0, 0, 5, 0, 0, 0, 1, 0)],
-    ['a length beyond all limits', Uint8Array.of(127, 255, 255, 255)],
+    ['a response to another request', Uint8Array.of(0, 0, 0, 4, 0, 0, 3, 231)],
+    ['a truncated response', Uint8Array.of(0, 0, 0, 5, 0, 0, 0, 1, 0)],
+    ['an oversized length', Uint8Array.of(127, 255, 255, 255)],
     ['a negative length', Uint8Array.of(255, 255, 255, 255)],
-  ])('ends the connection after %s', async (_, bytes) => {
+  ])('closes the connection after %s', async (_, bytes) => {
     const world = new World();
     world.node.on(BrokerHeartbeat, () => bytes);
     await expect(world.beat()).rejects.toBeInstanceOf(PeerGone);
     await until('the connection is closed', () => world.node.open === 0);
   });
 
-  it('asks nothing after its end', async () => {
+  it('rejects requests after it is closed', async () => {
     const world = new World();
     world.peers.close();
     await expect(world.beat()).rejects.toBeInstanceOf(PeerGone);

@@ -5,12 +5,14 @@ import { type AskPeer, type Asked, PeerGone, type Peers, type Told } from './pee
 import { Question } from './question.js';
 
 export interface NodePeersOptions {
-  /** Whose connections these are: nodes see it as the client id. */
+  /** This node's id, which other nodes see in the client id. */
   readonly nodeId: NodeId;
   readonly network: Network;
   readonly clock: Clock;
   readonly random: Random;
-  /** Where a node is reached for the questions of a lane; undefined: not known. Asked before each connection. */
+  /**
+   * The address of a node for a named connection, or undefined if it is unknown. Called before each connection attempt.
+   */
   readonly addressOf: (nodeId: NodeId, lane: string) => Address | undefined;
   readonly limits?: Partial<PeerLimits>;
 }
@@ -43,7 +45,7 @@ export class NodePeers implements Peers {
     this.#listeners.push(listener);
   }
 
-  /** Ends every connection. Whoever waits, or asks later, is rejected with PeerGone. */
+  /** Closes every connection. Pending and later requests are rejected with PeerGone. */
   close(): void {
     this.#closed = true;
     for (const lane of this.#lanes.values()) lane.close();
@@ -79,5 +81,5 @@ function watch(question: Question, signal: AbortSignal, nodeId: NodeId): void {
 }
 
 function aborted(nodeId: NodeId): PeerGone {
-  return new PeerGone(nodeId, 'is not waited for any more', false);
+  return new PeerGone(nodeId, 'is no longer awaited: the request was aborted', false);
 }

@@ -1,33 +1,21 @@
-import {
-  type Address,
-  ApiError,
-  type Clock,
-  type Link,
-  type Network,
-  type NodeId,
-  type Random,
-  type Timer,
-  asError,
-  systemCode,
-} from '@trunkline/kernel';
+import { type Address, ApiError, type Clock, type Link, type Network, type NodeId, type Random, type Timer, asError, systemCode, ExponentialBackoff } from '@trunkline/kernel';
 import { ApiVersions, type Decoded, correlationIdOf, decodeResponse, encodeRequest } from '@trunkline/protocol';
 import { AnswerAssembler } from './answer-assembler.js';
-import { Backoff } from './backoff.js';
 import { VERSIONS_ASKED, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
 import { PeerGone, PeerSilent } from './peers.js';
 import { Question } from './question.js';
 
 /** Limits of one connection to a node. */
 export interface PeerLimits {
-  /** Questions that are asked and not answered, those that wait for the connection included. */
+  /** Pending requests, including those that wait for the connection. */
   readonly questionsMax: number;
-  /** Bytes that the node has not taken: above this the next question waits. */
+  /** Unsent bytes above which the next request waits. */
   readonly outboundBytesMax: number;
-  /** Bytes of one answer. */
+  /** The size of one response. */
   readonly answerBytesMax: number;
-  /** Connecting, and learning the node's versions. */
+  /** The timeout for connecting, and for the ApiVersions exchange. */
   readonly connectMsMax: number;
-  /** The first wait after a connection that could not be made, and the longest. */
+  /** The initial and the maximum backoff after a failed connection. */
   readonly reconnectMs: number;
   readonly reconnectMsMax: number;
 }
@@ -43,14 +31,14 @@ export const PEER_LIMITS: PeerLimits = Object.freeze({
 
 export interface PeerLaneOptions {
   readonly nodeId: NodeId;
-  /** Where the node is now; undefined: not known. */
+  /** The node's current address, or undefined if it is unknown. */
   readonly address: () => Address | undefined;
   readonly clientId: string;
   readonly network: Network;
   readonly clock: Clock;
   readonly random: Random;
   readonly limits: PeerLimits;
-  /** A connection ended, or could not be made. */
+  /** Called when a connection closes or cannot be established. */
   readonly lost: (refused: boolean) => void;
 }
 
@@ -61,14 +49,14 @@ interface Sent {
 }
 
 /**
- * One connection to one node: questions go out as they come, answers come back in their order.
+ * One connection to one node. Requests are pipelined, and responses arrive in request order.
  *
- * Connects when there is something to ask. The first answer that is late, wrong or out of order ends the connection:
- * nobody can say what the next one would belong to.
+ * It connects on demand. A response that is late, malformed or out of order closes the connection, because later
+ * responses could no longer be matched to their requests.
  */
 export class PeerLane {
   readonly #options: PeerLaneOptions;
-  readonly #backoff: Backoff;
+  readonly #backoff: ExponentialBackoff;
   #waiting: Question[] = [];
   #sent: Sent[] = [];
   #link: Link | undefined;
@@ -84,16 +72,16 @@ export class PeerLane {
   constructor(options: PeerLaneOptions) {
     this.#options = options;
     const { random, limits } = options;
-    this.#backoff = new Backoff(random, limits.reconnectMs, limits.reconnectMsMax);
+    this.#backoff = new ExponentialBackoff({ initialMs: limits.reconnectMs, maxMs: limits.reconnectMsMax, jitter: 'proportional-ceil' }, random);
     this.#assembler = this.#newAssembler();
   }
 
-  /** Takes a question; it is settled here, whatever happens. */
+  /** Queues a request. The request always settles eventually. */
   ask(question: Question): void {
     const { limits, nodeId } = this.#options;
-    if (this.#closed) return question.reject(new PeerGone(nodeId, 'is not asked any more: this node ends', false));
+    if (this.#closed) return question.reject(new PeerGone(nodeId, 'cannot be contacted: this node is shutting down', false));
     if (this.#waiting.length + this.#sent.length >= limits.questionsMax) {
-      const why = `${limits.questionsMax} questions to node ${nodeId} are not answered yet`;
+      const why = `${limits.questionsMax} requests to node ${nodeId} are already pending`;
       return question.reject(new ApiError('THROTTLING_QUOTA_EXCEEDED', why));
     }
     this.#waiting.push(question);
@@ -102,7 +90,7 @@ export class PeerLane {
     else if (this.#link === undefined) this.#connectSoon();
   }
 
-  /** Ends the connection; whoever waits is told so. */
+  /** Closes the connection, and rejects pending requests. */
   close(): void {
     this.#closed = true;
     this.#reconnect?.cancel();
@@ -110,7 +98,7 @@ export class PeerLane {
     this.#deadline = undefined;
     const link = this.#link;
     this.#forget();
-    this.#rejectAll(new PeerGone(this.#options.nodeId, 'is not asked any more: this node ends', false));
+    this.#rejectAll(new PeerGone(this.#options.nodeId, 'cannot be contacted: this node is shutting down', false));
     link?.end();
   }
 
@@ -129,9 +117,9 @@ export class PeerLane {
   async #connect(): Promise<void> {
     const { address, network, limits } = this.#options;
     const where = address();
-    if (where === undefined) return this.#notConnected(new Error('its address is not known'));
+    if (where === undefined) return this.#notConnected(new Error('its address is unknown'));
     this.#connecting = true;
-    const assembler = this.#assembler; // Of this connection: the next has another.
+    const assembler = this.#assembler; // Each connection has its own assembler.
     let link: Link;
     try {
       link = await network.connect(where, limits.connectMsMax, { borrows: true, room: () => assembler.room });
@@ -145,7 +133,7 @@ export class PeerLane {
 
   #notConnected(reason: Error, refused = false): void {
     const { nodeId, clock, lost } = this.#options;
-    this.#nextConnectMs = clock.monotonicMs() + this.#backoff.failed();
+    this.#nextConnectMs = clock.monotonicMs() + this.#backoff.next();
     this.#rejectAll(new PeerGone(nodeId, `cannot be reached: ${reason.message}`, refused, { cause: reason }));
     if (!this.#closed) lost(refused);
   }
@@ -172,14 +160,14 @@ export class PeerLane {
       deadlineMs,
       limits.connectMsMax,
       (told) => this.#learnt(told as Decoded<(typeof ApiVersions)['response']>),
-      () => {}, // Its failure is the connection's end.
+      () => {}, // A failure closes the connection.
     );
     this.#write(learn, VERSIONS_ASKED);
     this.#watchDeadline(deadlineMs);
   }
 
   #learnt(told: Decoded<(typeof ApiVersions)['response']>): void {
-    this.#backoff.succeeded();
+    this.#backoff.reset();
     this.#versions = new PeerVersions(this.#options.nodeId, told);
     this.#flush();
   }
@@ -199,7 +187,7 @@ export class PeerLane {
     try {
       this.#write(question, this.#versions!.of(question.api));
     } catch (reason) {
-      question.reject(asError(reason)); // It cannot be said in any version both know; nothing of it was written.
+      question.reject(asError(reason)); // No common version can encode it. Nothing was written.
     }
   }
 
@@ -217,10 +205,10 @@ export class PeerLane {
     try {
       for (const frame of this.#assembler.framesEndedBy(bytes)) {
         this.#answered(frame);
-        if (this.#link !== link) return; // Whoever got the answer may have ended the connection.
+        if (this.#link !== link) return; // The response's callback may have closed the connection.
       }
     } catch (reason) {
-      this.#end(`answered what cannot be read: ${asError(reason).message}`);
+      this.#end(`sent a malformed response: ${asError(reason).message}`);
     }
   }
 
@@ -228,7 +216,7 @@ export class PeerLane {
     const first = this.#sent[0];
     const correlationId = correlationIdOf(frame);
     if (first === undefined || first.correlationId !== correlationId) {
-      throw new Error(`answer ${correlationId} came where ${first?.correlationId ?? 'none'} was due`);
+      throw new Error(`got correlation id ${correlationId}, expected ${first?.correlationId ?? 'none'}`);
     }
     const told: unknown = decodeResponse(first.question.api, first.version, frame).body;
     this.#sent.shift();
@@ -240,7 +228,7 @@ export class PeerLane {
     const link = this.#link;
     this.#forget();
     link?.destroy();
-    this.#nextConnectMs = clock.monotonicMs() + this.#backoff.failed();
+    this.#nextConnectMs = clock.monotonicMs() + this.#backoff.next();
     this.#rejectAll(new PeerGone(nodeId, why, false));
     if (!this.#closed) lost(false);
   }
@@ -261,7 +249,7 @@ export class PeerLane {
     for (const question of all) question.reject(reason);
   }
 
-  /** One timer for all questions, at the earliest deadline that it was told of. */
+  /** Keeps one timer for all requests, set to the earliest deadline. */
   #watchDeadline(atMs: number): void {
     if (this.#deadline !== undefined && this.#deadline.atMs <= atMs) return;
     this.#deadline?.timer.cancel();
@@ -278,7 +266,7 @@ export class PeerLane {
     this.#waiting = this.#waiting.filter(({ settled }) => !settled);
     if (late !== undefined) {
       this.#silent(late.question);
-      this.#end(`was silent for ${late.question.timeoutMs} ms`);
+      this.#end(`did not respond for ${late.question.timeoutMs} ms`);
     }
     const open = [...this.#sent.map(({ question }) => question), ...this.#waiting].filter(({ settled }) => !settled);
     if (open.length > 0) this.#watchDeadline(Math.min(...open.map(({ deadlineMs }) => deadlineMs)));

@@ -1,10 +1,10 @@
 import { ApiError, type NodeId } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions, type Decoded, type Encodable } from '@trunkline/protocol';
 
-/** Known to every release that can be in a cluster with this one. */
+/** The ApiVersions version that every release in a mixed cluster supports. */
 export const VERSIONS_ASKED = 3;
 
-/** By this name a broker knows another node, and tells it what is for nodes only. */
+/** The software name by which a broker recognizes another node, and advertises the inter-node APIs to it. */
 export const NODE_SOFTWARE_NAME = 'trunkline-node';
 
 export const VERSIONS_REQUEST: Encodable<(typeof ApiVersions)['request']> = {
@@ -12,7 +12,7 @@ export const VERSIONS_REQUEST: Encodable<(typeof ApiVersions)['request']> = {
   clientSoftwareVersion: '1',
 };
 
-/** Which versions a node serves, as it said when the connection was made: neighbouring releases work together. */
+/** The API versions that a node advertised on connection, so that adjacent releases can work together. */
 export class PeerVersions {
   readonly #ranges = new Map<number, readonly [first: number, last: number]>();
 
@@ -23,13 +23,13 @@ export class PeerVersions {
     for (const { apiKey, minVersion, maxVersion } of told.apiKeys) this.#ranges.set(apiKey, [minVersion, maxVersion]);
   }
 
-  /** The newest version of an API that both know. Throws ApiError UNSUPPORTED_VERSION when there is none. */
+  /** The highest version of an API that both nodes support. Throws ApiError UNSUPPORTED_VERSION if there is none. */
   of({ key, name, versions: [first, last] }: AnyApi): number {
     const range = this.#ranges.get(key);
     const version = Math.min(last, range?.[1] ?? -1);
     if (range !== undefined && version >= Math.max(first, range[0])) return version;
     const theirs = range === undefined ? 'does not serve it' : `has versions ${range[0]} to ${range[1]}`;
     const why = `${name}: this node has versions ${first} to ${last}, node ${this.nodeId} ${theirs}`;
-    throw new ApiError('UNSUPPORTED_VERSION', `${why}; nodes of one cluster must run neighbouring releases`);
+    throw new ApiError('UNSUPPORTED_VERSION', `${why}; the nodes of a cluster must run adjacent releases`);
   }
 }

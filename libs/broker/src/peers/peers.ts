@@ -1,50 +1,53 @@
 import { ApiError, type NodeId } from '@trunkline/kernel';
 import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
 
-/** What a peer is asked: as written, fields with a default may be left out. */
+/** A request to a peer. Fields with a default may be omitted. */
 export type Asked<A extends AnyApi> = Encodable<A['request']>;
-/** What a peer answers: as read, every field present. Bytes are views on memory that is the asker's. */
+/** A decoded response from a peer, with every field present. Byte fields are views on memory that the caller owns. */
 export type Told<A extends AnyApi> = Decoded<A['response']>;
 
-/** How one question to a peer is asked. */
+/** The options of one request to a peer. */
 export interface AskPeer {
-  /** From this call to the answer, connecting included. */
+  /** The time from the call to the response, including connecting. */
   readonly timeoutMs: number;
-  /** One connection a lane and node: a parked fetch must not hold up a heartbeat. */
+  /** The name of the connection to use. Each node has one per name, so that a parked fetch cannot block a heartbeat. */
   readonly lane: string;
-  /** Aborted: nobody waits for the answer any more. The question may have been asked all the same. */
+  /** Stops waiting for the response. The request may still have been sent. */
   readonly signal?: AbortSignal;
   /**
-   * Gives exactly so many bytes for the answer to lie in; default: new ones. Called once at most, before the question
-   * settles. After a rejection they may still be written to.
+   * Returns a buffer of exactly `bytes` bytes for the response; default: a new one. Called at most once, before the
+   * request settles. The buffer may still be written to after a rejection.
    */
   readonly into?: (bytes: number) => Uint8Array;
 }
 
 /**
- * Connections to the other nodes of the cluster: questions by id, answers, nothing else.
+ * Sends requests to the other nodes of the cluster by node id.
  *
- * Not promised: that a question that was rejected was not heard. Repeat only what may be heard twice.
+ * A rejected request may still have been processed, so retry only requests that are safe to repeat.
  */
 export interface Peers {
   /**
-   * Asks a node. Questions of one lane reach it in the order in which they were asked, and are answered in that order.
+   * Sends a request to a node. Requests on one connection arrive and complete in the order in which they were sent.
    *
-   * Rejects with {@link PeerGone} when there is no connection, or it ends before the answer; {@link PeerSilent} after
-   * `timeoutMs`; ApiError UNSUPPORTED_VERSION when the node has no version of the API that this one has, and
-   * THROTTLING_QUOTA_EXCEEDED when too much is on its way there already. `request` must not change until it settles.
+   * Rejects with {@link PeerGone} if there is no connection or it closes before the response, and with {@link
+   * PeerSilent} after `timeoutMs`. Rejects with ApiError UNSUPPORTED_VERSION if the nodes have no version of the API in
+   * common, and THROTTLING_QUOTA_EXCEEDED if too many requests are pending. `request` must not change until the call
+   * settles.
    */
   ask<A extends AnyApi>(nodeId: NodeId, api: A, request: Asked<A>, options: AskPeer): Promise<Told<A>>;
-  /** Told when a connection to a node ends or could not be made, and whether nobody listens there. */
+  /**
+   * Registers a listener for connections that close or cannot be established. `refused` means that the port was closed.
+   */
   onLost(listener: (nodeId: NodeId, refused: boolean) => void): void;
 }
 
-/** There is no connection to a node, or it ended before it answered: whether it heard is not known. */
+/** There is no connection to a node, or it closed before the response. The request may have been processed. */
 export class PeerGone extends ApiError<'NETWORK_EXCEPTION'> {
   constructor(
     readonly nodeId: NodeId,
     why: string,
-    /** Nobody listens at its address: its process has ended. */
+    /** The connection was refused, so the node's process has exited. */
     readonly refused: boolean,
     options?: ErrorOptions,
   ) {
@@ -53,14 +56,14 @@ export class PeerGone extends ApiError<'NETWORK_EXCEPTION'> {
   }
 }
 
-/** A node did not answer in time: whether it heard is not known. */
+/** A node did not respond in time. The request may have been processed. */
 export class PeerSilent extends ApiError<'REQUEST_TIMED_OUT'> {
   constructor(
     readonly nodeId: NodeId,
     what: string,
     timeoutMs: number,
   ) {
-    super('REQUEST_TIMED_OUT', `node ${nodeId} did not answer ${what} within ${Math.ceil(timeoutMs)} ms`);
+    super('REQUEST_TIMED_OUT', `node ${nodeId} did not respond to ${what} within ${Math.ceil(timeoutMs)} ms`);
     this.name = 'PeerSilent';
   }
 }

@@ -1,11 +1,11 @@
 import type { AnyApi } from '@trunkline/protocol';
 
-/** A question on its way to a node: settled once, whatever comes first. */
+/** A pending request to a node. Only its first outcome counts. */
 export class Question {
   #settled = false;
-  /** Stops watching the asker's signal. */
+  /** Removes the listener from the caller's abort signal. */
   unwatch: (() => void) | undefined;
-  /** The asker's memory for the answer, as long as it waits for one. */
+  /** Supplies the caller's response buffer. Cleared when the request settles. */
   into: ((bytes: number) => Uint8Array) | undefined;
 
   constructor(

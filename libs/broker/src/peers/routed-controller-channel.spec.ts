@@ -9,7 +9,7 @@ import { RoutedControllerChannel } from './routed-controller-channel.js';
 
 const NOT_CONTROLLER = errorCode('NOT_CONTROLLER');
 
-/** Node 9 asks; nodes 1 to 3 are voters. Each answers with its own id, or says that it does not lead. */
+/** Node 9 sends requests to voters 1 to 3. Each responds with its own id, and with NOT_CONTROLLER unless it leads. */
 class World {
   readonly clock = new ManualClock();
   readonly cluster = new ScriptedCluster(3);
@@ -58,11 +58,11 @@ class World {
     return asked.then(({ errorMessage }) => errorMessage);
   }
 
-  /** Lets time pass until a question is settled. */
+  /** Advances the clock until a request settles. */
   async pass<T>(asked: Promise<T>): Promise<T> {
     let settled = false;
     asked.finally(() => (settled = true)).catch(() => {});
-    await until('the question is settled', () => {
+    await until('the request settles', () => {
       if (!settled) this.clock.advance(10);
       return settled;
     });
@@ -71,7 +71,7 @@ class World {
 }
 
 describe('RoutedControllerChannel', () => {
-  it('asks the leader that this node knows', async () => {
+  it('sends to the leader that this node knows', async () => {
     const world = new World();
     world.leads.add(2);
     world.become(nodeId(2));
@@ -79,7 +79,7 @@ describe('RoutedControllerChannel', () => {
     expect(world.cluster.dialled).toEqual(['10.0.0.2:9092']);
   });
 
-  it('answers without a socket where this node is the active controller', async () => {
+  it('uses no socket if this node is the active controller', async () => {
     const world = new World();
     world.leads.add(9);
     world.become(nodeId(9), true);
@@ -87,7 +87,7 @@ describe('RoutedControllerChannel', () => {
     expect(world.cluster.dialled).toEqual([]);
   });
 
-  it('finds the controller among the voters while no leader is known, and stays with it', async () => {
+  it('searches the voters while no leader is known, and remembers the controller', async () => {
     const world = new World();
     world.leads.add(3);
     expect(await world.pass(world.ask())).toBe('3');
@@ -95,13 +95,13 @@ describe('RoutedControllerChannel', () => {
     expect(world.cluster.brokers.map((node) => node.count(UnregisterBroker))).toEqual([1, 1, 2]);
   });
 
-  it('goes on to the new leader at once when the old one does not answer', async () => {
+  it('switches to a new leader immediately when the old one does not respond', async () => {
     const world = new World();
     world.cluster.brokers[0]!.on(UnregisterBroker, () => 'silence');
     world.leads.add(2);
     world.become(nodeId(1));
     const asked = world.ask();
-    await until('the old leader is asked', () => world.cluster.brokers[0]!.count(UnregisterBroker) === 1);
+    await until('the old leader has the request', () => world.cluster.brokers[0]!.count(UnregisterBroker) === 1);
     world.become(nodeId(2));
     expect(await world.pass(asked)).toBe('2');
   });
@@ -115,14 +115,14 @@ describe('RoutedControllerChannel', () => {
     expect(await world.pass(asked)).toBe('9');
   });
 
-  it('gives up in a sentence when no controller answers in time', async () => {
+  it('times out with the last error when no controller responds', async () => {
     const world = new World();
     for (const node of world.cluster.brokers) node.isDown = true;
     const asked = world.pass(world.ask(500));
     await expect(asked).rejects.toMatchObject({ code: 'REQUEST_TIMED_OUT', detail: /cannot be reached/ });
   });
 
-  it('tells what no other controller could mend', async () => {
+  it('does not retry an error that another controller would repeat', async () => {
     const world = new World();
     world.become(nodeId(1));
     const { apiKeys } = { apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 4 }] };

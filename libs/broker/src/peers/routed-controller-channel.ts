@@ -1,55 +1,53 @@
-import { ApiError, type Clock, type NodeId, type Random } from '@trunkline/kernel';
+import { ApiError, type Clock, type NodeId, type Random, ExponentialBackoff, type BackoffPolicy } from '@trunkline/kernel';
 import type { ControllerRole } from '@trunkline/metadata';
 import { AddRaftVoter, AlterPartition, type AnyApi, Envelope, RemoveRaftVoter, errorCode } from '@trunkline/protocol';
 import { inTime } from '../handlers/in-time.js';
-import { Backoff } from './backoff.js';
 import type { ControllerChannel } from './controller-channel.js';
 import type { Asked, Peers, Told } from './peers.js';
 
-/** The local node's idea of who decides; a MetadataManager has it. */
+/** This node's view of which controller is active. MetadataManager implements it. */
 export interface KnowsController {
   readonly role: ControllerRole;
   watchRole(listener: (role: ControllerRole) => void): void;
 }
 
-/** Answers a question in this process, as a peer would. */
+/** Handles a request in this process, as a peer would. */
 export type AnswerHere = <A extends AnyApi>(api: A, request: Asked<A>) => Promise<Told<A>>;
 
 export interface RoutedControllerChannelOptions {
   readonly nodeId: NodeId;
   readonly metadata: KnowsController;
   readonly peers: Peers;
-  /** Who may be the active controller; asked one after the other while none is known. */
+  /** The nodes to try in round-robin order while no active controller is known. */
   readonly voters: () => readonly NodeId[];
   readonly here: AnswerHere;
   readonly clock: Clock;
   readonly random: Random;
 }
 
-/** Lanes of questions to controllers begin so. */
+/** The prefix of the names of connections to controllers. */
 export const CONTROLLER_LANE = 'controller';
 
-/** What may take its time has a lane of its own: a change waits for heartbeats, so it must not stand in front of them. */
+/** Slow requests use their own connections. A change waits for heartbeats, so it must not be queued ahead of them. */
 function laneOf({ key }: AnyApi): string {
   if (key === Envelope.key) return `${CONTROLLER_LANE}-forward`;
   if (key === AddRaftVoter.key || key === RemoveRaftVoter.key) return `${CONTROLLER_LANE}-voters`;
   return key === AlterPartition.key ? `${CONTROLLER_LANE}-isr` : CONTROLLER_LANE;
 }
 
-const RETRY_MS = 10;
-const RETRY_MS_MAX = 200;
+const RETRY_BACKOFF: BackoffPolicy = { initialMs: 10, maxMs: 200, jitter: 'proportional-ceil' };
 const NOT_CONTROLLER = errorCode('NOT_CONTROLLER');
 const NOBODY = -1 as NodeId;
 
 /**
- * Asks whoever this node takes for the active controller, and somebody else when that was wrong: the leader it knows
- * first, then the voters one after the other. A change of the leader ends a question to the old one at once.
+ * Sends a request to the known quorum leader or, if there is none, to the voters in round-robin order, and retries
+ * until the active controller responds. A leader change immediately aborts a request to the old leader.
  */
 export class RoutedControllerChannel implements ControllerChannel {
   readonly #options: RoutedControllerChannelOptions;
   readonly #waiting = new Set<() => void>();
   #turn = 0;
-  /** A voter that answered while no leader was known. */
+  /** A voter that responded while no leader was known. */
   #found: NodeId = NOBODY;
 
   constructor(options: RoutedControllerChannelOptions) {
@@ -63,11 +61,11 @@ export class RoutedControllerChannel implements ControllerChannel {
   async ask<A extends AnyApi>(api: A, request: Asked<A>, timeoutMs: number): Promise<Told<A>> {
     const { clock, random } = this.#options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const backoff = new Backoff(random, RETRY_MS, RETRY_MS_MAX);
+    const backoff = new ExponentialBackoff(RETRY_BACKOFF, random);
     let why = 'no active controller is known';
     for (;;) {
       const leftMs = deadlineMs - clock.monotonicMs();
-      if (leftMs <= 0) throw new ApiError('REQUEST_TIMED_OUT', `${api.name} was not answered in time: ${why}`);
+      if (leftMs <= 0) throw new ApiError('REQUEST_TIMED_OUT', `${api.name} timed out: ${why}`);
       const asked = this.#next();
       try {
         const told = await this.#askOne(asked, api, request, leftMs);
@@ -81,16 +79,16 @@ export class RoutedControllerChannel implements ControllerChannel {
         why = reason.detail;
       }
       if (this.#found === asked) this.#found = NOBODY;
-      await this.#pause(Math.min(backoff.failed(), Math.max(0, deadlineMs - clock.monotonicMs())));
+      await this.#pause(Math.min(backoff.next(), Math.max(0, deadlineMs - clock.monotonicMs())));
     }
   }
 
-  /** Whom to ask: this node, the leader, or the next voter. -1: there is nobody to ask. */
+  /** The node to try next: this node, the leader or the next voter. -1 if there is none. */
   #next(): NodeId {
     const { nodeId, metadata, voters } = this.#options;
     const { isActive, leaderId } = metadata.role;
     if (isActive) return nodeId;
-    // A leader that is this node is not ready yet: it is soon, or another one is.
+    // If this node leads but is not active yet, it soon will be, or another node will take over.
     if (leaderId !== NOBODY) return leaderId === nodeId ? NOBODY : leaderId;
     if (this.#found !== NOBODY) return this.#found;
     const others = voters().filter((id) => id !== nodeId);
@@ -119,7 +117,7 @@ export class RoutedControllerChannel implements ControllerChannel {
     }
   }
 
-  /** Until the time is over, or the role changes. */
+  /** Waits for `waitMs`, or until the role changes. */
   #pause(waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -133,12 +131,12 @@ export class RoutedControllerChannel implements ControllerChannel {
   }
 }
 
-/** Every API that is asked of a controller has its code at the top. */
+/** Every controller API has a top-level error code. */
 function saysNotController(told: unknown): boolean {
   return typeof told === 'object' && told !== null && Reflect.get(told, 'errorCode') === NOT_CONTROLLER;
 }
 
-/** Whether asking again, or somebody else, may help. */
+/** Whether a retry, possibly on another node, may succeed. */
 function isPassing(reason: unknown): reason is ApiError {
   const passing = ['NETWORK_EXCEPTION', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER'];
   return reason instanceof ApiError && passing.includes(reason.code);

@@ -12,8 +12,8 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-describe('a node that is its own cluster', () => {
-  it('tells of a quorum of one', async () => {
+describe('a single node', () => {
+  it('describes a quorum of one', async () => {
     broker = await startTestBroker();
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }];
     const told = await broker.send(DescribeQuorum, 2, { topics });
@@ -27,7 +27,7 @@ describe('a node that is its own cluster', () => {
     });
   });
 
-  it.each([0, 1])('tells of it to clients that know no directories, in version %i', async (version) => {
+  it.each([0, 1])('describes it without directory ids in version %i', async (version) => {
     broker = await startTestBroker();
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }];
     const told = await broker.send(DescribeQuorum, version, { topics });
@@ -36,7 +36,7 @@ describe('a node that is its own cluster', () => {
     expect(told.topics[0]!.partitions[0]).toMatchObject({ leaderId: nodeId, currentVoters: [{ replicaId: nodeId }] });
   });
 
-  it('takes no voters, and votes for nobody', async () => {
+  it('accepts no voters, and does not vote', async () => {
     broker = await startTestBroker();
     const added = await broker.send(AddRaftVoter, 1, {
       clusterId: null,
@@ -49,7 +49,7 @@ describe('a node that is its own cluster', () => {
     await expect(broker.connect().send(Vote, 2, { topics: [] })).rejects.toThrow(/closed by the broker/);
   });
 
-  it('does not start on a directory of a cluster’s node, nor the other way round', async () => {
+  it('does not start on the directory of a cluster node, or vice versa', async () => {
     cluster = await startTestCluster({ nodes: 1 });
     const { dataDir } = cluster.node(1);
     await cluster.stopNode(1);

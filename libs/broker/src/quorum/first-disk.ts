@@ -1,4 +1,4 @@
-import type { Clock, Logger, NodeId } from '@trunkline/kernel';
+import { type Clock, type Logger, type NodeId, sleep } from '@trunkline/kernel';
 import { DescribeCluster } from '@trunkline/protocol';
 import type { RaftStatus } from '@trunkline/raft';
 import { NEEDS_MAJORITY, UNHEARD_MS } from '../node/broker-life.js';
@@ -8,7 +8,7 @@ import { StartFault, clusterFault } from '../start-fault.js';
 
 export interface FirstDiskOptions {
   readonly nodeId: NodeId;
-  /** Of this node's directory. */
+  /** The cluster id in this node's directory. */
   readonly clusterId: string;
   /** This node's replica of the metadata. */
   readonly quorum: { readonly status: Pick<RaftStatus, 'mayHaveForgotten'>; confirmNew(): void };
@@ -21,22 +21,24 @@ export interface FirstDiskOptions {
   readonly limitMs: number;
 }
 
-/** The disk has the id of one that is gone, and knows nothing of what that one promised: it needs an id of its own. */
+/** The disk reuses the directory id of a lost disk without its votes and records, so it needs a new id. */
 export class ForgottenDisk extends Error {
   override readonly name = 'ForgottenDisk';
 }
 
 const LOOK_MS = 10;
 const ASK_MS = 500;
-/** Asks a controller which others there are, and which of them is active. */
+/** A DescribeCluster request for the registered controllers and the active one. */
 export const CONTROLLERS = { includeClusterAuthorizedOperations: false, endpointType: 2 };
 
 /**
- * Resolves when this node may take part in the quorum under its directory id: it did so before, or took part in the first
- * election, or the active controller has never had a controller of its id (then it came late to a new cluster).
+ * Resolves when this node may join the quorum under its directory id. That is the case if it has participated before,
+ * if it took part in the first election, or if its node id was never registered as a controller (a late start in a new
+ * cluster).
  *
- * Rejects with {@link ForgottenDisk} when one has lived: somebody wiped the disk and formatted it as a first voter's,
- * without --join. Rejects with a {@link StartFault} when nobody leads for too long, or the controller is another cluster's.
+ * Rejects with {@link WipedDiskError} if the id was registered before: the disk was wiped and formatted without --join.
+ * Rejects with a {@link StartFault} if there is no leader for too long, or if the controller belongs to another
+ * cluster.
  */
 export async function recogniseDisk(options: FirstDiskOptions): Promise<void> {
   const { nodeId, clusterId, quorum, clock, logger, limitMs } = options;
@@ -53,7 +55,7 @@ export async function recogniseDisk(options: FirstDiskOptions): Promise<void> {
     if (told !== undefined) {
       if (told.clusterId !== clusterId) throw clusterFault(nodeId, clusterId);
       const hasLived = told.brokers.some(({ brokerId }) => brokerId === nodeId);
-      if (hasLived) throw new ForgottenDisk('the disk of this voter is another one than it was');
+      if (hasLived) throw new ForgottenDisk('the disk of this voter has been replaced');
       quorum.confirmNew();
     } else if (!isAsking) void ask();
     if (clock.monotonicMs() > isToldAtMs) {
@@ -64,11 +66,11 @@ export async function recogniseDisk(options: FirstDiskOptions): Promise<void> {
       const why = `node ${nodeId} could not join within ${limitMs} ms: no active controller is known`;
       throw new StartFault(`${why}; ${NEEDS_MAJORITY}`);
     }
-    await new Promise<void>((resolve) => void clock.after(LOOK_MS, resolve));
+    await sleep(clock, LOOK_MS);
   }
 }
 
-/** Which controllers the active one knows; undefined: nobody who answers is it. Never rejects. */
+/** The controllers that the active controller knows, or undefined if no responding voter is active. Never rejects. */
 async function askControllers({
   nodeId,
   voters,
@@ -79,7 +81,7 @@ async function askControllers({
     others.map(async (id) => {
       const timing = { timeoutMs: ASK_MS, lane: CONTROLLER_LANE };
       const told = await peers.ask(id, DescribeCluster, CONTROLLERS, timing).catch(() => undefined);
-      // Only who decides has applied everything that was ever committed.
+      // Only the active controller has applied everything that was ever committed.
       return told?.errorCode === 0 && told.controllerId === id ? told : undefined;
     }),
   );

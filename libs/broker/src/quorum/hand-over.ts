@@ -5,13 +5,13 @@ export interface HandOverOptions {
   readonly quorum: QuorumMetadataLog;
   readonly metadata: MetadataManager;
   readonly clock: Clock;
-  /** Nobody may be there to take over. */
+  /** Bounds the wait, because there may be no node to take over. */
   readonly limitMs: number;
 }
 
 /**
- * Gives up the lead of the metadata, if this node has it, and resolves when another node has taken over, or the time is
- * up: a planned stop leaves no cluster without an active controller for as long as an election takes. Never rejects.
+ * Resigns the quorum leadership if this node has it, and resolves when another node has taken over or after `limitMs`.
+ * A planned shutdown therefore does not leave the cluster without a controller for an election timeout. Never rejects.
  */
 export async function handOver({ quorum, metadata, clock, limitMs }: HandOverOptions): Promise<void> {
   const { role, voters, self } = quorum.status;

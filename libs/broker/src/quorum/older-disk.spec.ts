@@ -10,12 +10,12 @@ const OLDER = /the data directory of node \d is an older copy .*remove .*older-c
 
 let cluster: TestCluster;
 let warnings: string[] = [];
-/** How often each node stood for election while somebody was away. */
+/** How often each node requested a vote from a node that was down. */
 const stood = new Map<number, number>();
 const logger = (node: number): Logger => ({
   ...silentLogger,
   debug: (text) => {
-    if (text.includes('gave no answer to vote')) stood.set(node, (stood.get(node) ?? 0) + 1);
+    if (text.includes('did not respond to vote')) stood.set(node, (stood.get(node) ?? 0) + 1);
   },
   warn: (text) => void warnings.push(text),
 });
@@ -59,7 +59,7 @@ async function putOlderCopyBack(leader: number, id: number, third: number): Prom
   return dataDir;
 }
 
-/** A starting node waits only briefly for the leader's answer, so time stands still until it has decided. */
+/** A starting node waits only briefly for the leader's response, so the clock is paused until it has decided. */
 async function expectRefused(id: number): Promise<void> {
   clock.pause();
   await expect(cluster.restart(id)).rejects.toThrow(OLDER);
@@ -69,26 +69,26 @@ async function expectRefused(id: number): Promise<void> {
 const letCatchUp = (dataDir: string): Promise<void> => rm(`${dataDir}/${METADATA_DIR}/older-copy`);
 
 describe('a voter with an older copy of its disk', () => {
-  it('is refused, without a leader again; let in, it votes for nobody until it has caught up: what it had acknowledged is not lost', async () => {
-    const leader = await until('a node decides', active);
+  it('is rejected, also without a leader, and once admitted does not vote until it has caught up, so nothing is lost', async () => {
+    const leader = await until('a controller is active', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
     const dataDir = await putOlderCopyBack(leader, id, third);
     await expectRefused(id);
-    // The only node that has the topic goes before the copy has taken anything from it.
+    // The only node that has the topic crashes before the copy has fetched from it.
     await cluster.crash(leader);
     await expectRefused(id);
     await letCatchUp(dataDir);
     const starts = [cluster.restart(id), cluster.restart(third)];
     stood.clear();
-    await until('the third has stood in vain, or leads', () => (stood.get(third) ?? 0) > 3 || active() !== undefined);
+    await until('the third node has lost several elections, or leads', () => (stood.get(third) ?? 0) > 3 || active() !== undefined);
     expect(active()).toBeUndefined();
     starts.push(cluster.restart(leader));
     await Promise.all(starts);
     for (const node of [1, 2, 3]) expect(await topicsAt(node)).toEqual(['precious']);
   }, 60_000); // prettier-ignore
 
-  it('votes again when it has, though the third one is still down', async () => {
-    const leader = await until('a node decides', active);
+  it('votes again once it has caught up, although the third node is still down', async () => {
+    const leader = await until('a controller is active', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
     const dataDir = await putOlderCopyBack(leader, id, third);
     await expectRefused(id);
@@ -101,8 +101,8 @@ describe('a voter with an older copy of its disk', () => {
     expect(await topicsAt(third)).toEqual(['precious']);
   }, 60_000); // prettier-ignore
 
-  it('is not taken for one after a kill and a restart', async () => {
-    const leader = await until('a node decides', active);
+  it('is not suspected after a crash and a restart', async () => {
+    const leader = await until('a controller is active', active);
     await create(leader, 'precious');
     for (const id of [1, 2, 3]) {
       await cluster.crash(id);
@@ -111,8 +111,8 @@ describe('a voter with an older copy of its disk', () => {
     expect(warnings.filter((text) => text.includes('the leader has seen it'))).toEqual([]);
   });
 
-  it('nor when its last batch is broken: that is repaired without asking anybody', async () => {
-    const leader = await until('a node decides', active);
+  it('is not suspected when its last batch is torn, which is repaired automatically', async () => {
+    const leader = await until('a controller is active', active);
     const [id, third] = [1, 2, 3].filter((each) => each !== leader) as [number, number];
     await cluster.crash(third);
     const log = `${cluster.node(id).dataDir}/${METADATA_DIR}/${'0'.repeat(20)}.log`;
@@ -123,7 +123,7 @@ describe('a voter with an older copy of its disk', () => {
     const repairs = () => warnings.filter((text) => text.includes('the leader has seen it'));
     clock.pause();
     const started = cluster.restart(id);
-    await until('it has asked the leader', () => repairs().length > 0);
+    await until('it has checked with the leader', () => repairs().length > 0);
     clock.resume();
     await started;
     expect(repairs()).toHaveLength(1);
@@ -131,8 +131,8 @@ describe('a voter with an older copy of its disk', () => {
   });
 });
 
-describe('a broker without a vote', () => {
-  it('is refused with an older copy of its disk as well', async () => {
+describe('a broker that is not a voter', () => {
+  it('is also rejected with an older copy of its disk', async () => {
     await cluster.stop();
     cluster = await startTestCluster({ nodes: 2, voters: 1, logger, clock });
     const { dataDir } = cluster.node(2);

@@ -14,20 +14,23 @@ export interface OlderDiskOptions {
   readonly voters: readonly NodeId[];
   readonly peers: Peers;
   readonly disk: Disk;
-  /** Of the metadata log. */
+  /** The directory of the metadata log. */
   readonly dir: string;
   readonly logger: Logger;
 }
 
-/** Two voters that stand still must not hold up a start for long; whoever runs answers in a few ms. */
+/** Stalled voters must not delay a start for long. A running voter responds within milliseconds. */
 const ASK_MS = 500;
-/** A supervisor starts a node again, perhaps when nobody can tell any more: the refusal stands until people remove this. */
+/**
+ * Keeps the node from starting until the operator removes it. Otherwise a supervisor could restart the node when no
+ * leader can detect the loss.
+ */
 const NOTE = 'older-copy';
 
 /**
- * Rejects with a {@link StartFault} when this node had more on its disk than is there now: somebody put an older copy back,
- * or the disk lost what it had synced. The leader knows how far each replica has come in its reign; when nobody leads, or
- * the leader has not heard of this one yet, nobody can tell. A log whose last batch is broken is repaired as any other is.
+ * Rejects with a {@link StartFault} if this node's metadata log is shorter than it was, because an older copy was
+ * restored or the disk lost synced data. The leader knows each replica's progress in its epoch. Without a leader, or if
+ * the leader has not seen this node yet, the loss is not detectable. A log with a torn last batch is repaired as usual.
  */
 export async function refuseOlderDisk(
   options: OlderDiskOptions,
@@ -37,9 +40,9 @@ export async function refuseOlderDisk(
   const { nodeId, voters, disk, dir, logger } = options;
   const others = voters.filter((id) => id !== nodeId);
   const known = await Promise.any(others.map((id) => askLeader(options, id))).catch(() => undefined);
-  if (known === undefined || known.epoch < found.epoch) return; // It leads no more, and does not know yet.
+  if (known === undefined || known.epoch < found.epoch) return; // A stale leader.
   if (known.epoch === found.epoch && known.endOffset <= found.endOffset) return;
-  await markDamaged(); // First: whatever becomes of the note, it has no vote until it has caught up (C19).
+  await markDamaged(); // First, so that the node does not vote until it has caught up, whatever happens to the marker.
   const here = `its metadata log ends at offset ${found.endOffset} of epoch ${found.epoch}`;
   const why = `${here}, and the leader has seen it at offset ${known.endOffset} of epoch ${known.epoch}`;
   const isBroken = found.wasTorn && known.epoch === found.epoch;
@@ -48,19 +51,22 @@ export async function refuseOlderDisk(
   throw olderFault(nodeId, dir, why);
 }
 
-/** Throws a {@link StartFault} when an earlier start was refused by {@link refuseOlderDisk}. `names`: what is in `dir`. */
+/** Throws a {@link StartFault} if {@link rejectStaleDisk} rejected an earlier start. `names` lists `dir`. */
 export function refuseNotedDisk(nodeId: NodeId, dir: string, names: readonly string[]): void {
-  if (names.includes(NOTE)) throw olderFault(nodeId, dir, 'an earlier start has found that');
+  if (names.includes(NOTE)) throw olderFault(nodeId, dir, 'detected by an earlier start');
 }
 
 function olderFault(nodeId: NodeId, dir: string, why: string): StartFault {
-  const catchUp = `remove ${dir}/${NOTE}: then it takes what the others have, and has no vote until it has caught up`;
+  const catchUp = `remove ${dir}/${NOTE} to let it catch up from the other nodes; it does not vote until it has`;
   return new StartFault(
-    `the data directory of node ${nodeId} is an older copy (${why}); start it on its present one, or ${catchUp}`,
+    `the data directory of node ${nodeId} is an older copy (${why}); start the node on its current directory, or ${catchUp}`,
   );
 }
 
-/** How far `id` has seen this node. Rejects when it does not lead, or has not heard of it in its reign. */
+/**
+ * This node's progress according to node `id`. Rejects if that node does not lead, or has not seen this one in its
+ * epoch.
+ */
 async function askLeader(
   { nodeId, directoryId, peers }: OlderDiskOptions,
   id: NodeId,
@@ -71,6 +77,6 @@ async function askLeader(
   const self = [...currentVoters, ...observers].find(
     (one) => one.replicaId === nodeId && one.replicaDirectoryId === directoryId,
   );
-  if (errorCode !== 0 || self === undefined || self.logEndOffset < 0) throw new Error('it cannot tell');
+  if (errorCode !== 0 || self === undefined || self.logEndOffset < 0) throw new Error('progress is unknown');
   return { epoch: epoch(leaderEpoch), endOffset: offset(Number(self.logEndOffset)) };
 }

@@ -16,7 +16,7 @@ afterEach(async () => {
 const actives = (): readonly number[] =>
   cluster!.running.filter(({ broker }) => broker.parts.metadata.role.isActive).map(({ id }) => id);
 
-/** The directory of `id` is copied while it does not run; then it runs again. */
+/** Stops node `id`, copies its directory, and restarts it. */
 async function copyOf(id: number): Promise<void> {
   const { dataDir } = cluster!.node(id);
   await cluster!.stopNode(id);
@@ -25,29 +25,29 @@ async function copyOf(id: number): Promise<void> {
 }
 
 describe.each(['broker,controller', 'controller'])('a copy of a voter’s directory (%s)', (roles) => {
-  it('is refused beside the voter, and gives its vote to nobody', async () => {
+  it('is rejected while the voter runs, and does not vote', async () => {
     const configOf = (node: number): Readonly<Record<string, string>> => (node > 3 ? {} : { 'process.roles': roles });
     cluster = await startTestCluster({ nodes: 4, voters: 3, configOf });
-    const leader = await until('a node decides', () => actives()[0]);
+    const leader = await until('a controller is active', () => actives()[0]);
     const [two, three] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
     await copyOf(three);
-    // The followers hear nothing of the leader any more: only the copy could keep it in its place.
+    // The followers are cut off from the leader, so only the copy could keep it in office.
     cluster.partition(leader, two);
     cluster.partition(leader, three);
-    await expect(cluster.startTwin(three)).rejects.toThrow(/node \d answers at 127\.0\.0\.1:\d+ already/);
-    await until('the old leader gives up', () => actives().length === 1 && actives()[0] !== leader);
+    await expect(cluster.startTwin(three)).rejects.toThrow(/node \d is already running at 127\.0\.0\.1:\d+/);
+    await until('the old leader resigns', () => actives().length === 1 && actives()[0] !== leader);
   });
 });
 
-it('a controller with a disk of its own is refused under the id of a voter that lives', async () => {
+it('a controller with its own disk is rejected if a running voter has its id', async () => {
   const configOf = (node: number): Readonly<Record<string, string>> =>
     node > 3 ? {} : { 'process.roles': 'controller' };
   cluster = await startTestCluster({ nodes: 4, voters: 3, configOf });
-  await expect(cluster.startTwin(3)).rejects.toThrow(/node 3 answers at 127\.0\.0\.1:\d+ already/);
+  await expect(cluster.startTwin(3)).rejects.toThrow(/node 3 is already running at 127\.0\.0\.1:\d+/);
   expect(cluster.ended).toEqual([]);
 });
 
-describe('refuseTwin', () => {
+describe('rejectDuplicateNode', () => {
   const world = (network: Pick<Network, 'connect'>, clock: ManualClock) => ({
     nodeId: nodeId(1),
     voters: [{ nodeId: nodeId(1), host: '10.0.0.1', port: 9092 }],
@@ -60,14 +60,14 @@ describe('refuseTwin', () => {
     crc32c,
   });
 
-  it('takes no time when nobody listens', async () => {
+  it('returns immediately when the connection is refused', async () => {
     const refused = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
     await refuseTwin(world({ connect: () => Promise.reject(refused) }, new ManualClock()));
   });
 
   it.each([
-    ['the address swallows everything', () => new Promise<Link>(() => {})],
-    ['somebody listens and says nothing', async () => SILENT],
+    ['the connection attempt hangs', () => new Promise<Link>(() => {})],
+    ['the listener does not respond', async () => SILENT],
   ])('gives up after a second when %s', async (_what, connect) => {
     const clock = new ManualClock();
     let isOver = false;

@@ -18,9 +18,9 @@ export interface OwnAddressOptions {
   /** controller.quorum.voters */
   readonly voters: readonly QuorumVoter[];
   readonly clusterId: string;
-  /** Of this node's own data directory. */
+  /** The id of this node's data directory. */
   readonly directoryId: Uuid;
-  /** Of controllers. */
+  /** The name of the controller listener. */
   readonly listenerName: string;
   readonly network: Network;
   readonly clock: Clock;
@@ -28,15 +28,15 @@ export interface OwnAddressOptions {
   readonly crc32c: Crc32c;
 }
 
-/** Connecting and the answer together. Usually nobody listens there yet, and that is known at once. */
+/** Covers connecting and the response. Usually the connection is refused immediately. */
 const ASK_MS = 1_000;
 
 /**
- * Asks at this node's own address in controller.quorum.voters whether the node runs already: two processes with one vote
- * could give it to two leaders (C16). Call it before this process listens, and before its replica takes part.
+ * Checks whether this node is already running at its address in controller.quorum.voters. Two processes that share one
+ * vote could elect two leaders. Call it before this process listens and before its replica joins the quorum.
  *
- * Rejects with a {@link StartFault} when somebody answers there as this node. Resolves when nobody listens, somebody else
- * does, or nothing is heard within a second.
+ * Rejects with a {@link StartFault} if a process responds there as this node. Resolves if nothing listens, if another
+ * node does, or if there is no response within a second.
  */
 export async function refuseTwin(options: OwnAddressOptions): Promise<void> {
   const { nodeId, voters, network, clock, random } = options;
@@ -50,11 +50,11 @@ export async function refuseTwin(options: OwnAddressOptions): Promise<void> {
   } finally {
     peers.close();
   }
-  const why = `node ${nodeId} answers at ${host}:${port} already, from another process`;
-  throw new StartFault(`${why}: give each its own node.id, and never start a copy of a node's data directory`);
+  const why = `node ${nodeId} is already running at ${host}:${port} in another process`;
+  throw new StartFault(`${why}; give each its own node.id, and never start a copy of a node's data directory`);
 }
 
-/** Whether whoever listens has this node's id: a node refuses to vote for itself, whatever else is asked. */
+/** Whether the listener has this node's id. A node rejects a vote request from its own id as invalid. */
 async function isThere(peers: NodePeers, options: OwnAddressOptions): Promise<boolean> {
   const { nodeId, directoryId, clusterId } = options;
   const request = voteForm.writeRequest({
@@ -73,6 +73,6 @@ async function isThere(peers: NodePeers, options: OwnAddressOptions): Promise<bo
     const told = await peers.ask(nodeId, voteForm.api, request, { timeoutMs: ASK_MS, lane: 'own-address' });
     return voteForm.readResponse(told, options).errorCode === 'INVALID_REQUEST';
   } catch {
-    return false; // Nobody, or nobody who speaks of votes.
+    return false; // Nothing listens, or it does not support Vote.
   }
 }

@@ -33,13 +33,13 @@ const votersAt = async (node: number): Promise<ReadonlyMap<number, string>> =>
 
 const others = (id: number): readonly number[] => [1, 2, 3].filter((each) => each !== id);
 
-/** The node that decides. */
+/** The id of the active controller. */
 function active(): Promise<number> {
-  return until('a node decides', () => cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive)?.id);
+  return until('a controller is active', () => cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive)?.id);
 }
 
-describe('three nodes that vote', () => {
-  it('elect one of them, and make topics through any', async () => {
+describe('three voters', () => {
+  it('elect a leader, and create topics through any node', async () => {
     cluster = await start();
     const leader = await active();
     for (const { id, broker } of cluster.running) {
@@ -49,7 +49,7 @@ describe('three nodes that vote', () => {
     for (const { id } of cluster.running) expect(await topicsAt(id)).toEqual(['from-1', 'from-2', 'from-3']);
   });
 
-  it('go on without the one that decided, and take it in again', async () => {
+  it('continue without the active controller, and let it rejoin', async () => {
     cluster = await start();
     const first = await active();
     expect(await create(first, 'before')).toBe(0);
@@ -62,11 +62,11 @@ describe('three nodes that vote', () => {
       expect(await create(node, `from-${node}`)).toBe(0);
     }
     await cluster.restart(first);
-    await until('it knows everything', async () => (await topicsAt(first)).length === 3);
+    await until('it has caught up', async () => (await topicsAt(first)).length === 3);
     expect(await create(first, 'after')).toBe(0);
   });
 
-  it('forget nothing when all of them are killed, and stop in a moment', async () => {
+  it('lose nothing when all of them are killed', async () => {
     cluster = await start();
     expect(await create(await active(), 'kept')).toBe(0);
     for (const id of [1, 2, 3]) await cluster.crash(id);
@@ -74,7 +74,7 @@ describe('three nodes that vote', () => {
     for (const id of [1, 2, 3]) expect(await topicsAt(id)).toEqual(['kept']);
   });
 
-  it('hand the decisions over before one ends in order', async () => {
+  it('transfer leadership before the leader shuts down', async () => {
     cluster = await start();
     const first = await active();
     const { broker } = cluster.node(first);
@@ -85,7 +85,7 @@ describe('three nodes that vote', () => {
     expect(broker.parts.metadata.role.leaderId).toBe(second.leaderId);
   });
 
-  it('tell of themselves through any node', async () => {
+  it('describe the quorum through any node', async () => {
     cluster = await start(4, 3);
     const leader = await active();
     for (const { id } of cluster.running) {
@@ -108,7 +108,7 @@ describe('three nodes that vote', () => {
     expect(errorName(other.topics[0]!.partitions[0]!.errorCode)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   });
 
-  it('let one that lost its disk take its place again', async () => {
+  it('let a voter that lost its disk rejoin', async () => {
     cluster = await start();
     const leader = await active();
     expect(await create(leader, 'kept')).toBe(0);
@@ -120,12 +120,12 @@ describe('three nodes that vote', () => {
     expect(now).not.toBe(before.get(wiped));
     await until('it votes', async () => (await votersAt(leader)).get(wiped) === now, 20_000);
     expect(await topicsAt(wiped)).toEqual(['kept']);
-    // It counts: without the other follower, decisions need it.
+    // Its vote counts: without the other follower, the majority needs it.
     await cluster.crash(others(leader)[1]!);
     expect(await create(leader, 'with-it')).toBe(0);
   }, 60_000); // prettier-ignore
 
-  it('take one for another replica, though its blank disk was formatted as that of a first voter', async () => {
+  it('treat a wiped disk as a new replica, although it was formatted as an initial voter', async () => {
     cluster = await start();
     const leader = await active();
     expect(await create(leader, 'kept')).toBe(0);
@@ -139,7 +139,7 @@ describe('three nodes that vote', () => {
     expect(await topicsAt(wiped)).toEqual(['kept']);
   }, 60_000); // prettier-ignore
 
-  it('become five, and then bear the loss of two', async () => {
+  it('grow to five, and then tolerate the loss of two', async () => {
     const voters = (self: number): string => [1, 2, 3, self].map((id) => `${id}@127.0.0.1:${9091 + id}`).join();
     const configOf = (id: number): Readonly<Record<string, string>> =>
       id > 3 ? { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters(id) } : {};
@@ -153,14 +153,14 @@ describe('three nodes that vote', () => {
     }
     expect([...(await votersAt(leader)).keys()]).toEqual([1, 2, 3, 4, 5]);
     for (const id of [1, 2]) await cluster.crash(id);
-    await until('the others go on', async () => (await create(4, 'after')) === 0);
-    // Who comes back with its old settings finds the new voters.
+    await until('the others accept changes', async () => (await create(4, 'after')) === 0);
+    // A node that restarts with its old settings finds the new voters.
     for (const id of [1, 2]) await cluster.restart(id);
     for (const id of [3, 4]) await cluster.crash(id);
-    await until('the new one and the first go on', async () => (await create(1, 'later')) === 0);
+    await until('the restarted and the remaining voters accept changes', async () => (await create(1, 'later')) === 0);
   }, 60_000); // prettier-ignore
 
-  it('do not take back one that somebody removed', async () => {
+  it('do not re-add a voter that the operator removed', async () => {
     cluster = await start();
     const leader = await active();
     const removed = others(leader)[0]!;
@@ -178,19 +178,19 @@ describe('three nodes that vote', () => {
 });
 
 describe('a node that does not belong to the quorum', () => {
-  it('is refused with a directory that nobody formatted, and told how', async () => {
+  it('is rejected with an unformatted directory, and told how to format it', async () => {
     cluster = await start();
     const blank = cluster.restart(3, { formattedFor: '' });
     await expect(blank).rejects.toThrow(/is not formatted: run "trunkline-broker format .* --node-id 3"; add --join/);
   });
 
-  it('is refused when it was formatted for another cluster, and disturbs nobody', async () => {
+  it('is rejected if it was formatted for another cluster, and disturbs no other node', async () => {
     cluster = await start();
     const leader = await active();
     const { epoch } = cluster.node(leader).broker.parts.metadata.role;
     const stranger = others(leader)[0]!;
     const odd = cluster.restart(stranger, { formattedFor: 'AnotherAnotherAnotherA' });
-    await expect(odd).rejects.toThrow(/belongs to cluster AnotherAnotherAnotherA, and this is another one/);
+    await expect(odd).rejects.toThrow(/belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/);
     expect(await create(leader, 'undisturbed')).toBe(0);
     expect(cluster.node(leader).broker.parts.metadata.role).toMatchObject({ isActive: true, epoch });
   });

@@ -12,16 +12,16 @@ export interface QuorumLifeOptions {
   readonly parts: Parts;
   readonly disk: Disk;
   readonly opened: Opened;
-  /** The replica of the metadata can go on no more. */
+  /** Called when the metadata replica has failed permanently. */
   readonly onEnded: ((reason: StartFault) => void) | undefined;
 }
 
-/** A successor stands at once, so it takes no longer when there is one. */
+/** The resignation timeout, in election timeouts. A successor starts its election immediately. */
 const HAND_OVER_ELECTIONS = 2;
-/** Fetch timeouts after which a voter that was not heard of counts as gone. */
+/** The number of fetch timeouts after which a silent voter counts as gone. */
 const QUIET_FETCHES = 2;
 
-/** What this node does for the quorum while it runs, and when it ends. */
+/** Makes this node resign at shutdown, and shut down if its metadata replica fails. */
 export function takePart({ parts, opened, onEnded }: QuorumLifeOptions): void {
   const { quorum, metadata, clock, config, logger } = parts;
   if (quorum === undefined) return;
@@ -29,11 +29,11 @@ export function takePart({ parts, opened, onEnded }: QuorumLifeOptions): void {
   opened.add(() => handOver({ quorum, metadata, clock, limitMs }));
   quorum.onFailed = ({ message }) => {
     onEnded?.(new StartFault(message));
-    opened.close().catch((error: unknown) => logger.error(`closing failed: ${String(error)}`));
+    opened.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
   };
 }
 
-/** Waits until this node may take part under its directory id. Rejects as {@link recogniseDisk} does. */
+/** Waits until this node may join the quorum under its directory id. Rejects as {@link verifyDirectoryId} does. */
 export async function recogniseOwnDisk(parts: Parts): Promise<void> {
   const { quorum, config, metadata, peers, clock, logger } = parts;
   if (quorum === undefined) return;
@@ -43,7 +43,7 @@ export async function recogniseOwnDisk(parts: Parts): Promise<void> {
   await recogniseDisk({ nodeId, clusterId, quorum, voters, peers, clock, logger, limitMs: joinMsMax(config) });
 }
 
-/** A voter with a blank disk takes its place again, as long as nobody forbids it. */
+/** Lets a voter with a blank disk replace its former self in the voter set, unless auto-join is disabled. */
 export async function takePlace({ parts, disk, opened }: QuorumLifeOptions): Promise<void> {
   const { quorum, config, metadata, controllerChannel: channel, clock, logger } = parts;
   const { isController, voters, controllerListener: name } = config.cluster;

@@ -20,10 +20,10 @@ async function topicsAt(node: number): Promise<readonly string[]> {
 }
 
 const active = (): Promise<number> =>
-  until('a node decides', () => cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive)?.id);
+  until('a controller is active', () => cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive)?.id);
 
 describe('a quorum', () => {
-  it('of controllers only decides for brokers that have no vote', async () => {
+  it('of dedicated controllers manages broker-only nodes', async () => {
     cluster = await startTestCluster({
       nodes: 5,
       voters: 3,
@@ -38,7 +38,7 @@ describe('a quorum', () => {
     expect(brokers.map(({ nodeId }) => nodeId).toSorted((left, right) => left - right)).toEqual([4, 5]);
   });
 
-  it('of one goes on after its node was killed', async () => {
+  it('of one continues after its node is killed and restarted', async () => {
     cluster = await startTestCluster({ nodes: 2, voters: 1 });
     expect(await create(2, 'a')).toBe(0);
     await cluster.crash(1);
@@ -47,7 +47,7 @@ describe('a quorum', () => {
     for (const node of [1, 2]) await until('it is known', async () => (await topicsAt(node)).join() === 'a,b');
   });
 
-  it('gives a snapshot to who was away for long, and to a blank disk', async () => {
+  it('sends a snapshot to a node that is far behind, and to a blank disk', async () => {
     const settings = { 'metadata.log.max.record.bytes.between.snapshots': '1500' };
     cluster = await startTestCluster({ nodes: 3, voters: 3, config: settings });
     const leader = await active();

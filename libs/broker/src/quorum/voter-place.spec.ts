@@ -12,16 +12,16 @@ const DIR = 'data/metadata';
 const QUIET_MS = 2_000;
 const NOW = 1_000_000;
 
-/** The quorum as a leader would tell of it, and what it is asked to change. */
+/** A fake quorum leader that records the voter changes that are requested. */
 class Quorum implements ControllerChannel {
   /** Directory ids by node. */
   readonly voters = new Map<number, string>([[1, 'a'], [2, 'b'], [3, OLD]]); // prettier-ignore
   readonly asked: string[] = [];
   epoch = 1;
   described = 0;
-  /** Of node 3's old disk, as the leader knows it; -1: never in this reign. */
+  /** The last fetch of node 3's old disk; -1 if there was none in this epoch. */
   oldFetchedAt = NOW - 10_000;
-  /** What the next change is answered. */
+  /** The error code of the next change. */
   errorCode = 0;
 
   async ask(api: AnyApi, request: unknown): Promise<never> {
@@ -88,22 +88,22 @@ async function rounds(count: number): Promise<void> {
 }
 
 describe('a voter with a blank disk', () => {
-  it('takes the place of the disk that is gone, one change at a time', async () => {
+  it('replaces the lost disk, one change at a time', async () => {
     await begin();
     await rounds(1);
     expect(quorum.asked).toEqual([`remove 3 ${OLD}`, `add 3 ${NEW}`]);
     clock.advance(500);
-    await until('the note is gone', async () => (await disk.list(DIR)).length === 0);
+    await until('the marker is removed', async () => (await disk.list(DIR)).length === 0);
   });
 
-  it('takes nothing from a node of its id that lives', async () => {
+  it('does not replace a live node with its id', async () => {
     quorum.oldFetchedAt = NOW - 300;
     await begin();
     await rounds(10);
     expect(quorum.asked).toEqual([]);
   });
 
-  it('waits long enough when a new leader has not heard the old one yet', async () => {
+  it('restarts its wait when a new leader has not seen the old disk yet', async () => {
     quorum.oldFetchedAt = -1;
     await begin();
     await rounds(4);
@@ -114,14 +114,14 @@ describe('a voter with a blank disk', () => {
     expect(quorum.asked).toHaveLength(2);
   });
 
-  it('stays outside when somebody removed its id', async () => {
+  it('stays out if the operator removed its id', async () => {
     quorum.voters.delete(3);
     await begin();
     await rounds(10);
     expect(quorum.asked).toEqual([]);
   });
 
-  it('goes on where a crash stopped it, between its removal and its return', async () => {
+  it('resumes after a crash between its removal and its addition', async () => {
     await begin();
     quorum.errorCode = 7; // The removal may be committed or not.
     await rounds(1);

@@ -14,11 +14,11 @@ export interface VoterPlaceOptions {
   readonly status: () => RaftStatus;
   readonly channel: ControllerChannel;
   readonly disk: Disk;
-  /** Of the metadata log: the note that the place is being taken lies there. */
+  /** The directory of the metadata log, which holds the marker of a replacement in progress. */
   readonly dir: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Only who was silent for so long is replaced. */
+  /** The old voter is replaced only after it has been silent for this long. */
   readonly quietMs: number;
 }
 
@@ -26,32 +26,32 @@ type Partition = Told<typeof DescribeQuorum>['topics'][number]['partitions'][num
 
 const ROUND_MS = 500;
 const ASK_MS = 2_000;
-/** A new voter may take so long to catch up; then it is tried again. */
+/** How long a new voter may take to catch up before the addition is retried. */
 const ADD_MS = 10_000;
 const NOTE = 'taking-a-place';
-/** Asks who votes on the metadata, and how far each is. */
+/** A DescribeQuorum request for the metadata partition. */
 export const ABOUT_METADATA = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] };
 
 /**
- * A voter that came back with a blank disk takes its own place: it is another replica now (C16), so the voter that it
- * was is removed, and then it is added, one change at a time (KIP-853, controller.quorum.auto.join.enable).
+ * Returns a voter with a blank disk to the voter set. It is a different replica now, so its former self is removed and
+ * then it is added, one change at a time (KIP-853, controller.quorum.auto.join.enable).
  *
- * It happens only while the old one is among the voters **and** is silent; or when it was begun, which a note on the disk
- * says. Whoever was removed by somebody else stays outside (C17).
+ * This happens only if the old replica is still a voter and is silent, or if a marker on disk shows that a replacement
+ * had started. A voter that the operator removed stays out.
  */
 export class VoterPlace {
   readonly #options: VoterPlaceOptions;
   #timer: Timer | undefined;
   #closed = false;
   #hasNote = false;
-  /** Since when the old voter has not been heard of by the leader of this epoch. */
+  /** Since when the leader of this epoch has had no fetch from the old voter. */
   #quiet: { readonly epoch: number; readonly sinceMs: number } | undefined;
 
   constructor(options: VoterPlaceOptions) {
     this.#options = options;
   }
 
-  /** Looks every now and then, until this node votes. Rejects when the disk fails. */
+  /** Checks periodically until this node is a voter. Rejects if the disk fails. */
   async start(): Promise<void> {
     const { disk, dir } = this.#options;
     this.#hasNote = (await disk.list(dir)).includes(NOTE);
@@ -75,7 +75,7 @@ export class VoterPlace {
       if (status().isVoter) return await this.#arrived();
       await this.#step();
     } catch (reason) {
-      logger.debug(`this node cannot take its place among the voters now: ${asError(reason).message}`);
+      logger.debug(`could not rejoin the voters yet: ${asError(reason).message}`);
     }
     this.#plan(ROUND_MS);
   }
@@ -86,14 +86,14 @@ export class VoterPlace {
     await disk.remove(`${dir}/${NOTE}`);
     await disk.syncDir(dir);
     this.#hasNote = false;
-    logger.info(`node ${self.id} votes on the metadata again, with its new disk ${self.directoryId}`);
+    logger.info(`node ${self.id} is a voter again, with its new directory id ${self.directoryId}`);
   }
 
   async #step(): Promise<void> {
     const { self, clusterId, channel, listeners } = this.#options;
     const told = await this.#describe();
     const old = told.currentVoters.find(({ replicaId }) => replicaId === self.id);
-    if (old?.replicaDirectoryId === self.directoryId) return; // It is one, and has yet to read so.
+    if (old?.replicaDirectoryId === self.directoryId) return; // Already a voter; the local replica has not seen that yet.
     if (old !== undefined) {
       if (!this.#isQuiet(old, told)) return;
       await this.#note(old.replicaDirectoryId);
@@ -109,11 +109,11 @@ export class VoterPlace {
     const { errorCode, topics } = await this.#options.channel.ask(DescribeQuorum, ABOUT_METADATA, ASK_MS);
     const partition = topics[0]?.partitions[0];
     const code = partition?.errorCode ?? errorCode;
-    if (partition === undefined || code !== 0) throw new ApiError(errorName(code), 'the quorum is not described');
+    if (partition === undefined || code !== 0) throw new ApiError(errorName(code), 'could not describe the quorum');
     return partition;
   }
 
-  /** Two disks under one id: the other one must be gone, not merely ours be there. */
+  /** Two disks have the same node id, so the old one must be proven silent before it is replaced. */
   #isQuiet(old: Partition['currentVoters'][number], told: Partition): boolean {
     const { clock, quietMs } = this.#options;
     const leader = told.currentVoters.find(({ replicaId }) => replicaId === told.leaderId);
@@ -126,11 +126,13 @@ export class VoterPlace {
     return nowMs - this.#quiet.sinceMs > quietMs;
   }
 
-  /** Between its removal and its addition this node is nobody: without the note a crash there would leave it so. */
+  /**
+   * Between the removal and the addition this node is not a voter. Without the marker, a crash would leave it that way.
+   */
   async #note(oldDirectoryId: string): Promise<void> {
     if (this.#hasNote) return;
     const { disk, dir, logger, self } = this.#options;
-    logger.warn(`node ${self.id} takes its place among the voters again: its disk ${oldDirectoryId} is gone`);
+    logger.warn(`node ${self.id} is rejoining the voters, because its directory ${oldDirectoryId} is lost`);
     await replaceFile(disk, dir, NOTE, utf8(`${oldDirectoryId}\n`));
     this.#hasNote = true;
   }

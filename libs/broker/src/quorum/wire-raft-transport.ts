@@ -28,19 +28,19 @@ export interface WireRaftTransportOptions extends WireWorld {
   readonly requestTimeoutMs: number;
 }
 
-/** Reconnects at least so often: a voter that comes back is heard at once. */
+/** The maximum reconnect backoff, so that a returning voter is reached quickly. */
 const RECONNECT_MS_MAX = 100;
 
 /**
- * The way to the other replicas of the metadata log, over connections of its own: where a node is, raft says, as the
- * metadata may be empty yet. Votes never wait behind a parked fetch, nor behind a change of the voters.
+ * Carries Raft messages to the other metadata replicas. Raft supplies the addresses, because the metadata may still be
+ * empty. Votes, fetches and voter changes use separate connections, so a vote never waits behind the others.
  */
 export class WireRaftTransport implements RaftTransport {
   readonly #options: WireRaftTransportOptions;
   readonly #peers: NodePeers;
-  /** By lane: an address is part of a lane's name, so that a node that moved gets a new connection. */
+  /** By connection name. The name includes the address, so a node that moves gets a new connection. */
   readonly #addresses = new Map<string, Address>();
-  /** Nodes that were complained of. */
+  /** The nodes that have been logged as belonging to another cluster. */
   readonly #strangers = new Set<NodeId>();
 
   constructor(options: WireRaftTransportOptions) {
@@ -58,12 +58,12 @@ export class WireRaftTransport implements RaftTransport {
       return response;
     } catch (reason) {
       if (!(reason instanceof ApiError)) throw reason;
-      this.#options.logger.debug(`node ${to.id} gave no answer to ${request.api}: ${reason.message}`);
+      this.#options.logger.debug(`node ${to.id} did not respond to ${request.api}: ${reason.message}`);
       return { api: 'unanswered', refused: reason instanceof PeerGone && reason.refused };
     }
   }
 
-  /** Ends every connection. */
+  /** Closes every connection. */
   close(): void {
     this.#peers.close();
   }
@@ -96,7 +96,7 @@ export class WireRaftTransport implements RaftTransport {
     request: Request,
   ): Promise<Response> {
     const endpoint = endpointOf(endpoints, this.#options.listenerName);
-    if (endpoint === undefined) throw new ApiError('BROKER_NOT_AVAILABLE', 'nobody said where it is');
+    if (endpoint === undefined) throw new ApiError('BROKER_NOT_AVAILABLE', 'its address is unknown');
     const { host, port } = endpoint;
     const lane = `quorum-${name} ${host}:${port}`;
     this.#addresses.set(lane, { host, port });

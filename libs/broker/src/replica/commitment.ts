@@ -4,32 +4,32 @@ import type { FollowingPartition } from './follower-role.js';
 import { highWatermark } from './isr.js';
 import { type CommitWaiter, UncommittedAppends } from './uncommitted.js';
 
-/** Until when a produce waits: for the watermark (acks=all), or for this node's own disk (acks=1). */
+/** What a produce waits for: the high watermark (acks=all), or this node's own disk (acks=1). */
 export type WaitsFor = 'commit' | 'disk';
 
-/** Whom a commitment tells. */
+/** Observes a {@link CommitTracker}. */
 export interface CommitmentListener {
-  /** The watermark has moved, forward unless the log was cut. */
+  /** Called when the high watermark has moved. It moves back only on truncation. */
   moved(): void;
-  /** Whether somebody waits for the watermark to move. */
+  /** Whether a consumer is waiting for the high watermark to move. */
   isRead(): boolean;
 }
 
 const NOBODY: readonly [] = [];
 
 /**
- * How far a partition's log is committed, as this replica knows it, and who waits for more of it.
+ * Tracks a partition's high watermark, as this replica knows it, and the appends that wait for it.
  *
- * The watermark moves forward, but for a follower whose log is cut below it: after an unclean election, when what was
- * committed is lost.
+ * The watermark only advances, unless a follower truncates below it. That happens after an unclean election, which
+ * loses committed records.
  */
 export class Commitment implements FollowingPartition {
   readonly #uncommitted = new UncommittedAppends();
-  /** Produces that wait for this node's disk only, while followers have to have a record before it is committed. */
+  /** Produces with acks=1 on a replicated partition, which wait only for this node's disk. */
   readonly #unflushed = new UncommittedAppends();
   #flushes: (() => void)[] = [];
   #highWatermark: Offset;
-  /** What a follower has heard of its leader's watermark. */
+  /** The leader's high watermark, as last seen by this follower. */
   #heard: Offset;
 
   constructor(
@@ -45,7 +45,7 @@ export class Commitment implements FollowingPartition {
   get highWatermark(): Offset {
     return this.#highWatermark;
   }
-  /** Bytes that have come below the watermark since the log was opened; only rises. */
+  /** The bytes that have been committed since the log was opened. Never decreases. */
   get committedBytes(): number {
     return this.#uncommitted.committedBytes;
   }
@@ -57,7 +57,7 @@ export class Commitment implements FollowingPartition {
     return this.listener.isRead();
   }
 
-  /** The watermark is here, if it is not further already. */
+  /** Advances the high watermark. A lower value is ignored. */
   advance(watermark: Offset): void {
     if (watermark <= this.#highWatermark) return;
     this.#highWatermark = watermark;
@@ -65,46 +65,46 @@ export class Commitment implements FollowingPartition {
     this.listener.moved();
   }
 
-  /** This node's disk has everything below `end`. */
+  /** Records that this node's disk has everything below `end`. */
   flushed(end: Offset): void {
     this.#unflushed.commitTo(end);
   }
 
-  /** A leader appended a batch. `waitsFor` the disk only with followers: without, both come at once. */
+  /** Records an append. `waitsFor: 'disk'` is used only with followers; without them, durable means committed. */
   appended(nextOffset: Offset, sizeBytes: number, waiter?: CommitWaiter, waitsFor: WaitsFor = 'commit'): void {
     const forDisk = waitsFor === 'disk' && waiter !== undefined;
     this.#uncommitted.add(nextOffset, sizeBytes, forDisk ? undefined : waiter);
     if (forDisk) this.#unflushed.add(nextOffset, 0, waiter);
   }
 
-  /** One more waits for what was appended before; when that is done already, it is told inside this call. */
+  /** Adds a waiter for an earlier append. If that is already complete, the waiter is notified synchronously. */
   await(nextOffset: Offset, waiter: CommitWaiter, waitsFor: WaitsFor): void {
     const forDisk = waitsFor === 'disk';
     if (nextOffset <= (forDisk ? this.log.durableEnd : this.#highWatermark)) waiter.committed();
     else (forDisk ? this.#unflushed : this.#uncommitted).addWaiter(nextOffset, waiter);
   }
 
-  /** Nothing of this is committed here any more, as far as this replica can know: tells all who wait. */
+  /** Fails all waiters, because this replica can no longer learn whether their appends commit. */
   fail(reason: ApiError): void {
     this.#uncommitted.fail(reason);
     this.#unflushed.fail(reason);
     this.endFlushWaits();
   }
 
-  /** Too few replicas are in sync: tells all who wait for others than this node, but the patient. */
+  /** Too few replicas are in sync: fails the waiters for a commit, except those with `ignoresMinIsr`. */
   release(): void {
     if (this.#uncommitted.count === 0) return;
     const why = `${this.name} has too few replicas in sync; the batch is in the log, and may be committed yet`;
     this.#uncommitted.release(new ApiError('NOT_ENOUGH_REPLICAS_AFTER_APPEND', why));
   }
 
-  /** What the leader told of its watermark; it holds here as far as this node's disk has everything below it. */
+  /** Records the leader's high watermark. The local one follows it, up to the durable end of the log. */
   heard(watermark: Offset): void {
     if (watermark > this.#heard) this.#heard = watermark;
     this.followed();
   }
 
-  /** A follower's disk has more, or its leader is further. */
+  /** Updates a follower's watermark after its disk or its leader has advanced. */
   followed(): void {
     if (this.log.durableEnd >= this.log.endOffset) this.endFlushWaits();
     this.advance(highWatermark(this.#highWatermark, this.log.durableEnd, [{ endOffset: this.#heard }]));
@@ -121,12 +121,12 @@ export class Commitment implements FollowingPartition {
     for (const tell of flushes) tell();
   }
 
-  /** A reign begins in which others are heard. */
+  /** Discards the previous leader's watermark at the start of a leader epoch. */
   forget(): void {
     this.#heard = this.#highWatermark;
   }
 
-  /** A follower's log was cut, and ends at `end`. */
+  /** Records that a follower's log was truncated to `end`. */
   cut(end: Offset): void {
     this.#uncommitted.cutTo(end);
     this.#highWatermark = offset(Math.max(this.log.startOffset, Math.min(this.#highWatermark, end)));
@@ -135,7 +135,7 @@ export class Commitment implements FollowingPartition {
     this.listener.moved();
   }
 
-  /** Of a leader without followers. */
+  /** Updates the watermark of a leader without followers. */
   alone(): void {
     this.advance(highWatermark(this.#highWatermark, this.log.durableEnd, NOBODY));
   }

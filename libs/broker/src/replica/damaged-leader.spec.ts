@@ -30,7 +30,7 @@ describe('a leader with a flipped bit in an old batch', () => {
 
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2, 1] }] }];
     await cluster.send(1, AlterPartitionReassignments, 0, { timeoutMs: 10_000, topics });
-    await until('the follower gives a reason', () => lines.some((line) => line.includes('t-0 cannot be copied')));
+    await until('the follower logs the reason', () => lines.some((line) => line.includes('t-0 cannot be replicated')));
 
     expect(cluster.node(1).broker.parts.replicas.partition('t', 0)?.log.endOffset).toBe(3);
     await expect(valuesOf(ask, 't', 0)).rejects.toThrow('CORRUPT_MESSAGE');

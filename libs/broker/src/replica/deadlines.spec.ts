@@ -25,19 +25,19 @@ describe('deadlines', () => {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);
     const seen: string[] = [];
-    set(deadlines, 0, () => seen.push('at once'));
+    set(deadlines, 0, () => seen.push('immediately'));
     set(deadlines, 10, () => seen.push('ten'));
     expect(seen).toEqual([]);
     clock.advance(0);
-    expect(seen).toEqual(['at once']);
+    expect(seen).toEqual(['immediately']);
     clock.advance(9);
-    expect(seen).toEqual(['at once']);
+    expect(seen).toEqual(['immediately']);
     clock.advance(1);
-    expect(seen).toEqual(['at once', 'ten']);
+    expect(seen).toEqual(['immediately', 'ten']);
     expect(deadlines.count).toBe(0);
   });
 
-  it('do not run once cancelled, and cancelling twice is nothing', () => {
+  it('do not run once cancelled, and may be cancelled twice', () => {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);
     let ran = 0;
@@ -50,14 +50,14 @@ describe('deadlines', () => {
     expect(ran).toBe(10);
   });
 
-  it('hold one timer of the clock, however many they are', () => {
+  it('share one timer', () => {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);
     for (let delay = 500; delay > 0; delay--) set(deadlines, delay, () => {});
     expect(clock.pending).toBe(1);
   });
 
-  it('let the clock sleep when all were cancelled', () => {
+  it('leave no timer when all are cancelled', () => {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);
     for (let delay = 1; delay < 200; delay++) set(deadlines, delay, () => {})();
@@ -65,7 +65,7 @@ describe('deadlines', () => {
     expect(clock.pending).toBe(0);
   });
 
-  it('may be set from one that runs', () => {
+  it('may be set by a running deadline', () => {
     const clock = new ManualClock();
     const deadlines = new Deadlines(clock);
     const seen: number[] = [];

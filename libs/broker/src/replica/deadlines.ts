@@ -1,30 +1,30 @@
-import type { Clock, Timer } from '@trunkline/kernel';
+import { type Clock, type Timer, DeadlineHeap } from '@trunkline/kernel';
 
-/** Up to this delay a deadline is kept to the millisecond; a longer one may come a little late. */
+/** Deadlines up to this delay are exact to the millisecond. Longer ones may fire up to `COARSE_MS` late. */
 const EXACT_MS_MAX = 1000;
 const COARSE_MS = 64;
 
 /**
- * Very many deadlines over one timer of the clock.
+ * Many deadlines on one timer.
  *
- * Setting and cancelling cost a few pointer moves, because nearly every deadline of a broker is cancelled: deadlines
- * of one millisecond (of 64, beyond a second) share a bucket, and only buckets are put in order.
+ * Nearly every deadline of a broker is cancelled, so setting and cancelling cost only a few pointer updates. Deadlines
+ * in the same millisecond (the same 64 ms, beyond a second) share a bucket, and only the buckets are ordered.
  */
 export class Deadlines {
   readonly #buckets = new Map<number, Bucket>();
-  readonly #order = new MinHeap();
+  readonly #order = new DeadlineHeap<Bucket>();
   #armed: Timer | undefined;
   #armedFor = Infinity;
   #count = 0;
 
   constructor(private readonly clock: Clock) {}
 
-  /** Deadlines that are set now. */
+  /** The number of pending deadlines. */
   get count(): number {
     return this.#count;
   }
 
-  /** Makes `deadline` due once, at least `delayMs` from now, never inside this call. It must not be set already. */
+  /** Fires `deadline` once, at least `delayMs` from now and never synchronously. It must not be pending already. */
   set(deadline: Deadline, delayMs: number): void {
     const exact = Math.ceil(this.clock.monotonicMs() + Math.max(0, delayMs));
     const due = delayMs <= EXACT_MS_MAX ? exact : Math.ceil(exact / COARSE_MS) * COARSE_MS;
@@ -32,21 +32,21 @@ export class Deadlines {
     if (bucket === undefined) {
       bucket = new Bucket();
       this.#buckets.set(due, bucket);
-      this.#order.push(due);
+      this.#order.set(bucket, due);
     }
     this.#count += 1;
     bucket.add(deadline);
     if (due < this.#armedFor) this.#arm(due);
   }
 
-  /** It does not come due any more. Not set, or due already: nothing happens. */
+  /** Cancels a deadline. Does nothing if it is not pending. */
   cancel(deadline: Deadline): void {
     if (deadline.bucket === undefined) return;
     deadline.bucket.take(deadline);
     this.#count -= 1;
   }
 
-  /** Forgets every deadline; none of them runs. */
+  /** Discards every deadline without firing it. */
   clear(): void {
     this.#armed?.cancel();
     this.#armed = undefined;
@@ -66,8 +66,8 @@ export class Deadlines {
     this.#armed = undefined;
     this.#armedFor = Infinity;
     const now = this.clock.monotonicMs();
-    for (let due = this.#order.least; due !== undefined; due = this.#order.least) {
-      const bucket = this.#buckets.get(due)!;
+    for (let top = this.#order.peek(); top !== undefined; top = this.#order.peek()) {
+const { key: bucket, atMs: due } = top;
       if (due > now && bucket.first !== undefined) break;
       this.#order.pop();
       this.#buckets.delete(due);
@@ -77,23 +77,23 @@ export class Deadlines {
         deadline.due();
       }
     }
-    const next = this.#order.least;
+    const next = this.#order.peek()?.atMs;
     if (next !== undefined && next < this.#armedFor) this.#arm(next);
   }
 }
 
-/** Something with a deadline. It is a link of a list itself, so that setting one costs no memory. */
+/** An object with a deadline. It is its own list node, so setting a deadline allocates nothing. */
 export abstract class Deadline {
-  /** Its bucket and its neighbours there; the bucket's affair. */
+  /** Its bucket and its neighbors there. Only the bucket changes these. */
   bucket: Bucket | undefined;
   before: Deadline | undefined;
   behind: Deadline | undefined;
 
-  /** Its time has come. */
+  /** Called when the deadline is reached. */
   abstract due(): void;
 }
 
-/** Deadlines of one moment, linked. */
+/** A linked list of the deadlines that are due at the same time. */
 class Bucket {
   first: Deadline | undefined;
 
@@ -111,47 +111,5 @@ class Bucket {
     deadline.bucket = undefined;
     deadline.before = undefined;
     deadline.behind = undefined;
-  }
-}
-
-/** Numbers, the least on top. */
-class MinHeap {
-  readonly #heap: number[] = [];
-
-  get least(): number | undefined {
-    return this.#heap[0];
-  }
-
-  clear(): void {
-    this.#heap.length = 0;
-  }
-
-  push(value: number): void {
-    const heap = this.#heap;
-    let at = heap.length;
-    heap.push(value);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      if (heap[parent]! <= value) break;
-      heap[at] = heap[parent]!;
-      at = parent;
-    }
-    heap[at] = value;
-  }
-
-  pop(): void {
-    const heap = this.#heap;
-    const last = heap.pop();
-    if (last === undefined || heap.length === 0) return;
-    let at = 0;
-    for (;;) {
-      let child = at * 2 + 1;
-      if (child >= heap.length) break;
-      if (child + 1 < heap.length && heap[child + 1]! < heap[child]!) child += 1;
-      if (heap[child]! >= last) break;
-      heap[at] = heap[child]!;
-      at = child;
-    }
-    heap[at] = last;
   }
 }

@@ -36,8 +36,8 @@ const fetch = async () => {
   return answer.responses[0]!.partitions[0]!.records!.byteLength;
 };
 
-describe('when no more requests may wait', () => {
-  it('a fetch is answered at once with what there is, and a produce refused before it is appended', async () => {
+describe('when the purgatory is full', () => {
+  it('a fetch returns immediately, and a produce is rejected before it is appended', async () => {
     const { delayed } = broker.broker.parts;
     const gone = new AbortController();
     for (let left = delayed.limits.waitingMax; left > 0; left--) {

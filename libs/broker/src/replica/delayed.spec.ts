@@ -33,8 +33,8 @@ function recorder() {
   return { seen, waiting: (name: string) => new Noted(name, seen) };
 }
 
-describe('what waits', () => {
-  it('is told when its time is over, once', () => {
+describe('a delayed request', () => {
+  it('expires once when its timeout passes', () => {
     const clock = new ManualClock();
     const delayed = new Delayed(clock);
     const { seen, waiting } = recorder();
@@ -48,7 +48,7 @@ describe('what waits', () => {
     expect(delayed.waiting).toBe(0);
   });
 
-  it('hears nothing after it left', () => {
+  it('gets no callback after it has left', () => {
     const clock = new ManualClock();
     const delayed = new Delayed(clock);
     const { seen, waiting } = recorder();
@@ -62,7 +62,7 @@ describe('what waits', () => {
     expect(seen).toEqual([]);
   });
 
-  it('is let go when its connection ends, and others stay', () => {
+  it('is abandoned when its connection closes, and others stay', () => {
     const clock = new ManualClock();
     const delayed = new Delayed(clock);
     const { seen, waiting } = recorder();
@@ -76,7 +76,7 @@ describe('what waits', () => {
     expect(delayed.enter(waiting('d'), 10, one)).toBe(false);
   });
 
-  it('finds no room over the limit of its connection, nor over that of the broker', () => {
+  it('is rejected above the limit of its connection or of the broker', () => {
     const delayed = new Delayed(new ManualClock(), { waitingMax: 3, waitingPerConnectionMax: 2 });
     const { waiting } = recorder();
     const [one, other] = [connection(1), connection(2)];
@@ -91,7 +91,7 @@ describe('what waits', () => {
     expect(delayed.hasRoom(one)).toBe(true);
   });
 
-  it('is answered when the broker ends', () => {
+  it('is completed when the broker stops', () => {
     const clock = new ManualClock();
     const delayed = new Delayed(clock);
     const { seen, waiting } = recorder();

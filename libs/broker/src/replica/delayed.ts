@@ -1,7 +1,7 @@
 import { invariant, type Clock } from '@trunkline/kernel';
 import { Deadline, Deadlines } from './deadlines.js';
 
-/** What the purgatory must know of the connection that waits. */
+/** What the purgatory needs of a request's connection. */
 export interface WaitingConnection {
   readonly connectionId: number;
   readonly closed: AbortSignal;
@@ -16,24 +16,26 @@ export interface DelayedLimits {
 
 export const DELAYED_LIMITS: DelayedLimits = Object.freeze({ waitingMax: 100_000, waitingPerConnectionMax: 1_000 });
 
-/** A wait of a day is for ever; it keeps a client from asking for 24 of them. */
+/** Caps a wait at one day. A client could otherwise request 24 days. */
 export const WAIT_MS_MAX = 24 * 60 * 60 * 1000;
 
-/** Something that waits for a watermark to move. It is a link of its lists itself, so that a wait costs no memory. */
+/** A request that waits for a watermark. It is its own list node, so waiting allocates nothing. */
 export abstract class Waiting extends Deadline {
-  /** Where it waits, and its neighbours there; the purgatory's affair. */
+  /** Its connection's list and its neighbors there. Only the purgatory changes these. */
   place: ConnectionWaits | undefined;
   earlier: Waiting | undefined;
   later: Waiting | undefined;
 
-  /** Its time is over. Either this or `abandon` is called, once, unless it left before. */
+  /** Called on timeout. Either this or `abandon` is called once, unless the request has left. */
   abstract expire(): void;
-  /** Nobody is there any more to be answered. */
+  /** Called when the connection has closed. */
   abstract abandon(): void;
-  /** The broker stops: what need not wait should leave. */
+  /** Called when the broker stops. A request that need not wait should leave. */
   abstract stop(): void;
 
-  /** Ends the wait: neither `expire` nor `abandon` comes any more. False when it did not wait. */
+  /**
+   * Leaves the purgatory, after which neither `expire` nor `abandon` is called. Returns false if it was not waiting.
+   */
   leave(): boolean {
     return this.place !== undefined && this.place.delayed.let(this);
   }
@@ -44,10 +46,10 @@ export abstract class Waiting extends Deadline {
 }
 
 /**
- * The requests that wait: parked fetches, and produces that are not yet below the high watermark (Kafka's purgatory).
+ * Holds the requests that wait: parked fetches, and produces that are not committed yet.
  *
- * It knows their deadlines and their connections. What wakes them stands in `Partition`. Over a limit nothing may
- * enter: a fetch is then answered with what there is, a produce is refused before it is appended.
+ * It tracks their deadlines and connections; `Partition` wakes them. When a limit is reached, a fetch returns what is
+ * available, and a produce is rejected before it is appended.
  */
 export class Delayed {
   readonly #deadlines: Deadlines;
@@ -62,19 +64,19 @@ export class Delayed {
     this.#deadlines = new Deadlines(clock);
   }
 
-  /** Requests that wait now. */
+  /** The number of waiting requests. */
   get waiting(): number {
     return this.#waiting;
   }
 
-  /** Whether one request more of this connection may wait. */
+  /** Whether another request of this connection may wait. */
   hasRoom({ connectionId, closed }: WaitingConnection): boolean {
     if (this.#stopped || closed.aborted || this.#waiting >= this.limits.waitingMax) return false;
     const waits = this.#connections.get(connectionId);
     return waits === undefined || waits.count < this.limits.waitingPerConnectionMax;
   }
 
-  /** Lets `waiting` in; false when there is no room or the connection has gone. */
+  /** Adds a request. Returns false if a limit is reached or the connection has closed. */
   enter(waiting: Waiting, timeoutMs: number, connection: WaitingConnection): boolean {
     invariant(waiting.place === undefined, 'a request waits once');
     if (!this.hasRoom(connection)) return false;
@@ -85,7 +87,7 @@ export class Delayed {
     return true;
   }
 
-  /** Lets `waiting` out; see {@link Waiting.leave}. */
+  /** Removes a request; see {@link DelayedRequest.leave}. */
   let(waiting: Waiting): boolean {
     waiting.place?.take(waiting);
     this.#deadlines.cancel(waiting);
@@ -93,13 +95,13 @@ export class Delayed {
     return true;
   }
 
-  /** The broker stops: nothing enters any more, and what need not wait is asked to leave. */
+  /** Prepares for shutdown: admits no more requests, and asks those that need not wait to leave. */
   stop(): void {
     this.#stopped = true;
     for (const waits of this.#connections.values()) for (const waiting of waits.all()) waiting.stop();
   }
 
-  /** Ends every wait that is left, as if its time were over. */
+  /** Expires every remaining request. */
   close(): void {
     this.stop();
     for (const waits of this.#connections.values()) for (const waiting of waits.all()) waiting.due();
@@ -107,7 +109,7 @@ export class Delayed {
     this.#connections.clear();
   }
 
-  /** One listener on the connection's end, however many of its requests wait. */
+  /** Registers one close listener per connection, however many of its requests wait. */
   #meet({ connectionId, closed }: WaitingConnection): ConnectionWaits {
     const waits = new ConnectionWaits(this);
     this.#connections.set(connectionId, waits);
@@ -120,14 +122,14 @@ export class Delayed {
   }
 }
 
-/** What waits of one connection, the latest first. */
+/** The waiting requests of one connection, as a list linked from the latest. */
 class ConnectionWaits {
   count = 0;
   #latest: Waiting | undefined;
 
   constructor(readonly delayed: Delayed) {}
 
-  /** As they are now, whoever leaves meanwhile. */
+  /** A snapshot, oldest first, that stays valid while requests leave. */
   all(): Waiting[] {
     const all: Waiting[] = [];
     for (let at = this.#latest; at !== undefined; at = at.earlier) all.push(at);

@@ -3,10 +3,10 @@ import type { TopicConfig } from '@trunkline/metadata';
 import { Waiting } from './delayed.js';
 import type { PartitionWatcher } from './partition-parts.js';
 
-/** What DeleteRecords says for the high watermark. */
+/** The offset that stands for the high watermark in DeleteRecords. */
 const WATERMARK = -1;
 
-/** What is asked of a partition whose records are deleted. */
+/** What a deletion needs to know of its partition. */
 export interface DeletablePartition {
   readonly name: string;
   readonly topic: string;
@@ -14,17 +14,20 @@ export interface DeletablePartition {
   readonly config: TopicConfig;
 }
 
-/** Where a log is to start when everything before `before` (-1: the watermark) goes. Throws as `Partition.deleteRecords`. */
+/**
+ * The log start after deleting everything below `before` (-1: the high watermark). Throws as `Partition.deleteRecords`
+ * does.
+ */
 export function deletionStart({ name, topic, highWatermark, config }: DeletablePartition, before: Offset): Offset {
   if (config.compacts && !config.deletes) {
     throw new ApiError('POLICY_VIOLATION', `${topic} is compacted only: its records cannot be deleted`);
   }
   const start = before === WATERMARK ? highWatermark : before;
   if (start >= 0 && start <= highWatermark) return start;
-  throw new ApiError('OFFSET_OUT_OF_RANGE', `${name} ends at ${highWatermark}; ${before} is not in it`);
+  throw new ApiError('OFFSET_OUT_OF_RANGE', `offset ${before} is out of range for ${name}, whose high watermark is ${highWatermark}`);
 }
 
-/** What a deletion waits for in one partition. */
+/** The partition that a pending deletion watches. */
 export interface DeletingPartition {
   readonly name: string;
   readonly lowWatermark: Offset;
@@ -39,8 +42,8 @@ interface Settle {
 }
 
 /**
- * A deletion that has happened here, and not yet on all replicas in sync (Kafka's DelayedDeleteRecords). Each of them
- * tells where its log starts with its next fetch.
+ * A deletion that is done on the leader and waits for the in-sync followers (Kafka's DelayedDeleteRecords). Each
+ * follower reports its log start with its next fetch.
  */
 export class PendingDeletion extends Waiting implements PartitionWatcher {
   #settle: Settle | undefined;
@@ -56,7 +59,10 @@ export class PendingDeletion extends Waiting implements PartitionWatcher {
     return this.partition.lowWatermark >= this.start;
   }
 
-  /** Resolves once it is done; `expire` or a change of the leader rejects it. Call it after the purgatory let it in. */
+  /**
+   * Resolves when the deletion is complete, and rejects on timeout or a leader change. Call it after entering the
+   * purgatory.
+   */
   settled(): Promise<Offset> {
     this.partition.watch(this, true);
     return new Promise((resolve, reject) => (this.#settle = { resolve, reject }));
@@ -73,7 +79,7 @@ export class PendingDeletion extends Waiting implements PartitionWatcher {
   }
 
   expire(): void {
-    const why = `not all replicas of ${this.partition.name} in sync have deleted up to ${this.start}`;
+    const why = `not all in-sync replicas of ${this.partition.name} have deleted up to offset ${this.start}`;
     this.#end(({ reject }) => reject(new ApiError('REQUEST_TIMED_OUT', why)));
   }
 

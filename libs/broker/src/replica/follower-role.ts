@@ -2,37 +2,39 @@ import { ApiError, type Crc32c, type Epoch, type NodeId, type Offset, offset } f
 import type { Log } from '@trunkline/log';
 import { batchesIn, type RecordBatch } from '@trunkline/records';
 
-/** The partition whose replica follows. */
+/** What a follower role needs of its partition. */
 export interface FollowingPartition {
   readonly name: string;
   readonly log: Log;
-  /** What was heard of the leader's watermark. */
+  /** The leader's high watermark, as last seen. */
   readonly heardWatermark: Offset;
   /** Whether consumers wait here for the watermark to move. */
   readonly isRead: boolean;
-  /** Resolves when the disk has everything that was appended, as the flush mode wants it, or {@link endFlushWaits} is called. */
+  /**
+   * Resolves when everything appended is durable according to the flush mode, or when {@link endFlushWaits} is called.
+   */
   whenFlushed(): Promise<void>;
-  /** Whoever waits for the disk need not any more. */
+  /** Resolves all promises of {@link whenFlushed}. */
   endFlushWaits(): void;
-  /** A batch of the leader's is in the log. */
+  /** Records that a batch from the leader is in the log. */
   appended(nextOffset: Offset, sizeBytes: number): void;
-  /** The leader's watermark; what of it is durable here holds here. */
+  /** Records the leader's high watermark. The local one follows it, up to the durable end of the log. */
   heard(highWatermark: Offset): void;
-  /** The log was cut, and ends here. */
+  /** Records that the log was truncated to `end`. */
   cut(end: Offset): void;
 }
 
-/** Where a follower asks its leader to go on. */
+/** The position from which a follower fetches. */
 export interface FollowerPosition {
   readonly fetchOffset: Offset;
-  /** Of the last reign this log knows of; -1: of none. Where the logs part there the leader says so (KIP-595). */
+  /** The latest leader epoch in this log, or -1. The leader uses it to detect divergence (KIP-595). */
   readonly lastFetchedEpoch: number;
   readonly logStartOffset: Offset;
-  /** What it has heard of the watermark, when somebody here waits for more; undefined: it may come when it comes. */
+  /** The known leader watermark if a consumer here waits for it to move; undefined if updates are not urgent. */
   readonly awaitedAbove: Offset | undefined;
 }
 
-/** What a leader's answer says beside the records. */
+/** The fields of a leader's response other than the records. */
 export interface LeaderAnswer {
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
@@ -41,15 +43,15 @@ export interface LeaderAnswer {
 const NO_EPOCH = -1;
 
 /**
- * A replica that follows one leader in one reign. Once it has {@link end}ed nothing of it touches the log any more, so
- * an answer that comes too late does no harm (KAFKA-13207).
+ * A replica that follows one leader in one leader epoch. After {@link end} it never touches the log again, so a late
+ * response is harmless (KAFKA-13207).
  *
- * Bytes are appended as they came, after their checksums were seen to hold (C52). It truncates by epochs, never to a
- * watermark (KIP-101), and raises its watermark only after that (KAFKA-14704).
+ * Batches are appended unchanged once their checksums are verified. The follower truncates by leader epoch, never to a
+ * watermark (KIP-101), and advances its watermark only afterwards (KAFKA-14704).
  */
 export class FollowerRole {
   #ended = false;
-  /** What is under way on the disk: the next role waits for it. */
+  /** The disk operation in progress, which the next role waits for. */
   #work: Promise<void> = Promise.resolve();
 
   constructor(
@@ -72,30 +74,30 @@ export class FollowerRole {
     };
   }
 
-  /** Offsets between its end and the leader's watermark, as far as it has heard of it; 0: it has caught up. */
+  /** The offsets between the log end and the last seen leader watermark; 0 if it has caught up. */
   get lag(): number {
     return Math.max(0, this.partition.heardWatermark - this.partition.log.endOffset);
   }
 
   /**
-   * Only when the disk has everything that was appended may more be fetched: undefined when it has, else a promise that
-   * resolves then, or when the role ends.
+   * The next fetch must wait until everything appended is durable. Returns undefined if it is, and otherwise a promise
+   * that resolves then or when the role ends.
    */
   whenDurable(): Promise<void> | undefined {
     const { log } = this.partition;
     return this.#ended || log.durableEnd >= log.endOffset ? undefined : this.partition.whenFlushed();
   }
 
-  /** Ends it. Resolves when nothing of it is under way any more. */
+  /** Ends the role. Resolves when it has no operation in progress. */
   async end(): Promise<void> {
     this.#ended = true;
     this.partition.endFlushWaits();
-    await this.#work.catch(() => {}); // Whoever began it hears of it.
+    await this.#work.catch(() => {}); // The caller that started the operation gets its error.
   }
 
   /**
-   * Takes what the leader sent: in this very turn, but for a log that begins inside a batch. Throws ApiError
-   * CORRUPT_MESSAGE, and what the log throws; nothing of the answer is taken then, or the batches before the broken one.
+   * Appends what the leader sent. Synchronous unless the log start must move. Throws ApiError CORRUPT_MESSAGE and the
+   * log's errors; the batches before the failing one stay appended.
    */
   take(chunks: readonly Uint8Array[], answer: LeaderAnswer, crc32c: Crc32c): void | Promise<void> {
     if (this.#ended) return undefined;
@@ -109,7 +111,7 @@ export class FollowerRole {
     return undefined;
   }
 
-  /** The logs part: truncates to where they may agree. After a few rounds of this they do (KIP-279). */
+  /** Truncates a diverged log to where it may agree with the leader's. A few rounds reach agreement (KIP-279). */
   diverged({ epoch, endOffset }: { readonly epoch: Epoch; readonly endOffset: Offset }): Promise<void> {
     const { log } = this.partition;
     const own = log.endOffsetForEpoch(epoch);
@@ -117,7 +119,7 @@ export class FollowerRole {
     return this.truncate(offset(Math.min(agreed, log.endOffset)));
   }
 
-  /** Everything from the batch that holds `to` on goes. */
+  /** Removes the batch that contains `to`, and everything after it. */
   truncate(to: Offset): Promise<void> {
     return this.#do(async ({ log }) => {
       await log.truncateTo(to);
@@ -125,7 +127,7 @@ export class FollowerRole {
     });
   }
 
-  /** The leader has nothing of what comes next here: begins again where its log begins. */
+  /** Restarts the log at the leader's log start, because the leader has deleted the next offset. */
   restart(at: Offset): Promise<void> {
     return this.#do(async ({ log }) => {
       await log.restartAt(at);
@@ -147,7 +149,9 @@ export class FollowerRole {
     }
   }
 
-  /** An empty log that is to begin inside a batch begins where the batch does, and its start moves behind. */
+  /**
+   * An empty log whose start is inside a batch restarts at the batch's base offset, and then advances its start again.
+   */
   #takeFromInside(
     first: RecordBatch,
     chunks: readonly Uint8Array[],
@@ -167,8 +171,8 @@ export class FollowerRole {
   }
 
   /**
-   * What the leader has deleted is not kept here, as far as this log goes. It goes before the watermark rises: of what
-   * the leader has deleted nobody can say any more whether it was the same here.
+   * Deletes what the leader has deleted, up to this log's end. This precedes the watermark update, because records that
+   * the leader no longer has cannot be checked for divergence.
    */
   #moveStart({ logStartOffset, highWatermark }: LeaderAnswer): Promise<void> {
     return this.#do(async ({ log }) => {

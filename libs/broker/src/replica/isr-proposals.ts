@@ -13,18 +13,18 @@ export interface IsrProposalsOptions {
   readonly brokerEpoch: () => bigint;
 }
 
-/** Proposals in one request; the rest go with the next. */
+/** The limit on proposals per request. The rest go into the next one. */
 const PROPOSALS_MAX = 1000;
-/** Until the controller is given up, and all is proposed anew. */
+/** After this timeout, all proposals are sent again. */
 const ANSWER_MS_MAX = 5000;
-/** After an answer that settles nothing. */
+/** The delay after a request that left proposals unsettled. */
 const REST_MS = 50;
 
 type Answered = Told<typeof AlterPartition>;
 
 /**
- * The way of ISR proposals to the controller (AlterPartition, KIP-497): all that there are in one request, one request at
- * a time. What is not settled by an answer is proposed again, as it is by then.
+ * Sends ISR proposals to the controller (AlterPartition, KIP-497), batched, with one request in flight. A proposal that
+ * a response does not settle is sent again in its then current form.
  */
 export class IsrProposals {
   readonly #waiting = new Set<Proposing>();
@@ -34,7 +34,7 @@ export class IsrProposals {
 
   constructor(private readonly options: IsrProposalsOptions) {}
 
-  /** Asks for this one soon. It may be there already. */
+  /** Queues a partition's proposal. It may be queued already. */
   add(partition: Proposing): void {
     this.#waiting.add(partition);
     if (!this.#isAsking && this.#resting === undefined && !this.#closed) this.#begin();
@@ -45,7 +45,7 @@ export class IsrProposals {
     this.#resting?.cancel();
   }
 
-  /** What is proposed in one turn goes together. */
+  /** Proposals from the same tick are sent in one request. */
   #begin(): void {
     this.#isAsking = true;
     queueMicrotask(() => void this.#ask());
@@ -71,7 +71,7 @@ export class IsrProposals {
     return taken;
   }
 
-  /** Whether an answer came and the controller knew this broker. */
+  /** Returns whether the controller responded for every proposal. */
   async #send(sent: ReadonlyMap<Proposing, IsrProposal>): Promise<boolean> {
     const { controller, nodeId: brokerId, brokerEpoch } = this.options;
     const request = { brokerId, brokerEpoch: brokerEpoch(), topics: topicsOf(sent) };
@@ -79,7 +79,7 @@ export class IsrProposals {
     try {
       answer = await controller.ask(AlterPartition, request, ANSWER_MS_MAX);
     } catch {
-      answer = undefined; // Not heard, or heard and not answered: the epochs in it make asking again harmless.
+      answer = undefined; // It may or may not have been applied. The epochs make a retry harmless.
     }
     const whole = answer === undefined ? 'REQUEST_TIMED_OUT' : errorName(answer.errorCode);
     const outcomes = whole === 'NONE' ? outcomesOf(answer!) : new Map<string, IsrOutcome>();

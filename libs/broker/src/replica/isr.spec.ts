@@ -5,7 +5,7 @@ import { effectiveMinIsr, highWatermark, lastStableOffset } from './isr.js';
 const at = (value: number) => ({ endOffset: offset(value) });
 
 describe('the high watermark', () => {
-  it('is the leader’s durable end when it stands alone', () => {
+  it('is the leader’s durable end when it has no followers', () => {
     expect(highWatermark(offset(3), offset(7), [])).toBe(7);
   });
 
@@ -28,17 +28,17 @@ describe('the last stable offset', () => {
     expect(lastStableOffset(offset(5), undefined)).toBe(5);
   });
 
-  it('ends where the oldest open transaction begins', () => {
+  it('is the start of the oldest open transaction', () => {
     expect(lastStableOffset(offset(5), offset(2))).toBe(2);
   });
 
-  it('does not pass the high watermark when the transaction began behind it', () => {
+  it('does not pass the high watermark when the transaction started after it', () => {
     expect(lastStableOffset(offset(5), offset(8))).toBe(5);
   });
 });
 
 describe('the minimum of replicas in sync', () => {
-  it('counts at most the replicas there are', () => {
+  it('is capped at the number of replicas', () => {
     expect(effectiveMinIsr(2, 1)).toBe(1);
     expect(effectiveMinIsr(2, 3)).toBe(2);
   });

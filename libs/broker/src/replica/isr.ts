@@ -1,13 +1,13 @@
 import type { NodeId, Offset } from '@trunkline/kernel';
 
-/** How far a replica has everything, as its flush mode counts it. */
+/** The offset below which a replica has everything durable, according to its flush mode. */
 export interface ReplicaState {
   readonly endOffset: Offset;
 }
 
-/** What a leader knows of a follower before the follower has fetched in this reign: nothing. */
+/** The offset of a follower that has not fetched in this leader epoch. */
 export const UNKNOWN_OFFSET = -1 as Offset;
-/** The epoch of a broker that did not say it, or that nobody has heard of. */
+/** The epoch of a broker that is unknown or did not send its epoch. */
 export const UNKNOWN_BROKER_EPOCH = -1n;
 
 /**
@@ -22,38 +22,41 @@ export function highWatermark(before: Offset, leaderEnd: Offset, inSync: Iterabl
   return slowest > before ? slowest : before;
 }
 
-/** The offset below which no transaction is open: what `read_committed` may see. `firstUnstable`: of the oldest open one. */
+/**
+ * The offset below which no transaction is open, which bounds `read_committed`. `firstUnstable` starts the oldest open
+ * one.
+ */
 export function lastStableOffset(watermark: Offset, firstUnstable: Offset | undefined): Offset {
   return firstUnstable !== undefined && firstUnstable < watermark ? firstUnstable : watermark;
 }
 
-/** `min.insync.replicas` asks for no more replicas than there are (seen on Apache Kafka 4.3.1). */
+/** `min.insync.replicas` is capped at the number of replicas, as observed on Apache Kafka 4.3.1. */
 export function effectiveMinIsr(minInsyncReplicas: number, replicaCount: number): number {
   return Math.min(minInsyncReplicas, replicaCount);
 }
 
-/** A follower's fetch, as its leader takes note of it. */
+/** What a leader records of a follower's fetch. */
 export interface FollowerFetch {
   readonly replica: NodeId;
-  /** -1: it did not say. */
+  /** -1 if the follower did not send it. */
   readonly brokerEpoch: bigint;
-  /** It has everything below, as its flush mode wants it. */
+  /** The follower has everything below this offset durable, according to its flush mode. */
   readonly endOffset: Offset;
   readonly startOffset: Offset;
 }
 
-/** What a leader knows of one follower in its present reign. */
+/** A leader's state for one follower in the current leader epoch. */
 export class FollowerState implements ReplicaState {
   endOffset: Offset = UNKNOWN_OFFSET;
   startOffset: Offset = UNKNOWN_OFFSET;
   brokerEpoch = UNKNOWN_BROKER_EPOCH;
-  /** When it last had everything that its leader had at its fetch before. */
+  /** The last time at which it had everything that the leader had. */
   #caughtUpMs: number;
-  /** When it fetched last; before its first fetch, when the reign began. */
+  /** The time of its last fetch, or of the start of the epoch. */
   #fetchMs: number;
   #leaderEndAtFetch: Offset = UNKNOWN_OFFSET;
 
-  /** In sync when the reign began: it has as long as any other to prove it. Else it is behind until it has fetched. */
+  /** A follower that starts the epoch in sync gets the full lag allowance. Any other is behind until it fetches. */
   constructor(wasInSync: boolean, nowMs: number) {
     this.#caughtUpMs = wasInSync ? nowMs : Number.NEGATIVE_INFINITY;
     this.#fetchMs = nowMs;
@@ -67,12 +70,12 @@ export class FollowerState implements ReplicaState {
     return this.endOffset !== UNKNOWN_OFFSET;
   }
 
-  /** Whether a fetch came from an uptime of the broker that has ended since: a late one must not count (KIP-903). */
+  /** Whether a fetch comes from an earlier run of the broker. Such a late fetch must not count (KIP-903). */
   isStale(brokerEpoch: bigint): boolean {
     return brokerEpoch !== UNKNOWN_BROKER_EPOCH && brokerEpoch < this.brokerEpoch;
   }
 
-  /** A follower that asks for what the leader had at the fetch before was caught up at that moment. */
+  /** A follower that has reached the leader's end as of its previous fetch was caught up at the time of that fetch. */
   fetched({ endOffset, startOffset, brokerEpoch }: FollowerFetch, leaderEnd: Offset, nowMs: number): void {
     if (endOffset >= leaderEnd) this.#caughtUpMs = Math.max(this.#caughtUpMs, nowMs);
     else if (this.hasFetched && endOffset >= this.#leaderEndAtFetch) {
@@ -89,7 +92,7 @@ export class FollowerState implements ReplicaState {
     return this.endOffset >= leaderEnd || nowMs - this.#caughtUpMs <= lagMaxMs;
   }
 
-  /** For choosing among followers: the larger, the fresher. */
+  /** For ranking followers: a larger value is more recent. */
   get caughtUpMs(): number {
     return this.#caughtUpMs;
   }

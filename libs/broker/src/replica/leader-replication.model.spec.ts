@@ -12,8 +12,8 @@ type Event =
   | { readonly kind: 'append'; readonly count: number }
   | { readonly kind: 'fetch'; readonly id: NodeId; readonly behind: number }
   | { readonly kind: 'wait'; readonly ms: number }
-  | { readonly kind: 'decide'; readonly how: 'accept' | 'accept, answer lost' | 'refuse' | 'lose' }
-  | { readonly kind: 'hear' };
+  | { readonly kind: 'decide'; readonly how: 'accept' | 'accept, response lost' | 'reject' | 'lose' }
+  | { readonly kind: 'metadata' };
 
 const event: fc.Arbitrary<Event> = fc.oneof(
   fc.record({ kind: fc.constant('append' as const), count: fc.integer({ min: 1, max: 3 }) }),
@@ -25,15 +25,15 @@ const event: fc.Arbitrary<Event> = fc.oneof(
   fc.record({ kind: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 150 }) }),
   fc.record({
     kind: fc.constant('decide' as const),
-    how: fc.constantFrom('accept', 'accept, answer lost', 'refuse', 'lose'),
+    how: fc.constantFrom('accept', 'accept, response lost', 'reject', 'lose'),
   }),
-  fc.constant({ kind: 'hear' as const }),
+  fc.constant({ kind: 'metadata' as const }),
 );
 
-/** The whole world of one reign, told naively: everything is recomputed from everything that happened. */
+/** A naive model of one leader epoch, which recomputes everything from the events. */
 class Model {
   readonly #leader: LeaderReplication;
-  /** The controller's truth: compare-and-set. */
+  /** The controller's state, changed by compare-and-set. */
   #controller = { partitionEpoch: 0, isr: [LEADER, ...FOLLOWERS.slice(0, 2)] };
   readonly #fetched = new Map<NodeId, number>();
   #end = START;
@@ -73,24 +73,24 @@ class Model {
         return leader.tick(this.#nowMs);
       case 'decide':
         return this.#decide(next.how);
-      case 'hear': {
+      case 'metadata': {
         const state = { leaderEpoch: 3, replicas: [LEADER, ...FOLLOWERS], ...this.#controller };
         return void leader.become(state, this.#nowMs);
       }
     }
   }
 
-  #decide(how: 'accept' | 'accept, answer lost' | 'refuse' | 'lose'): void {
+  #decide(how: 'accept' | 'accept, response lost' | 'reject' | 'lose'): void {
     const proposal = this.#sent;
     if (proposal === undefined) return;
     const settle = (error: string): void => this.#leader.settle(proposal, { kind: 'refused', error }, this.#nowMs);
     if (how === 'lose') return settle('REQUEST_TIMED_OUT');
-    this.#sent = undefined; // Heard, and not heard again: but for an answer that is lost.
+    this.#sent = undefined; // Delivered once; it is resent only if the response is lost.
     if (proposal.partitionEpoch !== this.#controller.partitionEpoch) return settle('INVALID_UPDATE_VERSION');
-    if (how === 'refuse') return settle('INELIGIBLE_REPLICA'); // Told only when nothing was accepted before.
+    if (how === 'reject') return settle('INELIGIBLE_REPLICA'); // Returned only if nothing was accepted before.
     const isr = proposal.isr.map(({ brokerId }) => brokerId);
     this.#controller = { partitionEpoch: proposal.partitionEpoch + 1, isr };
-    if (how === 'accept, answer lost') return settle('REQUEST_TIMED_OUT');
+    if (how === 'accept, response lost') return settle('REQUEST_TIMED_OUT');
     this.#leader.settle(proposal, { kind: 'state', leaderEpoch: 3, ...this.#controller }, this.#nowMs);
   }
 
@@ -98,18 +98,18 @@ class Model {
     const { highWatermark, maximalIsr, isr } = this.#leader;
     invariant(highWatermark >= before && highWatermark <= this.#end, 'the watermark rises, and not above the end');
     invariant(highWatermark === before || isr.length >= MIN_ISR, 'nothing is committed below the minimum');
-    // Whoever the controller may elect has everything that was ever committed in this reign.
+    // Every replica that the controller may elect has everything that was committed in this epoch.
     for (const id of this.#controller.isr) {
-      invariant(maximalIsr.includes(id), 'the maximal ISR holds the controller’s');
+      invariant(maximalIsr.includes(id), 'the maximal ISR includes the controller’s');
       const has = id === LEADER ? this.#end : (this.#fetched.get(id) ?? -1);
-      invariant(highWatermark === before || has >= highWatermark, 'who may be elected has what is committed');
+      invariant(highWatermark === before || has >= highWatermark, 'every electable replica has the committed records');
     }
   }
 
-  /** Everybody fetches, and the controller answers: all that was appended is committed. */
+  /** All followers fetch and the controller responds, after which everything is committed. */
   calm(): void {
     for (let round = 0; round < 12; round++) {
-      this.play({ kind: 'hear' });
+      this.play({ kind: 'metadata' });
       this.play({ kind: 'wait', ms: 251 });
       for (const id of FOLLOWERS) {
         this.play({ kind: 'fetch', id, behind: 0 });
@@ -121,8 +121,8 @@ class Model {
   }
 }
 
-describe('a leader’s sums', () => {
-  it('commit nothing that somebody who may be elected lacks, whatever is late, lost or refused', () => {
+describe('the leader’s ISR and watermark logic', () => {
+  it('commits nothing that an electable replica lacks, whatever is delayed, lost or rejected', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 80 }), (events) => {
         const model = new Model();

@@ -3,10 +3,10 @@ import { nodeId, offset } from '@trunkline/kernel';
 import { type IsrOutcome, type IsrProposal, LeaderReplication } from './leader-replication.js';
 
 /**
- * A leader, 1, and what happens to it, one line an event; the transcript says after each what it would do.
+ * Runs a script of events on leader 1, one per line. The transcript shows the leader's reaction to each.
  *
- * `reign EPOCH at START [min N] [hw OFFSET] replicas 1 2 3 isr 1 2`, `end OFFSET` (the leader's own), `deletes OFFSET`,
- * `fetch ID OFFSET [from START] [broker EPOCH]`, `wait MS` (and look who lags), `accepted`, `refused ERROR`, `metadata
+ * `epoch EPOCH at START [min N] [hw OFFSET] replicas 1 2 3 isr 1 2`, `end OFFSET` (the leader's own), `deletes OFFSET`,
+ * `fetch ID OFFSET [from START] [broker EPOCH]`, `wait MS` (and check for lag), `accepted`, `refused ERROR`, `metadata
  * PARTITION-EPOCH isr 1 2 [replicas 1 2 3]`, `fence ID`, `unfence ID EPOCH`.
  */
 function play(script: string): string {
@@ -58,7 +58,7 @@ class Story {
       isr: list('isr').map(nodeId),
     };
     switch (verb) {
-      case 'reign': {
+      case 'epoch': {
         this.#end = Number(after('at'));
         const [minIsr, watermark] = [Number(after('min') ?? 1), offset(Number(after('hw') ?? 0))];
         const start = { epochStart: offset(this.#end), ownEnd: offset(this.#end), highWatermark: watermark };
@@ -102,7 +102,7 @@ class Story {
         this.#epochs.set(nodeId(first), BigInt(words[1]!));
         return;
       default:
-        throw new Error(`what is ${verb}?`);
+        throw new Error(`unknown command ${verb}`);
     }
   }
 
@@ -125,10 +125,10 @@ class Story {
 }
 
 describe('a leader', () => {
-  it('raises the watermark to what all in sync have fetched in its reign', () => {
+  it('advances the watermark to what all in-sync replicas have fetched in its epoch', () => {
     expect(
       play(`
-        reign 5 at 10 hw 4 replicas 1 2 3 isr 1 2 3
+        epoch 5 at 10 hw 4 replicas 1 2 3 isr 1 2 3
         end 12
         fetch 2 10
         fetch 3 10
@@ -138,7 +138,7 @@ describe('a leader', () => {
         end 13`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 4 replicas 1 2 3 isr 1 2 3
+     > epoch 5 at 10 hw 4 replicas 1 2 3 isr 1 2 3
          watermark 4, isr 1 2 3
      > end 12
      > fetch 2 10
@@ -154,10 +154,10 @@ describe('a leader', () => {
     `);
   });
 
-  it('lets a follower join once it has the watermark and the beginning of the reign, and counts it from then on', () => {
+  it('adds a follower that has reached the watermark and the start of the epoch, and counts it from then on', () => {
     expect(
       play(`
-        reign 5 at 10 hw 4 replicas 1 2 3 isr 1 2
+        epoch 5 at 10 hw 4 replicas 1 2 3 isr 1 2
         fetch 3 8
         fetch 2 10
         end 12
@@ -168,7 +168,7 @@ describe('a leader', () => {
         fetch 3 12`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 4 replicas 1 2 3 isr 1 2
+     > epoch 5 at 10 hw 4 replicas 1 2 3 isr 1 2
          watermark 4, isr 1 2
      > fetch 3 8
      > fetch 2 10
@@ -186,16 +186,16 @@ describe('a leader', () => {
     `);
   });
 
-  it('takes in nobody who has something left from below where its own log begins: it may be another’s', () => {
+  it('does not add a follower with records below the leader’s log start, which may have diverged', () => {
     expect(
       play(`
-        reign 5 at 10 hw 10 replicas 1 2 3 isr 1 2
+        epoch 5 at 10 hw 10 replicas 1 2 3 isr 1 2
         deletes 10
         fetch 3 10 from 4
         fetch 3 10 from 10`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 10 replicas 1 2 3 isr 1 2
+     > epoch 5 at 10 hw 10 replicas 1 2 3 isr 1 2
          watermark 10, isr 1 2
      > deletes 10
      > fetch 3 10 from 4
@@ -208,7 +208,7 @@ describe('a leader', () => {
   it('waits for a silent follower until the controller has agreed that it is out', () => {
     expect(
       play(`
-        reign 5 at 10 hw 10 min 2 replicas 1 2 3 isr 1 2 3
+        epoch 5 at 10 hw 10 min 2 replicas 1 2 3 isr 1 2 3
         fetch 2 10
         fetch 3 10
         end 11
@@ -223,7 +223,7 @@ describe('a leader', () => {
         accepted`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 10 min 2 replicas 1 2 3 isr 1 2 3
+     > epoch 5 at 10 hw 10 min 2 replicas 1 2 3 isr 1 2 3
          watermark 10, isr 1 2 3
      > fetch 2 10
      > fetch 3 10
@@ -247,10 +247,10 @@ describe('a leader', () => {
     `);
   });
 
-  it('proposes nobody who is fenced, or who fetched in an uptime that has ended', () => {
+  it('does not propose a broker that is fenced or that fetched in an earlier run', () => {
     expect(
       play(`
-        reign 5 at 10 hw 10 replicas 1 2 3 isr 1 2
+        epoch 5 at 10 hw 10 replicas 1 2 3 isr 1 2
         fence 3
         fetch 3 10 broker 30
         unfence 3 31
@@ -262,7 +262,7 @@ describe('a leader', () => {
         fetch 3 10 broker 31`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 10 replicas 1 2 3 isr 1 2
+     > epoch 5 at 10 hw 10 replicas 1 2 3 isr 1 2
          watermark 10, isr 1 2
      > fence 3
      > fetch 3 10 broker 30
@@ -279,10 +279,10 @@ describe('a leader', () => {
     `);
   });
 
-  it('asks again when no answer came, and leaves it to newer metadata when it was overtaken', () => {
+  it('retries a proposal without a response, and leaves a superseded one to newer metadata', () => {
     expect(
       play(`
-        reign 5 at 10 hw 10 replicas 1 2 3 isr 1 2
+        epoch 5 at 10 hw 10 replicas 1 2 3 isr 1 2
         fetch 2 10
         fetch 3 10
         refused REQUEST_TIMED_OUT
@@ -296,7 +296,7 @@ describe('a leader', () => {
         metadata 4 isr 1 2 3`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 10 replicas 1 2 3 isr 1 2
+     > epoch 5 at 10 hw 10 replicas 1 2 3 isr 1 2
          watermark 10, isr 1 2
      > fetch 2 10
      > fetch 3 10
@@ -318,10 +318,10 @@ describe('a leader', () => {
     `);
   });
 
-  it('takes in replicas of a reassignment, and forgets those that left', () => {
+  it('tracks the replicas that a reassignment adds, and forgets those that it removes', () => {
     expect(
       play(`
-        reign 5 at 10 hw 10 replicas 1 2 isr 1 2
+        epoch 5 at 10 hw 10 replicas 1 2 isr 1 2
         fetch 2 10
         metadata 1 isr 1 2 replicas 1 2 3
         fetch 3 4
@@ -332,7 +332,7 @@ describe('a leader', () => {
         fetch 3 12`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 5 at 10 hw 10 replicas 1 2 isr 1 2
+     > epoch 5 at 10 hw 10 replicas 1 2 isr 1 2
          watermark 10, isr 1 2
      > fetch 2 10
      > metadata 1 isr 1 2 replicas 1 2 3
@@ -350,10 +350,10 @@ describe('a leader', () => {
     `);
   });
 
-  it('does not wait for a replica that the controller took out, until it fetches again', () => {
+  it('does not wait for a replica that the controller removed from the ISR until it fetches again', () => {
     expect(
       play(`
-        reign 0 at 0 min 2 replicas 1 2 3 isr 1 2 3
+        epoch 0 at 0 min 2 replicas 1 2 3 isr 1 2 3
         fetch 2 0
         fetch 3 0
         end 5
@@ -361,7 +361,7 @@ describe('a leader', () => {
         metadata 1 isr 1 2`),
     ).toMatchInlineSnapshot(`
      "
-     > reign 0 at 0 min 2 replicas 1 2 3 isr 1 2 3
+     > epoch 0 at 0 min 2 replicas 1 2 3 isr 1 2 3
          watermark 0, isr 1 2 3
      > fetch 2 0
      > fetch 3 0

@@ -8,7 +8,7 @@ import {
   UNKNOWN_OFFSET,
 } from './isr.js';
 
-/** What the metadata says of a partition to the node that leads it. */
+/** The metadata of a partition that its leader needs. */
 export interface LeaderState {
   readonly leaderEpoch: number;
   readonly partitionEpoch: number;
@@ -16,18 +16,18 @@ export interface LeaderState {
   readonly isr: readonly NodeId[];
 }
 
-/** What a leader must know of its cluster. */
+/** What a leader needs to know of its cluster. */
 export interface ReplicationRules {
   readonly nodeId: NodeId;
   /** replica.lag.time.max.ms */
   readonly lagMaxMs: number;
   /** This broker's own epoch. */
   brokerEpoch(): bigint;
-  /** The epoch of a broker that may be in an ISR; undefined when it is fenced, about to stop, or not known (KIP-841). */
+  /** The epoch of a broker that may be in an ISR. Undefined if it is fenced, shutting down or unknown (KIP-841). */
   eligibleEpoch(id: NodeId): bigint | undefined;
 }
 
-/** Where a reign begins: the log's end then, and the watermark that this replica had heard of. */
+/** The state at the start of a leader epoch: the log end, and the watermark that this replica knew. */
 export interface ReignStart {
   readonly epochStart: Offset;
   readonly highWatermark: Offset;
@@ -38,15 +38,15 @@ export interface ReignStart {
   readonly nowMs: number;
 }
 
-/** A new ISR that the controller is asked for: a compare-and-set on both epochs (KIP-497, KIP-903). */
+/** A request to the controller for a new ISR: a compare-and-set on both epochs (KIP-497, KIP-903). */
 export interface IsrProposal {
   readonly leaderEpoch: number;
   readonly partitionEpoch: number;
-  /** With the epochs under which each of them fetched. */
+  /** The members, each with the broker epoch of its last fetch. */
   readonly isr: readonly { readonly brokerId: NodeId; readonly brokerEpoch: bigint }[];
 }
 
-/** What became of a proposal. */
+/** The outcome of a proposal. */
 export type IsrOutcome =
   | {
       readonly kind: 'state';
@@ -54,12 +54,12 @@ export type IsrOutcome =
       readonly partitionEpoch: number;
       readonly isr: readonly NodeId[];
     }
-  /** `error`: a name of Kafka's, or any other word when no answer came. */
+  /** `error` is a Kafka error name, or any other string if there was no response. */
   | { readonly kind: 'refused'; readonly error: string };
 
-/** The controller will not have it: as if it had not been asked. It may be asked again. */
+/** The controller definitely did not apply the proposal. It may be made again. */
 const TAKEN_BACK: ReadonlySet<string> = new Set(['OPERATION_NOT_ATTEMPTED', 'INELIGIBLE_REPLICA']);
-/** Newer metadata is on its way, and decides: until then the proposal may or may not hold. */
+/** Newer metadata will decide. Until it arrives, the proposal may or may not have been applied. */
 const SUPERSEDED: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'UNKNOWN_TOPIC_ID',
@@ -68,23 +68,25 @@ const SUPERSEDED: ReadonlySet<string> = new Set([
   'INVALID_REQUEST',
   'NEW_LEADER_ELECTED',
 ]);
-/** After the controller refused a replica, nobody new is proposed for so long: each fetch would ask again. */
+/**
+ * After the controller rejects a replica, no addition is proposed for this long. Otherwise each fetch would propose it.
+ */
 const REFUSED_PAUSE_MS = 250;
 
 interface Pending {
   readonly proposal: IsrProposal;
-  /** The replica that is to join; undefined: some are to leave. */
+  /** The replica that is to join; undefined if the proposal shrinks the ISR. */
   readonly joins: NodeId | undefined;
   sent: boolean;
 }
 
 /**
- * The arithmetic of a leader with followers, in one reign: who is in sync, and below which offset all have everything.
+ * Computes the ISR and the high watermark of a leader with followers, for one leader epoch.
  *
- * It knows no log, no clock and no controller: fetches, ends, times, metadata and answers go in; {@link highWatermark}
- * and {@link takeProposal} say what follows. A replica that is about to join counts for the watermark from the moment
- * it is proposed; one that is about to leave counts until the controller has agreed (KIP-497). The watermark stands
- * while fewer than min.insync.replicas are in sync (KIP-966).
+ * It does no I/O and has no clock. Its inputs are fetches, log ends, times, metadata and controller responses; its
+ * outputs are {@link highWatermark} and {@link takeProposal}. A joining replica counts for the watermark as soon as it
+ * is proposed, and a leaving one until the controller has agreed (KIP-497). The watermark does not advance while fewer
+ * than min.insync.replicas are in sync (KIP-966).
  */
 export class LeaderReplication {
   readonly #followers = new Map<NodeId, FollowerState>();
@@ -114,18 +116,18 @@ export class LeaderReplication {
     this.#advance();
   }
 
-  /** Below it every in-sync replica has everything. It never moves back. */
+  /** Every in-sync replica has everything below this offset. It never decreases. */
   get highWatermark(): Offset {
     return this.#highWatermark;
   }
-  /** As the controller has agreed. */
+  /** The ISR that the controller has committed. */
   get isr(): readonly NodeId[] {
     return [...this.#isr];
   }
   get isrCount(): number {
     return this.#isr.size;
   }
-  /** As it may be by now: the controller's, and who was proposed to join. */
+  /** The committed ISR plus the replica that is proposed to join. */
   get maximalIsr(): readonly NodeId[] {
     const joins = this.#pending?.joins;
     return joins === undefined ? this.isr : [...this.#isr, joins];
@@ -133,7 +135,7 @@ export class LeaderReplication {
   get partitionEpoch(): number {
     return this.#partitionEpoch;
   }
-  /** Whether fewer replicas are in sync than min.insync.replicas asks for. */
+  /** Whether fewer than min.insync.replicas are in sync. */
   get isUnderMinIsr(): boolean {
     return this.#isr.size < effectiveMinIsr(this.#minIsr, this.#replicaCount);
   }
@@ -142,14 +144,14 @@ export class LeaderReplication {
     return this.#pending !== undefined && !this.#pending.sent;
   }
 
-  /** What is known of a follower; undefined when the node has no replica. */
+  /** The state of a follower, or undefined if that node has no replica. */
   follower(id: NodeId): FollowerState | undefined {
     return this.#followers.get(id);
   }
 
   /**
-   * Whether another replica in sync has fetched within `silentMs`, or there is none. When all are silent, one of them may
-   * lead by now, and this node be cut off from whoever would tell it.
+   * Whether another in-sync replica has fetched within `silentMs`, or there is none. If all are silent, this node may
+   * be partitioned and one of them may have become the leader.
    */
   isFollowed(nowMs: number, silentMs: number): boolean {
     let isAlone = true;
@@ -162,7 +164,7 @@ export class LeaderReplication {
     return isAlone;
   }
 
-  /** Below it nothing is needed any more, of all in-sync replicas; -1 while one has not said where its log begins. */
+  /** The lowest log start of the in-sync replicas; -1 while one has not reported its start. */
   lowWatermark(ownStart: Offset): Offset {
     let lowest = ownStart;
     for (const id of this.#isr) {
@@ -173,9 +175,9 @@ export class LeaderReplication {
   }
 
   /**
-   * A follower fetched, in this leader epoch and where the logs agree: the caller has seen to both (KIP-320). It may
-   * join the ISR at or above the watermark and at or above where the reign began (KAFKA-7128), and with nothing left from
-   * below `ownStart`, where the leader's log begins: of what the leader has deleted nobody can say whether it was the same.
+   * Records a follower's fetch. The caller has checked the leader epoch and that the logs agree (KIP-320). A follower
+   * may join the ISR once it has reached both the watermark and the start of the epoch (KAFKA-7128). It must also have
+   * nothing below `ownStart`, the leader's log start, because such records cannot be checked for divergence.
    */
   fetched(position: FollowerFetch, nowMs: number, ownStart: Offset): void {
     const follower = this.#followers.get(position.replica);
@@ -188,14 +190,14 @@ export class LeaderReplication {
     this.#advance();
   }
 
-  /** The leader's own log is durable up to here. */
+  /** Records the durable end of the leader's own log. */
   reached(ownEnd: Offset, nowMs: number): void {
     this.#nowMs = nowMs;
     this.#ownEnd = ownEnd;
     this.#advance();
   }
 
-  /** Time passed, or brokers changed: who has been behind for too long is proposed to leave. */
+  /** Proposes to remove the replicas that have lagged for too long. Call it periodically, and when brokers change. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#pending === undefined) {
@@ -205,16 +207,18 @@ export class LeaderReplication {
     this.#advance();
   }
 
-  /** Another min.insync.replicas holds. */
+  /** Applies a new min.insync.replicas. */
   require(minIsr: number, nowMs: number): void {
     this.#minIsr = minIsr;
     this.#nowMs = nowMs;
     this.#advance();
   }
 
-  /** Newer metadata of the same reign; an older partition epoch is none (KAFKA-13790). Says whether it was taken. */
+  /**
+   * Applies metadata of the same leader epoch. Ignores an older partition epoch (KAFKA-13790), and then returns false.
+   */
   become(state: LeaderState, nowMs: number): boolean {
-    invariant(state.leaderEpoch === this.leaderEpoch, 'a reign has one leader epoch');
+    invariant(state.leaderEpoch === this.leaderEpoch, 'the leader epoch does not change');
     if (state.partitionEpoch <= this.#partitionEpoch) return false;
     this.#nowMs = nowMs;
     this.#partitionEpoch = state.partitionEpoch;
@@ -224,14 +228,14 @@ export class LeaderReplication {
     return true;
   }
 
-  /** The proposal to send, once; {@link settle} says what became of it. */
+  /** Returns the proposal to send, once. Report its outcome with {@link settle}. */
   takeProposal(): IsrProposal | undefined {
     if (this.#pending === undefined || this.#pending.sent) return undefined;
     this.#pending.sent = true;
     return this.#pending.proposal;
   }
 
-  /** What became of a proposal that was sent. After newer metadata it does not matter any more. */
+  /** Applies the outcome of a proposal. It is ignored if newer metadata has arrived. */
   settle(proposal: IsrProposal, outcome: IsrOutcome, nowMs: number): void {
     if (this.#pending?.proposal !== proposal) return;
     this.#nowMs = nowMs;
@@ -255,7 +259,7 @@ export class LeaderReplication {
     const before = this.#isr;
     this.#replicaCount = replicas.length;
     this.#isr = new Set(isr);
-    // Whom the controller took out (his disk has failed, say) is not about to join before he fetches again.
+    // A replica that the controller removed, say after a disk failure, is not joining until it fetches again.
     for (const id of before) if (!this.#isr.has(id)) this.#followers.delete(id);
     for (const id of this.#followers.keys()) if (!replicas.includes(id)) this.#followers.delete(id);
     for (const id of replicas) {
@@ -270,7 +274,7 @@ export class LeaderReplication {
     return endOffset >= this.#highWatermark && endOffset >= this.epochStart && this.#isEligible(id, follower);
   }
 
-  /** Neither fenced nor about to stop, and still in the uptime in which it fetched (KIP-841, KIP-903). */
+  /** Not fenced, not shutting down, and still in the run in which it fetched (KIP-841, KIP-903). */
   #isEligible(id: NodeId, { brokerEpoch }: FollowerState): boolean {
     const current = this.#rules.eligibleEpoch(id);
     return current !== undefined && (brokerEpoch === UNKNOWN_BROKER_EPOCH || brokerEpoch === current);
@@ -296,7 +300,10 @@ export class LeaderReplication {
     this.#highWatermark = highWatermark(this.#highWatermark, this.#ownEnd, this.#waitedFor());
   }
 
-  /** The maximal ISR, and whoever has caught up and is about to join: else under load it would never get there. */
+  /**
+   * The maximal ISR, plus caught-up followers that are about to join. Under load they would otherwise never reach the
+   * watermark.
+   */
   *#waitedFor(): Generator<FollowerState, void, void> {
     for (const [id, follower] of this.#followers) {
       if (this.#isr.has(id) || this.#pending?.joins === id || this.#isJoining(id, follower)) yield follower;

@@ -3,32 +3,32 @@ import type { Log } from '@trunkline/log';
 import type { TopicConfig } from '@trunkline/metadata';
 import type { IsrOutcome, IsrProposal, ReplicationRules } from './leader-replication.js';
 
-/** Whoever waits until a partition has something to say: a watermark moved, it failed, it changed hands, it is gone. */
+/** Notified when a partition's watermark moves, or when it fails, changes leader or is deleted. */
 export interface PartitionWatcher {
   moved(): void;
 }
 
-/** What the metadata says of a partition. */
+/** The metadata of a partition. */
 export interface PartitionState {
   readonly leaderEpoch: Epoch;
   readonly partitionEpoch: number;
-  /** -1: none. */
+  /** -1 if there is none. */
   readonly leader: NodeId;
   readonly replicas: readonly NodeId[];
   readonly isr: readonly NodeId[];
 }
 
-/** What partitions with several replicas need of their node. */
+/** What a replicated partition needs of its node. */
 export interface ReplicationWorld extends ReplicationRules {
-  /** Milliseconds that never go back. */
+  /** Monotonic time in milliseconds. */
   monotonicMs(): number;
-  /** The partition has an ISR to propose: {@link Proposing.takeProposal}. */
+  /** Called when a partition has an ISR proposal; see {@link IsrProposer.takeProposal}. */
   hasProposal(partition: Proposing): void;
   /** A write or a sync of a partition's log has failed. */
   logFailed?(): void;
 }
 
-/** What a partition is made of. */
+/** The options of {@link Partition.open}. */
 export interface PartitionParts {
   readonly topic: string;
   readonly topicId: Uuid;
@@ -36,7 +36,7 @@ export interface PartitionParts {
   readonly log: Log;
   readonly config: TopicConfig;
   readonly world: ReplicationWorld;
-  /** What this replica had heard of as its high watermark before it was closed; left out: nothing. */
+  /** The high watermark that this replica knew before it was closed, if any. */
   readonly knownWatermark?: Offset;
 }
 
@@ -44,8 +44,8 @@ export interface PartitionParts {
 export interface Proposing {
   readonly topicId: Uuid;
   readonly index: number;
-  /** What the controller is to be asked, once; undefined: nothing any more. */
+  /** Returns the proposal for the controller, once; undefined if there is none. */
   takeProposal(): IsrProposal | undefined;
-  /** What became of it. */
+  /** Applies the outcome of a proposal. */
   settleProposal(proposal: IsrProposal, outcome: IsrOutcome): void;
 }

@@ -72,7 +72,7 @@ function recorder() {
   return { seen, waiter };
 }
 
-/** Whether everything that only needs microtasks is done before the event loop turns. */
+/** Whether `done` becomes true through microtasks alone, before the next event-loop iteration. */
 async function inThisTurn(done: () => boolean): Promise<boolean> {
   let turned = false;
   setImmediate(() => (turned = true));
@@ -81,7 +81,7 @@ async function inThisTurn(done: () => boolean): Promise<boolean> {
 }
 
 describe('a partition in flush mode os', () => {
-  it('commits an append, and tells who watches, in the same turn', async () => {
+  it('commits an append and notifies watchers in the same tick', async () => {
     const partition = await openPartition('os');
     const { seen, waiter } = recorder();
     partition.watch({ moved: () => seen.push(`watermark ${partition.highWatermark}`) });
@@ -157,7 +157,7 @@ describe('a partition in flush mode group-commit', () => {
     expect(seen).toContain('a committed');
   });
 
-  it('lets a duplicate wait for the first, and answers it at once when that is committed', async () => {
+  it('makes a duplicate wait for the original, and completes it immediately once that is committed', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     const partition = await openPartition('group-commit', disk);
     const { seen, waiter } = recorder();
@@ -174,7 +174,7 @@ describe('a partition in flush mode group-commit', () => {
     expect(partition.log.endOffset).toBe(2);
   });
 
-  it('tells all who wait, and all who come, when its log fails', async () => {
+  it('fails current and later appends when its log fails', async () => {
     const disk = new SimDisk({ seed: 1 });
     const partition = await openPartition('group-commit', disk);
     const { seen, waiter } = recorder();
@@ -188,7 +188,7 @@ describe('a partition in flush mode group-commit', () => {
 });
 
 describe('a partition', () => {
-  it('refuses stale and unknown leader epochs, and requests once it does not lead', async () => {
+  it('rejects stale and unknown leader epochs, and requests once it is not the leader', async () => {
     const partition = await openPartition('os');
     expect(() => partition.mustLead(4)).not.toThrow();
     expect(() => partition.mustLead(3)).toThrow('FENCED_LEADER_EPOCH');
@@ -198,7 +198,7 @@ describe('a partition', () => {
     expect(() => partition.mustLead(4)).toThrow('FENCED_LEADER_EPOCH');
   });
 
-  it('has a new reign on disk before it leads', async () => {
+  it('persists a new leader epoch before it leads', async () => {
     const partition = await openPartition('os');
     partition.append(batch('a'), undefined);
     await partition.become({ ...LEADER, leaderEpoch: 6 as Epoch });
@@ -208,7 +208,7 @@ describe('a partition', () => {
     expect(partition.log.epochForOffset(1 as Offset)).toBe(6);
   });
 
-  it('goes on in its reign when only the ISR changes (KAFKA-13790), and tells who waits that too few are left', async () => {
+  it('keeps its leader epoch when only the ISR changes (KAFKA-13790), and fails waiters below the minimum ISR', async () => {
     const partition = await openPartition('os', undefined, configOf('os', { minInSyncReplicas: 2 }));
     partition.append(batch('a'), undefined);
     const reign = { ...LEADER, leaderEpoch: 5 as Epoch, replicas: [HERE, THERE], isr: [HERE, THERE] };
@@ -220,13 +220,13 @@ describe('a partition', () => {
     expect(seen).toEqual(['b: NOT_ENOUGH_REPLICAS_AFTER_APPEND']);
     expect([partition.epochStartOffset, partition.leaderEpoch]).toEqual([1, 5]);
     expect(partition.highWatermark).toBeLessThan(2);
-    // It may be committed yet: a producer repeats it under the same sequence.
+    // It may still be committed; the producer retries it with the same sequence.
     await partition.become({ ...reign, partitionEpoch: 2 });
     partition.followerFetched({ replica: THERE, endOffset: 2 as Offset, startOffset: 0 as Offset, brokerEpoch: 1n });
     expect(partition.highWatermark).toBe(2);
   });
 
-  it('tells who waits when it loses its leadership, and when its topic is deleted', async () => {
+  it('notifies waiters when it loses leadership, and when its topic is deleted', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     const partition = await openPartition('group-commit', disk);
     const { seen, waiter } = recorder();
@@ -241,7 +241,7 @@ describe('a partition', () => {
     disk.release();
   });
 
-  it('lets a follower wait for its disk only while that lacks something, and no longer than it follows', async () => {
+  it('makes a follower wait for its disk only while data is unsynced and it still follows', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     const partition = await openPartition('group-commit', disk);
     await partition.become(FOLLOWER);
@@ -259,7 +259,7 @@ describe('a partition', () => {
     disk.release();
   });
 
-  it('asks for enough replicas in sync, but for no more than there are', async () => {
+  it('requires min.insync.replicas, capped at the number of replicas', async () => {
     const partition = await openPartition('os', undefined, configOf('os', { minInSyncReplicas: 2 }));
     expect(() => partition.mustHaveMinIsr()).not.toThrow();
     await partition.become({ ...LEADER, partitionEpoch: 1, replicas: [HERE, THERE, ELSEWHERE] });
@@ -268,7 +268,7 @@ describe('a partition', () => {
     expect(() => partition.mustHaveMinIsr()).not.toThrow();
   });
 
-  it('reads nothing beyond the watermark, and refuses what its log does not have', async () => {
+  it('reads nothing beyond the watermark, and rejects offsets outside its log', async () => {
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     const partition = await openPartition('group-commit', disk);
     disk.hold();
@@ -281,7 +281,7 @@ describe('a partition', () => {
     disk.release();
   });
 
-  it('tells a coordinator when its own batch is committed, or never will be', async () => {
+  it('notifies a coordinator when its batch is committed, and throws if it cannot be', async () => {
     const partition = await openPartition('os');
     const seen: unknown[] = [];
     partition.appendInternal(batch('a').bytes, (error) => seen.push(error?.message ?? 'committed'));

@@ -17,23 +17,22 @@ import type {
 import { produceRules } from './produce-rules.js';
 import type { CommitWaiter } from './uncommitted.js';
 
-/** The leader epoch a client left out. */
+/** The leader epoch of a client that sent none. */
 export const NO_EPOCH = -1;
 
 const NOTHING: LogRead = { chunks: [], sizeBytes: 0, nextOffset: 0 as Offset };
 
 /**
- * A replica of a partition on this node: its log, its watermarks, and who waits for them.
+ * A replica of a partition on this node: its log, its watermarks and their waiters.
  *
- * Everything here happens in the caller's turn of the event loop. When the log says that an append is durable, or a
- * follower's fetch that it has got so far, the high watermark moves, produces below it are completed in the order of
- * their offsets, and watchers are told, before the call returns: so an append in flush mode `os` and the fetches parked
- * on it are answered in one turn.
+ * Everything here is synchronous. When the log reports an append as durable, or a follower reports its position, the
+ * high watermark advances, the produces below it complete in offset order, and watchers are notified before the call
+ * returns. An append in flush mode `os` and the fetches parked on it therefore complete in one tick.
  *
- * A leader without followers does no arithmetic: the watermark is what its log has durable. With followers it is
- * `LeaderReplication` that says it; a follower has it from its leader, as far as its own log is durable.
+ * The watermark of a leader without followers is the durable end of its log. With followers, `LeaderReplication`
+ * computes it. A follower takes it from its leader, up to its own durable end.
  *
- * As long as no transaction can be open, the last stable offset is the watermark.
+ * There are no transactions, so the last stable offset equals the watermark.
  */
 export class Partition implements Proposing {
   readonly topic: string;
@@ -43,12 +42,12 @@ export class Partition implements Proposing {
   readonly #world: ReplicationWorld;
   readonly #commitment: Commitment;
   readonly #watchers = new Set<PartitionWatcher>();
-  /** Followers' fetches: they read up to the log's end. */
+  /** Followers' fetches, which read up to the log end. */
   readonly #followerWatchers = new Set<PartitionWatcher>();
   #config: TopicConfig;
   #rules: ProduceRules;
   #state: PartitionState;
-  /** False while a new reign is being written down: nobody is served meanwhile. */
+  /** False while a new leader epoch is being persisted. No request is served meanwhile. */
   #serves = false;
   #replication: LeaderReplication | undefined;
   #follower: FollowerRole | undefined;
@@ -79,7 +78,7 @@ export class Partition implements Proposing {
     };
   }
 
-  /** Takes a log into service. A leader's reign is on disk before the promise resolves (KAFKA-7415). */
+  /** Puts a log into service. A leader's epoch is on disk before the promise resolves (KAFKA-7415). */
   static async open(parts: PartitionParts, state: PartitionState): Promise<Partition> {
     const partition = new Partition(parts, state);
     await partition.#begin();
@@ -89,11 +88,11 @@ export class Partition implements Proposing {
   get name(): string {
     return `${this.topic}-${this.index}`;
   }
-  /** What is in force for the topic. */
+  /** The effective config of the topic. */
   get config(): TopicConfig {
     return this.#config;
   }
-  /** What producers' batches are judged by. */
+  /** The rules by which produced batches are validated. */
   get rules(): ProduceRules {
     return this.#rules;
   }
@@ -112,45 +111,45 @@ export class Partition implements Proposing {
   get isr(): readonly NodeId[] {
     return this.#replication?.isr ?? this.#state.isr;
   }
-  /** Of a leader with followers; undefined: it has none, or does not lead. */
+  /** Defined only on a leader with followers. */
   get replication(): LeaderReplication | undefined {
     return this.#replication;
   }
-  /** How it follows; undefined: it leads, or nobody does. Another one in each reign. */
+  /** Defined only on a follower that has a leader. Each leader epoch has a new role. */
   get follower(): FollowerRole | undefined {
     return this.#follower;
   }
-  /** Below it every in-sync replica has everything: what consumers may see. */
+  /** Every in-sync replica has everything below this offset. It bounds what consumers see. */
   get highWatermark(): Offset {
-    return Math.max(this.#commitment.highWatermark, this.log.startOffset) as Offset; // What is deleted was committed.
+    return Math.max(this.#commitment.highWatermark, this.log.startOffset) as Offset; // Deleted records were committed.
   }
-  /** Below it no transaction is open: what `read_committed` may see. */
+  /** No transaction is open below this offset. It bounds `read_committed`. */
   get lastStableOffset(): Offset {
     return lastStableOffset(this.highWatermark, undefined);
   }
-  /** Where this leader's reign began in the log. */
+  /** The offset at which this leader's epoch started. */
   get epochStartOffset(): Offset {
     return this.#epochStart;
   }
-  /** Bytes that have come below the high watermark since the log was opened; only rises. */
+  /** The bytes that have been committed since the log was opened. Never decreases. */
   get committedBytes(): number {
     return this.#commitment.committedBytes;
   }
-  /** Why it serves nobody any more: its log failed, or it was deleted. */
+  /** Why the partition is out of service, for example because its log failed or it was deleted. */
   get ended(): ApiError | undefined {
     return this.#ended;
   }
 
   /**
-   * Refuses a request that this replica must not answer. Throws ApiError: KAFKA_STORAGE_ERROR, FENCED_LEADER_EPOCH,
-   * UNKNOWN_LEADER_EPOCH (KIP-320), NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION after its deletion.
+   * Throws an ApiError unless this replica may serve as the leader: KAFKA_STORAGE_ERROR, FENCED_LEADER_EPOCH,
+   * UNKNOWN_LEADER_EPOCH (KIP-320), NOT_LEADER_OR_FOLLOWER, or UNKNOWN_TOPIC_OR_PARTITION after its deletion.
    */
   mustLead(currentLeaderEpoch: number = NO_EPOCH): void {
     this.mustServe(currentLeaderEpoch);
     if (!this.isLeader) throw new ApiError('NOT_LEADER_OR_FOLLOWER', `this node does not lead ${this.name}`);
   }
 
-  /** As {@link mustLead}, but a follower may serve it. */
+  /** Like {@link mustLead}, but also passes on a follower. */
   mustServe(currentLeaderEpoch: number = NO_EPOCH): void {
     if (this.#ended !== undefined) throw this.#ended;
     const { leaderEpoch } = this.#state;
@@ -158,10 +157,10 @@ export class Partition implements Proposing {
       const code = currentLeaderEpoch < leaderEpoch ? 'FENCED_LEADER_EPOCH' : 'UNKNOWN_LEADER_EPOCH';
       throw new ApiError(code, `${this.name} is in leader epoch ${leaderEpoch}, not ${currentLeaderEpoch}`);
     }
-    if (!this.#serves) throw new ApiError('NOT_LEADER_OR_FOLLOWER', `${this.name} changes hands`);
+    if (!this.#serves) throw new ApiError('NOT_LEADER_OR_FOLLOWER', `the leader of ${this.name} is changing`);
   }
 
-  /** Refuses `acks=all` when too few replicas are in sync. Throws ApiError NOT_ENOUGH_REPLICAS. */
+  /** Throws ApiError NOT_ENOUGH_REPLICAS if too few replicas are in sync for `acks=all`. */
   mustHaveMinIsr(): void {
     const present = this.#replication?.isrCount ?? this.#state.isr.length;
     const needed = effectiveMinIsr(this.#config.minInSyncReplicas, this.#state.replicas.length);
@@ -170,9 +169,9 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Appends a validated batch, whose bytes belong to the log from here on. `waiter` hears when it is below the high
-   * watermark, or durable on this node's disk: later, or inside this call for a duplicate that was. Throws what
-   * {@link mustLead} and the log throw.
+   * Appends a validated batch; the log takes ownership of its bytes. `waiter` is notified when the batch is committed
+   * or, with `waitsFor: 'disk'`, durable on this node. For a duplicate that already is, this happens synchronously.
+   * Throws the errors of {@link mustLead} and of the log.
    */
   append(batch: RecordBatch, waiter: CommitWaiter | undefined, waitsFor: WaitsFor = 'commit'): AppendInfo {
     this.mustLead();
@@ -186,8 +185,8 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Appends a batch of our own (a coordinator's). `whenCommitted` is called once: without an error when it is below the
-   * high watermark, with one when it will not come there. Throws as {@link append} does.
+   * Appends a coordinator's batch. `whenCommitted` is called once: without an error when the batch is committed, or
+   * with one if this replica cannot commit it. Throws as {@link append} does.
    */
   appendInternal(bytes: Uint8Array, whenCommitted: (error?: Error) => void): AppendInfo {
     const waiter = { committed: () => whenCommitted(), failed: whenCommitted, isPatient: true };
@@ -195,8 +194,8 @@ export class Partition implements Proposing {
   }
 
   /**
-   * A follower fetched from where its log and this one agree. Throws what {@link mustLead} throws, and ApiError
-   * NOT_LEADER_OR_FOLLOWER when it has no replica as far as this node knows, or its broker has started anew since.
+   * Records a fetch from a follower whose log agrees with this one. Throws the errors of {@link mustLead}, and ApiError
+   * NOT_LEADER_OR_FOLLOWER if the follower is not a known replica or its broker has restarted since.
    */
   followerFetched(position: FollowerFetch): void {
     this.mustLead();
@@ -205,7 +204,7 @@ export class Partition implements Proposing {
     if (replication === undefined || follower === undefined || follower.isStale(position.brokerEpoch)) {
       throw new ApiError(
         'NOT_LEADER_OR_FOLLOWER',
-        `node ${position.replica} follows ${this.name} as nobody this node knows`,
+        `node ${position.replica} is not a current replica of ${this.name}`,
       );
     }
     const { startOffset } = follower;
@@ -214,14 +213,14 @@ export class Partition implements Proposing {
     if (follower.startOffset !== startOffset) this.#tellAll(this.#followerWatchers);
   }
 
-  /** Time passed, or brokers came or went. */
+  /** Checks for lagging followers. Call it periodically, and when brokers change. */
   tick(): void {
     if (this.#replication === undefined || !this.#serves || this.#ended !== undefined) return;
     this.#replication.tick(this.#world.monotonicMs());
     this.#recount(this.#replication);
   }
 
-  /** What the controller is to be asked; {@link settleProposal} once it has answered. */
+  /** Returns the ISR proposal for the controller. Report its outcome with {@link settleProposal}. */
   takeProposal(): IsrProposal | undefined {
     return this.#replication?.takeProposal();
   }
@@ -234,15 +233,15 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Whole batches from the one that holds `from` up to `until`. At or beyond `until`: nothing, which is no error as
-   * long as the log has that offset. Throws ApiError OFFSET_OUT_OF_RANGE.
+   * Reads whole batches, from the one that contains `from` up to `until`. If `from` is at or beyond `until`, the result
+   * is empty. Throws ApiError OFFSET_OUT_OF_RANGE if `from` is outside the log.
    */
   read(from: Offset, until: Offset, bytesMax: number, atLeastOne: boolean): LogRead | Promise<LogRead> {
     this.mustHold(from);
     return from >= until ? NOTHING : this.log.read(from, until, bytesMax, atLeastOne);
   }
 
-  /** Refuses an offset that the log has not. Throws ApiError OFFSET_OUT_OF_RANGE. */
+  /** Throws ApiError OFFSET_OUT_OF_RANGE for an offset outside the log. */
   mustHold(at: Offset): void {
     const { startOffset, endOffset } = this.log;
     if (at >= startOffset && at <= endOffset) return;
@@ -250,9 +249,9 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Moves the log's start up to `before` (-1: the high watermark), and resolves with where it stands then. Behind the
-   * start already: nothing happens. Throws OFFSET_OUT_OF_RANGE above the high watermark, POLICY_VIOLATION when the topic
-   * is compacted only, and what {@link mustLead} throws.
+   * Advances the log start to `before` (-1: the high watermark), and resolves with the new start. A lower offset has no
+   * effect. Throws OFFSET_OUT_OF_RANGE above the high watermark, POLICY_VIOLATION for a compact-only topic, and the
+   * errors of {@link mustLead}.
    */
   async deleteRecords(before: Offset): Promise<Offset> {
     this.mustLead();
@@ -262,12 +261,12 @@ export class Partition implements Proposing {
     return this.log.startOffset;
   }
 
-  /** Below it no in-sync replica has anything any more; -1 while one has not said. */
+  /** The lowest log start of the in-sync replicas; -1 while one has not reported its start. */
   get lowWatermark(): Offset {
     return this.#replication?.lowWatermark(this.log.startOffset) ?? this.log.startOffset;
   }
 
-  /** Tells `watcher` from now on, until {@link unwatch}. `asFollower`: also of what is above the watermark. */
+  /** Notifies `watcher` until {@link unwatch}. With `asFollower`, also of appends above the watermark. */
   watch(watcher: PartitionWatcher, asFollower = false): void {
     (asFollower ? this.#followerWatchers : this.#watchers).add(watcher);
   }
@@ -278,8 +277,8 @@ export class Partition implements Proposing {
   }
 
   /**
-   * Takes over what newer metadata says; an older leader or partition epoch is none (KAFKA-13790). A new reign is on disk
-   * before the promise resolves (KAFKA-7415); until then nobody is served. Not to be called before the last call resolved.
+   * Applies new metadata, and ignores an older leader or partition epoch (KAFKA-13790). A new leader epoch is on disk
+   * before the promise resolves (KAFKA-7415), and no request is served until then. Calls must not overlap.
    */
   async become(state: PartitionState): Promise<void> {
     const before = this.#state;
@@ -292,14 +291,14 @@ export class Partition implements Proposing {
     this.#follower = undefined;
     this.#replication = undefined;
     if (!this.isLeader) {
-      this.#commitment.fail(new ApiError('NOT_LEADER_OR_FOLLOWER', `this node leads ${this.name} no more`));
+      this.#commitment.fail(new ApiError('NOT_LEADER_OR_FOLLOWER', `this broker is no longer the leader of ${this.name}`));
     }
     await wasFollower?.end();
     await this.#begin();
     this.#tell();
   }
 
-  /** Other settings hold from the next request on. */
+  /** Applies a new config from the next request on. */
   reconfigure(config: TopicConfig): void {
     this.#config = config;
     this.#rules = produceRules(config);
@@ -308,23 +307,23 @@ export class Partition implements Proposing {
     if (this.#replication !== undefined) this.#recount(this.#replication);
   }
 
-  /** The broker stops: all who wait here are answered. */
+  /** Fails all waiters, because the broker is shutting down. */
   close(): void {
-    this.#end(new ApiError('NOT_LEADER_OR_FOLLOWER', `the broker stops; ${this.name} is served no more`));
+    this.#end(new ApiError('NOT_LEADER_OR_FOLLOWER', `the broker is shutting down and no longer serves ${this.name}`));
   }
 
-  /** The replica is this node's no more. Resolves when nothing touches its log any more. */
+  /** Takes the replica out of service on this node. Resolves when nothing touches its log any more. */
   async leave(): Promise<void> {
-    this.#end(new ApiError('NOT_LEADER_OR_FOLLOWER', `this node holds ${this.name} no more`));
+    this.#end(new ApiError('NOT_LEADER_OR_FOLLOWER', `partition ${this.name} is no longer hosted on this broker`));
     await this.#follower?.end();
   }
 
-  /** The topic is gone: all who wait here are told so, at once. */
+  /** Fails all waiters immediately, because the topic was deleted. */
   delete(): void {
     this.#end(new ApiError('UNKNOWN_TOPIC_OR_PARTITION', `${this.name} was deleted`));
   }
 
-  /** Begins the role that the state gives to this node. */
+  /** Starts the role that the state assigns to this node. */
   async #begin(): Promise<void> {
     const { leaderEpoch, leader } = this.#state;
     if (this.isLeader) {
@@ -338,7 +337,7 @@ export class Partition implements Proposing {
     this.#serves = true;
   }
 
-  /** With followers there are sums to do. */
+  /** Starts ISR tracking if there are followers. */
   #lead(): void {
     if (this.#state.replicas.length === 1) return this.#commitment.alone();
     this.#replication = new LeaderReplication(this.#world, this.#state, {
@@ -351,7 +350,7 @@ export class Partition implements Proposing {
     this.#recount(this.#replication);
   }
 
-  /** The same reign with other replicas, or others in sync. */
+  /** Applies a change of the replicas or the ISR within a leader epoch. */
   #changeReplicas(state: PartitionState): void {
     if (!this.isLeader) return;
     const isAlone = state.replicas.length === 1;
@@ -364,7 +363,7 @@ export class Partition implements Proposing {
     this.#recount(this.#replication);
   }
 
-  /** The log is durable up to here. */
+  /** Handles a new durable end of the log. */
   #reached(end: Offset): void {
     const replication = this.#replication;
     if (replication !== undefined) {
@@ -375,7 +374,7 @@ export class Partition implements Proposing {
     else if (this.#state.replicas.length === 1) this.#commitment.alone();
   }
 
-  /** The sums have changed. */
+  /** Applies the current watermark, ISR size and proposal of `replication`. */
   #recount(replication: LeaderReplication): void {
     if (replication.isUnderMinIsr) this.#commitment.release();
     this.#commitment.advance(replication.highWatermark);

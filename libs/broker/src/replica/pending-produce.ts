@@ -2,7 +2,9 @@ import { ApiError } from '@trunkline/kernel';
 import { type Delayed, Waiting, type WaitingConnection } from './delayed.js';
 import type { CommitWaiter } from './uncommitted.js';
 
-/** Flushing is our own affair, not another replica's: a client that grants less waits so long all the same. */
+/**
+ * The minimum wait. A client's timeout is meant for replication, so a shorter one does not cut the local flush short.
+ */
 const FLUSH_WAIT_MS_MIN = 1000;
 
 export interface ProduceWait {
@@ -13,22 +15,22 @@ export interface ProduceWait {
 }
 
 /**
- * A produce whose batches are in their logs and not all below the high watermark (Kafka's DelayedProduce).
+ * A produce whose batches are appended but not all committed (Kafka's DelayedProduce).
  *
- * Done when every partition has been told, or when its time is over: what still waits is then told REQUEST_TIMED_OUT,
- * although it is in the log and may yet be committed.
+ * It completes when every partition has a result, or on timeout. The remaining partitions then get REQUEST_TIMED_OUT,
+ * although their batches are in the log and may still be committed.
  */
 export class PendingProduce extends Waiting {
   #waiting = 0;
   #partitions: () => readonly ProducedPartition[] = () => [];
   #done: (() => void) | undefined;
 
-  /** Whether nothing has to be waited for. */
+  /** Whether no partition is waiting. */
   get isDone(): boolean {
     return this.#waiting === 0;
   }
 
-  /** Calls `done` once, later: at the last commit, in that turn, or after the timeout. Without room: now. */
+  /** Calls `done` once: in the tick of the last commit, after the timeout, or immediately if the purgatory is full. */
   wait(delayed: Delayed, connection: WaitingConnection, { timeoutMs, partitions, done }: ProduceWait): void {
     this.#partitions = partitions;
     this.#done = done;
@@ -43,10 +45,10 @@ export class PendingProduce extends Waiting {
     this.expire();
   }
 
-  /** What is in the log is worth its answer, and the disk is not far: it stays. */
+  /** Keeps waiting: the batches are in the log, and will be durable soon. */
   stop(): void {}
 
-  /** One partition more, or one less, has to be waited for. */
+  /** Adjusts the number of waiting partitions. */
   count(by: 1 | -1): void {
     this.#waiting += by;
     if (this.#waiting > 0 || this.#done === undefined) return;
@@ -56,12 +58,12 @@ export class PendingProduce extends Waiting {
   }
 }
 
-/** One partition of a produce: what was appended, and what becomes of it. */
+/** The append result and the outcome of one partition of a produce. */
 export class ProducedPartition implements CommitWaiter {
   baseOffset = -1;
   logAppendTimeMs = -1;
   logStartOffset = -1;
-  /** The name of Kafka's error code; undefined: none. */
+  /** The name of the Kafka error, if any. */
   error: string | undefined;
   #isWaiting = false;
 
@@ -74,7 +76,7 @@ export class ProducedPartition implements CommitWaiter {
     return this.#isWaiting;
   }
 
-  /** From now on the produce waits for this one. Whatever is told first, here or by {@link settle}, holds. */
+  /** Makes the produce wait for this partition. The first outcome counts. */
   expect(): void {
     this.#isWaiting = true;
     this.produce.count(1);

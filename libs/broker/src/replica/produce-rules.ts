@@ -1,7 +1,7 @@
 import type { TopicConfig } from '@trunkline/metadata';
 import { DECOMPRESSED_BYTES_MAX, type ProduceRules } from '@trunkline/records';
 
-/** A topic's settings as the rules that its producers' batches are judged by, for clients that know zstd. */
+/** Derives the validation rules for produced batches from a topic's config, for clients that support zstd. */
 export function produceRules(config: TopicConfig): ProduceRules {
   const { compressionType } = config;
   return {

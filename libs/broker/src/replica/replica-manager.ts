@@ -3,7 +3,7 @@ import {
   asError,
   type Clock,
   epoch,
-  Lane,
+  SerialQueue,
   type Logger,
   type NodeId,
   type Offset,
@@ -44,11 +44,11 @@ export interface ReplicaFault {
   readonly fault: LogFault;
 }
 
-/** What happens with the replicas of a node whose partitions have several. */
+/** Observes the replicas of this node, in order to replicate them. */
 export interface ReplicaListener {
   /** A leader has an ISR to propose. */
   hasProposal(partition: Proposing): void;
-  /** The partition was opened, or its role on this node may be another. */
+  /** Called when a partition is opened, or when its role on this node may have changed. */
   placed(partition: Partition): void;
 }
 
@@ -61,8 +61,8 @@ export interface ReplicaManagerOptions {
   readonly logs: LogStore;
   readonly logger: Logger;
   /**
-   * Nobody leads or follows here before {@link ReplicaManager.release}. For a node with others: until it is registered,
-   * what its metadata says of its leadership may be of an uptime whose records are lost (C29).
+   * No partition is led or followed before {@link ReplicaManager.release}. A cluster node needs this: until it is
+   * registered, the leaderships in its metadata may belong to a previous run whose records are lost.
    */
   readonly isHeld?: boolean;
 }
@@ -77,14 +77,14 @@ interface HostedTopic {
 const NOBODY = -1 as NodeId;
 const TURNS_MAX = 1000;
 
-/** Logs that are opened at once when a node starts: enough to keep a disk busy, few enough to leave it its order. */
+/** The number of logs that are opened concurrently: enough to keep a disk busy without making it seek too much. */
 const OPENED_AT_ONCE = 16;
 
 /**
- * The partitions of which this node holds a replica. It follows the metadata: logs are open, and partitions led, when
- * {@link apply} resolves, so a topic is usable as soon as its creation is answered.
+ * The partitions of which this node hosts a replica. It follows the metadata: when {@link apply} resolves, logs are
+ * open and partitions are led, so a topic is usable as soon as its creation is acknowledged.
  *
- * What fails for one partition (a log that does not open) is that partition's state; all others live.
+ * A failure of one partition, such as a log that does not open, does not affect the others.
  */
 export class ReplicaManager {
   /** Called when a log fails or does not open, and when a read finds damage. */
@@ -97,8 +97,8 @@ export class ReplicaManager {
   #image: MetadataImage | undefined;
   #listener: ReplicaListener | undefined;
   #isHeld: boolean;
-  /** Metadata is taken in, one image after the other. */
-  readonly #lane = new Lane('replicas', TURNS_MAX);
+  /** Serializes metadata updates. */
+  readonly #lane = new SerialQueue('replicas', TURNS_MAX);
 
   constructor(private readonly options: ReplicaManagerOptions) {
     const { nodeId, clock, lagMaxMs, isHeld = false } = options;
@@ -119,7 +119,7 @@ export class ReplicaManager {
     return this.#image;
   }
 
-  /** Tells `listener` from now on; of every partition that is here it is told at once. */
+  /** Sets the listener, and immediately reports every current partition to it. */
   listen(listener: ReplicaListener): void {
     this.#listener = listener;
     for (const partition of this.partitions()) {
@@ -181,7 +181,7 @@ export class ReplicaManager {
     return found === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'KAFKA_STORAGE_ERROR';
   }
 
-  /** As {@link find}, by the topic's id: a topic with that id that is not there is UNKNOWN_TOPIC_ID. */
+  /** Like {@link find}, by topic id. An unknown id gets UNKNOWN_TOPIC_ID. */
   findById(topicId: Uuid, index: number): Partition | ErrorName {
     const topic = this.#byId.get(topicId);
     if (topic === undefined) return 'UNKNOWN_TOPIC_ID';
@@ -190,19 +190,19 @@ export class ReplicaManager {
     return found === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'KAFKA_STORAGE_ERROR';
   }
 
-  /** By id where there is one (new versions), else by name (old ones). */
+  /** Finds a partition by topic id if there is one (newer versions), else by name. */
   locate(topic: string, topicId: Uuid, index: number): Partition | ErrorName {
     return topicId === ZERO_UUID && topic !== '' ? this.find(topic, index) : this.findById(topicId, index);
   }
 
-  /** The partition, for APIs that go by name. Throws ApiError UNKNOWN_TOPIC_OR_PARTITION or KAFKA_STORAGE_ERROR. */
+  /** Like {@link find}, but throws ApiError UNKNOWN_TOPIC_OR_PARTITION or KAFKA_STORAGE_ERROR. */
   mustFind(topic: string, index: number): Partition {
     const found = this.find(topic, index);
-    if (typeof found === 'string') throw new ApiError(found, `there is no ${topic}-${index} here`);
+    if (typeof found === 'string') throw new ApiError(found, `partition ${topic}-${index} is not available on this broker`);
     return found;
   }
 
-  /** What a topic of this name is known by. */
+  /** The id of the topic with this name. */
   topicId(topic: string): Uuid | undefined {
     return this.#byName.get(topic)?.id;
   }
@@ -211,12 +211,12 @@ export class ReplicaManager {
     return this.#byId.get(topicId)?.name;
   }
 
-  /** Takes in what the metadata says. Never rejects for the fault of one partition. */
+  /** Applies a metadata change. The failure of one partition never makes it reject. */
   apply(delta: MetadataDelta, image: MetadataImage): Promise<void> {
     return this.#lane.run(() => this.#apply(delta, image));
   }
 
-  /** From now on partitions are led and followed as the metadata says; resolves when all that are here are. */
+  /** Starts leading and following as the metadata says. Resolves when every hosted partition has its role. */
   release(): Promise<void> {
     return this.#lane.run(async () => {
       this.#isHeld = false;
@@ -247,12 +247,12 @@ export class ReplicaManager {
     if (delta.changedBrokers.length > 0) this.tick();
   }
 
-  /** Lets leaders look which of their followers lag. To be called every now and then. */
+  /** Lets leaders check for lagging followers. Call it periodically. */
   tick(): void {
     for (const partition of this.partitions()) partition.tick();
   }
 
-  /** Notes for the next uptime how far partitions with several replicas are committed. */
+  /** Checkpoints the high watermarks of replicated partitions for the next run. */
   async writeWatermarks(): Promise<void> {
     const known: { identity: LogIdentity; highWatermark: Offset }[] = [];
     for (const { topic, topicId, index, isReplicated, highWatermark } of this.partitions()) {
@@ -261,12 +261,12 @@ export class ReplicaManager {
     if (known.length > 0) await this.options.logs.writeWatermarks(known);
   }
 
-  /** Ends all waits with an answer, for a stop of the broker. The logs are closed by who opened them. */
+  /** Fails all waiters, for a shutdown. The log store closes the logs. */
   close(): void {
     for (const partition of this.partitions()) partition.close();
   }
 
-  /** Of a broker that may be in an ISR: neither fenced nor about to stop (KIP-841). */
+  /** The epoch of a broker that may be in an ISR: one that is neither fenced nor shutting down (KIP-841). */
   #eligibleEpoch(id: NodeId): bigint | undefined {
     const broker = this.#image?.brokers.get(id);
     return broker === undefined || broker.fenced || broker.inControlledShutdown ? undefined : broker.epoch;
@@ -301,7 +301,7 @@ export class ReplicaManager {
     }
   }
 
-  /** The controller has taken the replica from this node: nothing of it is needed here any more. */
+  /** Deletes a replica that the controller has reassigned away from this node. */
   async #remove({ name, id, partitions }: HostedTopic, index: number): Promise<void> {
     const found = partitions[index];
     partitions[index] = undefined;
@@ -320,9 +320,9 @@ export class ReplicaManager {
   }
 
   /**
-   * Takes a partition out of service if its log is to be reopened or replaced. That is safe only at the start of a leader
-   * epoch: the controller and the leader then ignore everything that was said about the old log, and followers truncate
-   * the records that they received from it and that it could not write.
+   * Takes a partition out of service if its log is to be reopened or replaced. That is safe only at the start of a
+   * leader epoch: the controller and the leader then ignore everything that was reported about the old log, and
+   * followers truncate the records that they received from it and that it could not write.
    */
   async #retire(partition: Partition, told: PartitionImage): Promise<OfflineReplica | undefined> {
     if (told.leaderEpoch <= partition.leaderEpoch) return undefined;
@@ -379,7 +379,7 @@ function stateOf({ leader, leaderEpoch, partitionEpoch, replicas, isr }: Partiti
   return { leaderEpoch: epoch(leaderEpoch), partitionEpoch, leader, replicas, isr };
 }
 
-/** Runs all tasks, so many at a time. */
+/** Runs all tasks, at most `limit` at a time. */
 async function atMost(limit: number, tasks: readonly (() => Promise<void>)[]): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {

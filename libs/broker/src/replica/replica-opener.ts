@@ -2,17 +2,17 @@ import { ApiError, asError, type Logger, type NodeId, type Offset, type Uuid } f
 import { DamagedLog, type Log, type LogConfig, logFaultOf, type LogIdentity } from '@trunkline/log';
 import { directoryIn, type PartitionImage } from '@trunkline/metadata';
 
-/** Where the logs are: opened once each, deleted with their topic. The log lib's manager is one. */
+/** Opens each log once, and deletes it with its topic. The `LogManager` of the log library implements it. */
 export interface LogStore {
   /**
-   * The log that is there, or a new one; a log that failed with a shortage or damage is reopened. `assigned`: the directory
-   * in which the controller takes it to be. Rejects when it cannot be used: the text says why.
+   * Opens or creates a log. A log that failed with a shortage or damage is reopened. `assigned` is its directory
+   * according to the controller. Rejects with the reason if the log is unusable.
    */
   openLog(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<Log>;
   deleteLog(identity: LogIdentity): Promise<void>;
   /** Moves a damaged log out of the way without deleting it. A store without this method repairs nothing. */
   setAsideDamaged?(identity: LogIdentity): Promise<void>;
-  /** How far the last uptime knew a partition to be committed. */
+  /** The high watermark that the previous run checkpointed. */
   knownWatermark(identity: LogIdentity): Offset | undefined;
   writeWatermarks(known: readonly { readonly identity: LogIdentity; readonly highWatermark: Offset }[]): Promise<void>;
 }
@@ -20,7 +20,7 @@ export interface LogStore {
 /** A replica that is assigned to this node and has no usable log. It has not fetched or led in the current leader epoch. */
 export interface OfflineReplica {
   readonly offline: ApiError;
-  /** How far the replica had come, if this process has served it. */
+  /** The replica's progress, if this process has served it. */
   readonly served?: { readonly durableEnd: Offset; readonly highWatermark: Offset } | undefined;
 }
 
@@ -53,7 +53,7 @@ export async function openReplicaLog(options: OpenerOptions, replica: OpeningRep
   const replace = async (damage: unknown): Promise<Log> => {
     if (!mayLoseRecords || logs.setAsideDamaged === undefined) throw damage;
     const why = damage instanceof DamagedLog ? damage.damage : asError(damage).message;
-    logger.warn(`${name} is copied anew from node ${state.leader}: ${why}`);
+    logger.warn(`${name} is being replicated again from node ${state.leader}: ${why}`);
     await logs.setAsideDamaged(identity);
     return open();
   };

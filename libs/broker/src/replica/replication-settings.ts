@@ -1,22 +1,22 @@
 import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
 
-/** How partitions are replicated. Kafka's names in the comments; units in the names. */
+/** The settings of partition replication. */
 export interface ReplicationSettings {
-  /** replica.lag.time.max.ms: a follower that has not been caught up for so long is out of sync. */
+  /** replica.lag.time.max.ms: a follower that has not been caught up for this long is out of sync. */
   readonly lagMaxMs: number;
-  /** num.replica.fetchers: fetches a follower keeps open to each leader. */
+  /** num.replica.fetchers: the fetch loops per leader. */
   readonly fetchersPerLeader: number;
   /** replica.fetch.wait.max.ms: how long a leader parks a fetch. */
   readonly fetchWaitMs: number;
   /** replica.fetch.min.bytes */
   readonly fetchMinBytes: number;
-  /** replica.fetch.max.bytes: of one partition in one answer; a quarter of it while that catches up. */
+  /** replica.fetch.max.bytes: the limit per partition and response. A quarter of it applies while catching up. */
   readonly fetchBytesMax: number;
-  /** replica.fetch.response.max.bytes: of all partitions in one answer, but for one batch that is larger. */
+  /** replica.fetch.response.max.bytes: the limit per response. A single larger batch is still returned. */
   readonly responseBytesMax: number;
-  /** replica.fetch.backoff.ms: the longest rest of a partition, or of a leader, that fails again and again. */
+  /** replica.fetch.backoff.ms: the maximum backoff after repeated failures of a partition or a leader. */
   readonly backoffMsMax: number;
-  /** replica.socket.timeout.ms: beyond the wait, until a silent leader is asked again. */
+  /** replica.socket.timeout.ms: the fetch timeout, in addition to `fetchWaitMs`. */
   readonly answerMsMax: number;
   /** replica.high.watermark.checkpoint.interval.ms */
   readonly checkpointMs: number;
@@ -34,7 +34,7 @@ const DEFAULTS = {
   'replica.high.watermark.checkpoint.interval.ms': 5000,
 } as const;
 
-/** The settings as the operator has them, and the defaults where there is no such setting here. */
+/** Reads the replication settings, with defaults for those that the broker does not define. */
 export function replicationSettings(config: { integer(name: string): number }): ReplicationSettings {
   const read = (name: keyof typeof DEFAULTS): number =>
     BROKER_CONFIG_DEFINITIONS.has(name) ? config.integer(name) : DEFAULTS[name];

@@ -30,7 +30,7 @@ async function started(config: Readonly<Record<string, string>> = {}): Promise<T
     config: { 'min.insync.replicas': '2', ...config },
     configOf: (node) => ({ 'broker.rack': `rack-${node}` }),
   });
-  // The first node keeps the metadata: it is not the one that dies.
+  // Node 1 is the controller, so it is not the one that crashes.
   const assignments = [{ partitionIndex: 0, brokerIds: [2, 3, 1] }];
   const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
   const { topics } = await cluster.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
@@ -75,7 +75,7 @@ async function fetched(node: number, fetchOffset = 0, more: { rackId?: string; m
   return { error: errorName(errorCode), values, preferredReadReplica, highWatermark: Number(highWatermark) };
 }
 
-/** How a fetch below version 13 ends: these name the topic. */
+/** The error name of a fetch before version 13, which identifies the topic by name. */
 async function fetchEnds(node: number, version: number) {
   const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1 << 20 }];
   const topics = [{ topic: 't', partitions }];
@@ -92,18 +92,18 @@ async function latest(node: number, timestamp = -1n) {
 }
 
 describe('a partition with three replicas', () => {
-  it('acknowledges what is on two of them, and shows it on all', async () => {
+  it('acknowledges what is on two of them, and serves it from all', async () => {
     await started();
     const { leaderId, isr } = await partitionAt(1);
     expect(isr).toEqual(NODES);
     for (const [at, value] of ['a', 'b', 'c'].entries()) expect(await produce(leaderId, value)).toBe(at);
     for (const node of NODES) {
-      await until(`${node} shows all`, async () => (await fetched(node, 0)).values.join() === 'a,b,c');
+      await until(`${node} serves all records`, async () => (await fetched(node, 0)).values.join() === 'a,b,c');
     }
     const other = NODES.find((node) => node !== leaderId)!;
     expect(await produce(other, 'd')).toBe('NOT_LEADER_OR_FOLLOWER');
     expect(await latest(other)).toBe('NOT_LEADER_OR_FOLLOWER');
-    expect(await fetchEnds(other, 10)).toBe('NOT_LEADER_OR_FOLLOWER'); // Who asks so knows nothing of KIP-392.
+    expect(await fetchEnds(other, 10)).toBe('NOT_LEADER_OR_FOLLOWER'); // This version predates KIP-392.
     expect([await fetchEnds(other, 11), await fetchEnds(leaderId, 10)]).toEqual(['NONE', 'NONE']);
     expect(await latest(leaderId)).toBe(3);
     const topics = [{ topic: 't', partitions: [{ partition: 0, leaderEpoch: 0 }] }];
@@ -111,17 +111,17 @@ describe('a partition with three replicas', () => {
     expect(ends[0]!.partitions[0]).toMatchObject({ leaderEpoch: 0, endOffset: 3n });
   });
 
-  it('goes on without its leader, loses nothing, and takes it in again', async () => {
+  it('continues without its leader, loses nothing, and lets it rejoin', async () => {
     await started();
     const { leaderId } = await partitionAt(1);
     for (const value of ['a', 'b']) await produce(leaderId, value);
     await cluster!.crash(leaderId);
     const [left] = NODES.filter((node) => node !== leaderId);
-    const next = await until('another leads', async () => {
+    const next = await until('another broker leads', async () => {
       const now = await partitionAt(left!);
       return now.leaderId !== leaderId && now.leaderId > 0 ? now.leaderId : undefined;
     });
-    await until('it takes records', async () => typeof (await produce(next, 'c')) === 'number');
+    await until('it accepts records', async () => typeof (await produce(next, 'c')) === 'number');
     expect((await fetched(next)).values.slice(0, 2)).toEqual(['a', 'b']);
     await cluster!.restart(leaderId);
     await until('all are in sync', async () => (await partitionAt(next)).isr.length === 3);
@@ -129,7 +129,7 @@ describe('a partition with three replicas', () => {
     await until('the first has everything', async () => (await fetched(leaderId)).values.join() === all.join());
   });
 
-  it('is told to have no leader while none of its replicas lives', async () => {
+  it('is reported as leaderless while all of its replicas are down', async () => {
     await started();
     const assignments = [{ partitionIndex: 0, brokerIds: [3] }];
     const topic = { name: 'alone', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
@@ -150,7 +150,7 @@ describe('a partition with three replicas', () => {
     await until('it has its leader again', async () => (await told()).error === 'NONE');
   });
 
-  it('takes nothing that must be on all while too few are in sync, and goes on once they are back', async () => {
+  it('rejects acks=all while too few replicas are in sync, and recovers when they return', async () => {
     await started();
     const { leaderId } = await partitionAt(1);
     expect(leaderId).toBe(2);
@@ -170,7 +170,7 @@ describe('a partition with three replicas', () => {
     expect((await fetched(2)).values).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it('tells no end below one that was told before: a new leader waits for its watermark (KIP-207)', async () => {
+  it('never reports a lower end offset: a new leader waits for its watermark (KIP-207)', async () => {
     await started();
     await produce(2, 'a');
     await cluster!.crash(3);
@@ -183,14 +183,14 @@ describe('a partition with three replicas', () => {
     const { log } = cluster!.node(1).broker.parts.replicas.partition('t', 0)!;
     await until('another has it, too', () => log.endOffset === 2);
     await cluster!.crash(2);
-    await until('another leads', async () => (await partitionAt(1)).leaderId === 1);
+    await until('another broker leads', async () => (await partitionAt(1)).leaderId === 1);
     await until('it knows that it leads', async () => (await latest(1)) !== 'NOT_LEADER_OR_FOLLOWER');
     expect(await latest(1)).toBe('OFFSET_NOT_AVAILABLE');
     await Promise.all([2, 3].map((node) => cluster!.restart(node)));
-    await until('its reign has begun', async () => (await latest((await partitionAt(1)).leaderId)) === 2);
+    await until('the watermark has reached the new epoch', async () => (await latest((await partitionAt(1)).leaderId)) === 2);
   });
 
-  it('deletes records on all replicas before it says so', async () => {
+  it('deletes records on all replicas before it responds', async () => {
     await started();
     const { leaderId } = await partitionAt(1);
     for (const value of ['a', 'b', 'c']) await produce(leaderId, value);
@@ -203,7 +203,7 @@ describe('a partition with three replicas', () => {
     }
   });
 
-  it('sends a consumer to the replica in its rack, which tells news as soon as they are committed', async () => {
+  it('sends a consumer to the replica in its rack, which serves records as soon as they are committed', async () => {
     await started();
     const { leaderId } = await partitionAt(1);
     const [near] = NODES.filter((node) => node !== leaderId);
@@ -214,7 +214,7 @@ describe('a partition with three replicas', () => {
     });
     expect(sent).toMatchObject({ preferredReadReplica: near, values: [] });
     expect((await fetched(leaderId, 0, { rackId: `rack-${leaderId}` })).preferredReadReplica).toBe(-1);
-    await until('the follower shows it', async () => (await fetched(near!, 0)).values.join() === 'a');
+    await until('the follower serves it', async () => (await fetched(near!, 0)).values.join() === 'a');
     const parked = fetched(near!, 1, { maxWaitMs: 20_000 });
     await until('the fetch is parked', () => cluster!.node(near!).broker.parts.delayed.waiting > 0);
     const beganMs = performance.now();

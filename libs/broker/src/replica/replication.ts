@@ -7,9 +7,9 @@ import type { ReplicaManager } from './replica-manager.js';
 import type { ReplicaFlow } from './throttle/replica-flow.js';
 import type { ReplicationSettings } from './replication-settings.js';
 
-/** The other nodes, and who this one is to them. */
+/** The connections to the other nodes, and this broker's epoch. */
 export interface ReplicationPeers {
-  /** Of this uptime, once the broker is registered. */
+  /** The epoch of this run, once the broker is registered. */
   readonly brokerEpoch: () => bigint;
   readonly peers: Peers;
   readonly controller: ControllerChannel;
@@ -22,14 +22,13 @@ export interface ReplicationOptions extends ReplicationPeers {
   readonly crc32c: Crc32c;
   readonly logger: Logger;
   readonly settings: ReplicationSettings;
-  /** What comes from leaders. */
+  /** The replication traffic from leaders to this node. */
   readonly flow: ReplicaFlow;
 }
 
 /**
- * What moves between the replicas of this node and the other nodes: followers fetch, leaders look who lags, and propose
- * other ISRs to the controller. To be begun once the broker is registered, so that its fetches carry the epoch of this
- * uptime (KIP-903).
+ * Runs replication on this node: followers fetch, and leaders check for lag and propose ISR changes to the controller.
+ * Create it once the broker is registered, so that its fetches carry the epoch of this run (KIP-903).
  */
 export class Replication {
   readonly #fetchers: ReplicaFetchers;
@@ -49,7 +48,7 @@ export class Replication {
     this.#note();
   }
 
-  /** Fetches nothing and proposes nothing any more. */
+  /** Stops fetching and proposing. */
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
@@ -58,7 +57,7 @@ export class Replication {
     this.#proposals.close();
   }
 
-  /** As often as Kafka looks: a follower that lags is out after one and a half times the limit at the latest. */
+  /** Checks as often as Kafka does, so a lagging follower is removed after at most 1.5 times the limit. */
   #tick(): void {
     const { clock, settings, replicas } = this.options;
     this.#timer = clock.after(settings.lagMaxMs / 2, () => {
@@ -68,14 +67,14 @@ export class Replication {
     });
   }
 
-  /** So that the next uptime knows what may be read, even when too few replicas are in sync then. */
+  /** Checkpoints the watermarks, so that the next run can serve reads even if too few replicas are in sync. */
   #note(): void {
     const { clock, settings, replicas, logger } = this.options;
     this.#checkpoint = clock.after(settings.checkpointMs, () => {
       if (this.#closed) return;
       void replicas
         .writeWatermarks()
-        .catch((reason: unknown) => logger.warn('watermarks could not be noted', { why: asError(reason).message }))
+        .catch((reason: unknown) => logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message }))
         .finally(() => {
           if (!this.#closed) this.#note();
         });

@@ -25,11 +25,11 @@ const CONFIG = {
 } as const;
 
 /**
- * Three replicas of a partition, a, b and c, each with a log of its own; the controller is whoever writes the script.
+ * Runs a script on three replicas, a, b and c, each with its own log. The script acts as the controller.
  *
- * `a leads EPOCH with b c` (those named hear of it and are in sync), `a hears` (of the last leader), `a takes x y` (from
- * producers), `b asks` (its leader, once; `late`: the answer is on its way until `b is answered`), `logs`: each record
- * with its epoch, and below which offset the replica knows everything to be committed.
+ * `a leads EPOCH with b c` (the named replicas learn of it and are in sync), `a refreshes` (learns of the current
+ * leader), `a appends x y` (from producers), `b fetches` (once; with `late`, the response is delayed until `b
+ * receives`), and `logs` (each record with its epoch, and each replica's high watermark).
  */
 async function play(script: string): Promise<string> {
   const story = new Story();
@@ -84,13 +84,13 @@ class Story {
         for (const each of heard) await this.#partitions.get(each)!.become(this.#state);
         return [];
       }
-      case 'hears':
+      case 'refreshes':
         await partition.become(this.#state);
         return [];
-      case 'takes':
+      case 'appends':
         for (const value of words) partition.append(batchOf([value]), undefined);
         return [];
-      case 'asks': {
+      case 'fetches': {
         const { asked, answer } = await this.#ask(name, partition);
         if (words[0] !== 'late') return [asked, ...(await answer())];
         this.#late.set(name, answer);
@@ -101,7 +101,7 @@ class Story {
     }
   }
 
-  /** What the fetch loop does: the follower's own words, the leader's own reading. */
+  /** Does what the fetch loop does, with the real follower request and the real leader read. */
   async #ask(name: string, partition: Partition) {
     const followed = new FollowedPartition(partition, partition.follower!);
     const wish = followed.wish(1 << 20);
@@ -133,7 +133,7 @@ class Story {
       );
       const after = partition.log.endOffset;
       const what = parting < 0 ? `watermark ${reading.highWatermark}` : `epoch ${parting} ends at ${endOffset}`;
-      const then = after < before ? 'cuts its log at' : after > before ? 'has all below' : 'stays at';
+      const then = after < before ? 'truncates to' : after > before ? 'advances to' : 'stays at';
       return [`${leader} -> ${name} ${what}`, `${name} ${then} ${after}`];
     };
     return { asked, answer };
@@ -148,59 +148,59 @@ class Story {
 }
 
 describe('a replica whose leader changes', () => {
-  it('cuts off what only it had: from where both logs were one (KIP-101)', async () => {
+  it('truncates the records that only it had, from the point of divergence (KIP-101)', async () => {
     expect(
       await play(`
         a leads 1 with b c
-        a takes x y
-        b asks
-        c asks
-        b asks
-        c asks
-        a takes lost too
+        a appends x y
+        b fetches
+        c fetches
+        b fetches
+        c fetches
+        a appends lost too
         b leads 2 with c
-        b takes z
+        b appends z
         logs
-        a hears
-        a asks
-        a asks
+        a refreshes
+        a fetches
+        a fetches
         logs`),
     ).toMatchInlineSnapshot(`
      "
      > a leads 1 with b c
-     > a takes x y
-     > b asks
+     > a appends x y
+     > b fetches
          b -> a from 0, after epoch -1
          a -> b watermark 0
-         b has all below 2
-     > c asks
+         b advances to 2
+     > c fetches
          c -> a from 0, after epoch -1
          a -> c watermark 0
-         c has all below 2
-     > b asks
+         c advances to 2
+     > b fetches
          b -> a from 2, after epoch 1
          a -> b watermark 0
          b stays at 2
-     > c asks
+     > c fetches
          c -> a from 2, after epoch 1
          a -> c watermark 2
          c stays at 2
-     > a takes lost too
+     > a appends lost too
      > b leads 2 with c
-     > b takes z
+     > b appends z
      > logs
          a: x/1 y/1 lost/1 too/1, committed below 2
          b: x/1 y/1 z/2, committed below 0
          c: x/1 y/1, committed below 2
-     > a hears
-     > a asks
+     > a refreshes
+     > a fetches
          a -> b from 4, after epoch 1
          b -> a epoch 1 ends at 2
-         a cuts its log at 2
-     > a asks
+         a truncates to 2
+     > a fetches
          a -> b from 2, after epoch 1
          b -> a watermark 0
-         a has all below 3
+         a advances to 3
      > logs
          a: x/1 y/1 z/2, committed below 2
          b: x/1 y/1 z/2, committed below 0
@@ -209,40 +209,40 @@ describe('a replica whose leader changes', () => {
     `);
   });
 
-  it('keeps what it had not heard to be committed: it may be all there is (KIP-101)', async () => {
+  it('keeps records that it does not know to be committed, because they may be the only copy (KIP-101)', async () => {
     expect(
       await play(`
         a leads 1 with b c
-        a takes x y
-        b asks
-        c asks
+        a appends x y
+        b fetches
+        c fetches
         logs
         c leads 2 with b
-        b asks
-        b asks
+        b fetches
+        b fetches
         logs`),
     ).toMatchInlineSnapshot(`
      "
      > a leads 1 with b c
-     > a takes x y
-     > b asks
+     > a appends x y
+     > b fetches
          b -> a from 0, after epoch -1
          a -> b watermark 0
-         b has all below 2
-     > c asks
+         b advances to 2
+     > c fetches
          c -> a from 0, after epoch -1
          a -> c watermark 0
-         c has all below 2
+         c advances to 2
      > logs
          a: x/1 y/1, committed below 0
          b: x/1 y/1, committed below 0
          c: x/1 y/1, committed below 0
      > c leads 2 with b
-     > b asks
+     > b fetches
          b -> c from 2, after epoch 1
          c -> b watermark 2
          b stays at 2
-     > b asks
+     > b fetches
          b -> c from 2, after epoch 1
          c -> b watermark 2
          b stays at 2
@@ -254,58 +254,58 @@ describe('a replica whose leader changes', () => {
     `);
   });
 
-  it('finds the place though each has an epoch that the other never heard of (KIP-279)', async () => {
+  it('finds the divergence although each log has an epoch that the other lacks (KIP-279)', async () => {
     expect(
       await play(`
         c leads 1 with a b
-        c takes x
-        a asks
-        b asks
-        c takes r
-        b asks
+        c appends x
+        a fetches
+        b fetches
+        c appends r
+        b fetches
         a leads 2 with c
-        a takes p q
+        a appends p q
         b leads 3 with c
-        b takes s
+        b appends s
         logs
-        a hears
-        a asks
-        a asks
+        a refreshes
+        a fetches
+        a fetches
         logs`),
     ).toMatchInlineSnapshot(`
      "
      > c leads 1 with a b
-     > c takes x
-     > a asks
+     > c appends x
+     > a fetches
          a -> c from 0, after epoch -1
          c -> a watermark 0
-         a has all below 1
-     > b asks
+         a advances to 1
+     > b fetches
          b -> c from 0, after epoch -1
          c -> b watermark 0
-         b has all below 1
-     > c takes r
-     > b asks
+         b advances to 1
+     > c appends r
+     > b fetches
          b -> c from 1, after epoch 1
          c -> b watermark 0
-         b has all below 2
+         b advances to 2
      > a leads 2 with c
-     > a takes p q
+     > a appends p q
      > b leads 3 with c
-     > b takes s
+     > b appends s
      > logs
          a: x/1 p/2 q/2, committed below 0
          b: x/1 r/1 s/3, committed below 0
          c: x/1 r/1, committed below 0
-     > a hears
-     > a asks
+     > a refreshes
+     > a fetches
          a -> b from 3, after epoch 2
          b -> a epoch 1 ends at 2
-         a cuts its log at 1
-     > a asks
+         a truncates to 1
+     > a fetches
          a -> b from 1, after epoch 1
          b -> a watermark 0
-         a has all below 3
+         a advances to 3
      > logs
          a: x/1 r/1 s/3, committed below 0
          b: x/1 r/1 s/3, committed below 0
@@ -314,39 +314,39 @@ describe('a replica whose leader changes', () => {
     `);
   });
 
-  it('forgets a reign of its own in which it took nothing, though there is nothing to cut off (KAFKA-10706)', async () => {
+  it('forgets its own empty epoch, although there is nothing to truncate (KAFKA-10706)', async () => {
     expect(
       await play(`
         a leads 1 with b c
-        a takes x
-        b asks
+        a appends x
+        b fetches
         a leads 2 with c
         b leads 3 with c
-        b takes y
-        a hears
-        a asks
-        a asks
+        b appends y
+        a refreshes
+        a fetches
+        a fetches
         logs`),
     ).toMatchInlineSnapshot(`
      "
      > a leads 1 with b c
-     > a takes x
-     > b asks
+     > a appends x
+     > b fetches
          b -> a from 0, after epoch -1
          a -> b watermark 0
-         b has all below 1
+         b advances to 1
      > a leads 2 with c
      > b leads 3 with c
-     > b takes y
-     > a hears
-     > a asks
+     > b appends y
+     > a refreshes
+     > a fetches
          a -> b from 1, after epoch 2
          b -> a epoch 1 ends at 1
          a stays at 1
-     > a asks
+     > a fetches
          a -> b from 1, after epoch 1
          b -> a watermark 0
-         a has all below 2
+         a advances to 2
      > logs
          a: x/1 y/3, committed below 0
          b: x/1 y/3, committed below 0
@@ -355,34 +355,34 @@ describe('a replica whose leader changes', () => {
     `);
   });
 
-  it('takes nothing more from a leader it follows no longer (KAFKA-13207), which refuses it, too (KIP-320)', async () => {
+  it('ignores a late response from a former leader (KAFKA-13207), and is fenced with a stale epoch (KIP-320)', async () => {
     expect(
       await play(`
         a leads 1 with b c
-        a takes x
-        b asks late
+        a appends x
+        b fetches late
         c leads 2 with b
-        b is answered
-        b asks
+        b receives
+        b fetches
         a leads 3 with c
-        b asks
+        b fetches
         logs`),
     ).toMatchInlineSnapshot(`
      "
      > a leads 1 with b c
-     > a takes x
-     > b asks late
+     > a appends x
+     > b fetches late
          b -> a from 0, after epoch -1
      > c leads 2 with b
-     > b is answered
+     > b receives
          a -> b watermark 0
          b stays at 0
-     > b asks
+     > b fetches
          b -> c from 0, after epoch -1
          c -> b watermark 0
          b stays at 0
      > a leads 3 with c
-     > b asks
+     > b fetches
          b -> c from 0, after epoch -1
          c -> b FENCED_LEADER_EPOCH
      > logs

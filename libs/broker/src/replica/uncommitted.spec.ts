@@ -6,7 +6,7 @@ import * as fc from 'fast-check';
 import { UncommittedAppends } from './uncommitted.js';
 
 describe('appends above the watermark', () => {
-  it('are told in the order of their offsets, each once, and count their bytes as they pass', () => {
+  it('complete once each in offset order, and count their bytes', () => {
     const act = fc.oneof(
       fc.record({ kind: fc.constant('append' as const), records: fc.integer({ min: 1, max: 5 }), waits: fc.boolean() }),
       fc.record({ kind: fc.constant('duplicate' as const), of: fc.nat(50) }),
@@ -48,7 +48,7 @@ describe('appends above the watermark', () => {
     );
   });
 
-  it('all fail when nothing of them can be committed any more', () => {
+  it('all fail when they can no longer be committed', () => {
     const uncommitted = new UncommittedAppends();
     const seen: string[] = [];
     uncommitted.add(1 as Offset, 5, { committed: () => {}, failed: ({ message }) => seen.push(message) });
@@ -58,7 +58,7 @@ describe('appends above the watermark', () => {
     expect([seen, uncommitted.count]).toEqual([['gone'], 0]);
   });
 
-  it('let go of who has been told, though others always wait: a waiter holds its whole request', async () => {
+  it('release completed waiters while others still wait, because a waiter retains its whole request', async () => {
     const uncommitted = new UncommittedAppends();
     const waiters = Array.from({ length: 500 }, (_, at) => {
       const waiter = { committed: () => {}, failed: () => {} };
@@ -66,7 +66,7 @@ describe('appends above the watermark', () => {
       uncommitted.commitTo(at as Offset);
       return new WeakRef(waiter);
     });
-    await new Promise(setImmediate); // A WeakRef holds on until the end of its turn.
+    await new Promise(setImmediate); // A WeakRef keeps its target until the end of the tick.
     setFlagsFromString('--expose-gc');
     (runInNewContext('gc') as () => void)();
     // The compiler's feedback may hold one or two.

@@ -1,11 +1,11 @@
 import type { Offset } from '@trunkline/kernel';
 
-/** Whoever waits until an append is below the high watermark. Exactly one of the two is called. */
+/** Waits for an append to be committed. Exactly one of the two methods is called. */
 export interface CommitWaiter {
   committed(): void;
-  /** It will not come below the watermark here; whether it is in the log for good is not known. */
+  /** This replica cannot confirm the commit. The append may or may not survive. */
   failed(reason: Error): void;
-  /** It waits however few replicas are in sync; left out: it is told at once when they become too few. */
+  /** Keeps waiting however few replicas are in sync. By default, a waiter fails as soon as they are too few. */
   readonly isPatient?: boolean;
 }
 
@@ -18,14 +18,14 @@ interface Append {
 
 const SHIFT_AT = 1024;
 
-/** The appends above the high watermark, in the order of their offsets, and who waits for them. */
+/** The appends above the high watermark, in offset order, with their waiters. */
 export class UncommittedAppends {
   #appends: Append[] = [];
   #first = 0;
   #bytesTotal = 0;
   #committedBytes = 0;
 
-  /** Bytes of everything that has come below the watermark since the log was opened; only rises. */
+  /** The bytes that have been committed since the log was opened. Never decreases. */
   get committedBytes(): number {
     return this.#committedBytes;
   }
@@ -39,7 +39,7 @@ export class UncommittedAppends {
     this.#appends.push({ nextOffset, bytesTotal: this.#bytesTotal, waiter });
   }
 
-  /** One more waits for an append that was made before: a duplicate came while the first still waits. */
+  /** Adds a waiter for an earlier append, for a duplicate that arrives while the original is uncommitted. */
   addWaiter(nextOffset: Offset, waiter: CommitWaiter): void {
     let at = this.#appends.length;
     while (at > this.#first && this.#appends[at - 1]!.nextOffset > nextOffset) at -= 1;
@@ -47,7 +47,7 @@ export class UncommittedAppends {
     this.#appends.splice(at, 0, { nextOffset, bytesTotal, waiter });
   }
 
-  /** The watermark moved: tells those below it, in the order of their offsets. */
+  /** Completes the waiters below the new watermark, in offset order. */
   commitTo(highWatermark: Offset): void {
     while (this.#first < this.#appends.length) {
       const append = this.#appends[this.#first]!;
@@ -55,13 +55,13 @@ export class UncommittedAppends {
       this.#first += 1;
       this.#committedBytes = append.bytesTotal;
       const { waiter } = append;
-      append.waiter = undefined; // It stays in the list for a while, and a waiter holds its whole request.
+      append.waiter = undefined; // The entry stays in the list for a while, and a waiter retains its whole request.
       waiter?.committed();
     }
     this.#shift();
   }
 
-  /** Nothing of this comes below the watermark any more: tells all who wait. */
+  /** Fails all waiters, because these appends can no longer be committed here. */
   fail(reason: Error): void {
     const appends = this.#appends;
     let at = this.#first;
@@ -70,7 +70,9 @@ export class UncommittedAppends {
     for (; at < appends.length; at++) appends[at]!.waiter?.failed(reason);
   }
 
-  /** Too few replicas are in sync: tells all but the patient. What is in the log stays, and may come below it yet. */
+  /**
+   * Too few replicas are in sync: fails the waiters without `ignoresMinIsr`. Their appends stay, and may still commit.
+   */
   release(reason: Error): void {
     for (let at = this.#first; at < this.#appends.length; at++) {
       const append = this.#appends[at]!;
@@ -81,7 +83,7 @@ export class UncommittedAppends {
     }
   }
 
-  /** The log was cut: what was at `end` or behind it is not there any more. */
+  /** Forgets the appends that a truncation to `end` removed. */
   cutTo(end: Offset): void {
     while (this.#appends.length > this.#first && this.#appends.at(-1)!.nextOffset > end) this.#appends.pop();
     this.#bytesTotal = this.count > 0 ? this.#appends.at(-1)!.bytesTotal : this.#committedBytes;

@@ -5,7 +5,7 @@ import type { Parts } from '../parts.js';
 import { type AnyHandler, servedVersions } from './handler.js';
 import type { RequestContext } from './request-context.js';
 
-/** What a question to oneself says of the connection that it has not. */
+/** The context of a local request, which has no connection. */
 const HERE: Omit<RequestContext, 'apiVersion' | 'listenerName'> = {
   correlationId: 0,
   clientId: null,
@@ -15,10 +15,10 @@ const HERE: Omit<RequestContext, 'apiVersion' | 'listenerName'> = {
 };
 
 /**
- * Asks this node itself, without a socket: the handler is called. What it is asked and what it answers go through their
- * tables once, so that they are exactly what another node would see.
+ * Handles a request on this node by calling its handler, without a socket. The request and the response are encoded and
+ * decoded once, so that they are exactly what another node would see.
  *
- * Rejects with the handler's ApiError only when the answer has no place for it.
+ * An ApiError of the handler becomes an error response.
  */
 export async function answerHere<A extends AnyApi>(
   handlers: readonly AnyHandler[],
@@ -27,7 +27,7 @@ export async function answerHere<A extends AnyApi>(
   request: Asked<A>,
 ): Promise<Told<A>> {
   const handler = handlers.find((one) => one.api.key === api.key);
-  invariant(handler !== undefined, `${api.name} is answered by this node`);
+  invariant(handler !== undefined, `this node has a handler for ${api.name}`);
   const version = servedVersions(handler)[1];
   const context: RequestContext = {
     ...HERE,

@@ -5,7 +5,7 @@ import { SECOND, ServerWorld, settled } from '../../test/server-world.js';
 import { CLOSE_CONNECTION, NO_ANSWER } from './handler.js';
 
 describe('a connection', () => {
-  it('answers in the turn in which the bytes came, also when several requests came at once', () => {
+  it('responds in the tick in which the bytes arrive, also to several requests together', () => {
     const world = new ServerWorld();
     const link = world.connect();
     link.send(concatBytes([world.heartbeatFrame(), world.heartbeatFrame(), world.heartbeatFrame()]));
@@ -13,7 +13,7 @@ describe('a connection', () => {
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('lets a parked request hold up what comes behind it, and lets the peer wait', async () => {
+  it('blocks later requests behind a parked one, and applies back-pressure', async () => {
     const world = new ServerWorld({ readAheadBytesMax: 10 });
     const link = world.connect();
     link.send(concatBytes([world.heartbeatFrame('park'), world.heartbeatFrame(), world.heartbeatFrame()]));
@@ -25,7 +25,7 @@ describe('a connection', () => {
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('begins requests that may overlap together, and answers them in their order', async () => {
+  it('starts overlapping requests together, and responds in request order', async () => {
     const world = new ServerWorld();
     const link = world.connect();
     link.send(
@@ -41,7 +41,7 @@ describe('a connection', () => {
     expect(link.answers()).toEqual([4]);
   });
 
-  it('lets only so many overlap', async () => {
+  it('limits the number of overlapping requests', async () => {
     const world = new ServerWorld({ overlappingRequestsMax: 2 });
     const link = world.connect();
     link.send(concatBytes([world.find('a'), world.find('b'), world.find('c')]));
@@ -50,7 +50,7 @@ describe('a connection', () => {
     expect(world.waiting).toHaveLength(3);
   });
 
-  it('writes nothing for NO_ANSWER, and ends for CLOSE_CONNECTION', () => {
+  it('writes nothing for NO_RESPONSE, and closes for CLOSE_CONNECTION', () => {
     const world = new ServerWorld();
     const link = world.connect();
     world.heartbeat = () => NO_ANSWER;
@@ -63,7 +63,7 @@ describe('a connection', () => {
     expect(link.ended).toBe('end');
   });
 
-  it('lets requests know that it has gone, and forgets what it held', async () => {
+  it('aborts its requests’ signal when it closes, and releases its memory', async () => {
     const world = new ServerWorld();
     const link = world.connect();
     link.send(
@@ -78,7 +78,7 @@ describe('a connection', () => {
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('that the broker begins to serve later keeps its first request', () => {
+  it('keeps its first request until the broker starts serving', () => {
     const world = new ServerWorld({}, false);
     const link = world.connect();
     link.send(world.heartbeatFrame());
@@ -101,11 +101,11 @@ describe('a request', () => {
     [
       'of a key without handler',
       Uint8Array.of(0, 0, 0, 10, 0, 0, 0, 3, 0, 0, 0, 0, 0xff, 0xff),
-      'Produce v3 was asked for',
+      'Produce v3 was requested',
     ],
     ['of an unknown version', Uint8Array.of(0, 0, 0, 11, 0, 12, 0, 99, 0, 0, 0, 0, 0xff, 0xff, 0), 'Heartbeat'],
     ['with half a body', Uint8Array.of(0, 0, 0, 12, 0, 12, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0, 9), 'HeartbeatRequest'],
-  ])('%s ends its connection with a line that says why, and no other', (_, bytes, why) => {
+  ])('%s closes only its own connection, and logs why', (_, bytes, why) => {
     const world = new ServerWorld();
     const other = world.connect();
     const link = world.connect();
@@ -120,7 +120,7 @@ describe('a request', () => {
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('whose peer does not end its side after that is destroyed after two seconds', () => {
+  it('whose client then keeps its side open is destroyed after two seconds', () => {
     const world = new ServerWorld();
     const link = world.connect();
     link.send(Uint8Array.of(0xff, 0xff, 0xff, 0xff));
@@ -131,7 +131,7 @@ describe('a request', () => {
     expect(world.metrics.connectionsOpen).toBe(0);
   });
 
-  it('ApiVersions of an unknown version is told the range, in version 0', () => {
+  it('for an unknown ApiVersions version gets the supported range in version 0', () => {
     const world = new ServerWorld();
     const link = world.connect();
     link.send(Uint8Array.of(0, 0, 0, 11, 0, 18, 0, 99, 0, 0, 0, 7, 0xff, 0xff, 0));
@@ -155,7 +155,7 @@ describe('a request', () => {
     return [world, frame === undefined ? undefined : decodeResponse(Heartbeat, 0, frame).body.errorCode];
   };
 
-  it.each([false, true])('that the handler refuses gets the error of its API (later: %s)', async (later) => {
+  it.each([false, true])('that the handler rejects gets the error response of its API (async: %s)', async (later) => {
     const [world, code] = await fails(new ApiError('UNKNOWN_MEMBER_ID', 'who'), later);
     expect(code).toBe(25);
     expect(world.lines).toEqual([]);
@@ -163,7 +163,7 @@ describe('a request', () => {
   });
 
   it.each([new TypeError('of ours'), new ApiError('LANE_FULL', 'too much')])(
-    'that fails for another reason is UNKNOWN_SERVER_ERROR, with a line (%s)',
+    'that fails for another reason gets UNKNOWN_SERVER_ERROR, and is logged (%s)',
     async (reason) => {
       const [world, code] = await fails(reason, true);
       expect(code).toBe(-1);
@@ -173,7 +173,7 @@ describe('a request', () => {
     },
   );
 
-  it.each([false, true])('that breaks an invariant is told to whoever runs the broker (later: %s)', async (later) => {
+  it.each([false, true])('that violates an invariant is reported to onDefect (async: %s)', async (later) => {
     let broken: unknown;
     try {
       invariant(Number('1') === 2, 'one is two');

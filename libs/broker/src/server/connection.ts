@@ -8,7 +8,7 @@ import { apiKeyOf, type ConnectionFacts, type Outcome, type Router } from './rou
 import { estimatedAsyncMs, type Scheduler } from './scheduler.js';
 import type { ServerLimits } from './server-limits.js';
 
-/** A link that was ended, and whose peer does not end its side, is destroyed after so long. */
+/** A half-closed link whose peer does not close its side is destroyed after this long. */
 const LINGER_MS_MAX = 2_000;
 
 /** While the scheduler is busy, a connection may still use this much of each time slice for cheap requests. */
@@ -19,18 +19,18 @@ export interface ConnectionHost {
   readonly router: Router;
   readonly limits: ServerLimits;
   readonly budget: MemoryBudget;
-  /** Bytes of answers that no peer has taken yet. */
+  /** The budget of responses that peers have not read yet. */
   readonly answers: MemoryBudget;
   readonly metrics: BrokerMetrics;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Whether requests may begin: a broker that starts lets them wait. */
+  /** Whether requests may start. They wait while the broker is starting. */
   readonly serving: boolean;
-  /** Whether those may begin that other nodes need before. */
+  /** Whether the requests that other nodes need during startup may start. */
   readonly servingNodes: boolean;
-  /** The broker ends this connection, for a reason worth a line. */
+  /** Called when the broker closes this connection for a reason that is logged. */
   closing(connection: Connection, reason: CloseReason, why: string): void;
-  /** The connection has gone, whoever ended it. */
+  /** Called when the connection has closed, on either side's initiative. */
   closed(connection: Connection): void;
 }
 
@@ -41,7 +41,7 @@ export interface HoardedBytes {
   readonly responses: number;
 }
 
-/** A request that has begun, in the order of its frame. */
+/** A request that has started. These are kept in frame order. */
 interface Begun {
   readonly bytes: number;
   readonly overlaps: boolean;
@@ -51,10 +51,11 @@ interface Begun {
 }
 
 /**
- * One client: frames in, answers out, strictly in the order of the requests (semantics, item 9).
+ * One client connection. Responses are written strictly in request order.
  *
- * A request begins when the one before it has been answered, so a parked fetch holds up what comes behind it, as in
- * Kafka; only APIs that say so overlap. Meanwhile little more is read: the peer feels the back-pressure. All of it happens in the turn in which the bytes came, or in which the answer was ready.
+ * As in Kafka, a request starts only after the previous one has its response, so a parked fetch blocks later requests;
+ * only APIs marked `overlaps` run concurrently. Meanwhile little more is read, which applies back-pressure. All of this
+ * happens in the tick in which the bytes arrive or the response becomes ready.
  */
 export class Connection {
   readonly facts: ConnectionFacts;
@@ -82,16 +83,16 @@ export class Connection {
   #latestApiKey = -1;
   #latestMs = 0;
   #working = false;
-  /** Begins nothing more, and ends when what has begun is answered. */
+  /** Starts no more requests, and closes when those in flight have their responses. */
   #draining = false;
-  /** When its end was asked for; nothing is written or read any more. */
+  /** When closing started. Nothing is written or read after that. */
   #endedMs: number | undefined;
   #paused = false;
   #activeMs: number;
   #frameSinceMs: number | undefined;
   #frameSinceBytes = 0;
   #pendingBytes = 0;
-  /** What was written since the link was last empty: taken from the budget of answers. */
+  /** The bytes written since the link was last empty, as charged to the response budget. */
   #untakenBytes = 0;
   #untakenSinceMs = 0;
   #takenMs: number;
@@ -106,7 +107,7 @@ export class Connection {
     link.open({ data: (bytes) => this.#data(bytes), drained: () => this.#drained(), closed: () => this.#closed() });
   }
 
-  /** Requests that have begun and are not answered. */
+  /** The number of requests that have started and have no response yet. */
   get inFlight(): number {
     return this.#begun.length;
   }
@@ -127,19 +128,19 @@ export class Connection {
     return { requests: incomplete + blocked + (parked?.bytes ?? 0), heap: parked?.heapBytes ?? 0, responses };
   }
 
-  /** Ends it at once. */
+  /** Closes the connection immediately. */
   destroy(): void {
     this.#link.destroy();
   }
 
-  /** Begins no further request; ends when those that have begun are answered. */
+  /** Starts no more requests, and closes when those in flight have their responses. */
   drain(): void {
     this.#draining = true;
     if (this.#begun.length === 0) this.#finish();
     else this.#regulate();
   }
 
-  /** Looks at the limits of time. Called every second or so. */
+  /** Enforces the timeouts. Called about once a second. */
   check(nowMs: number): void {
     const { limits } = this.#host;
     if (this.#endedMs !== undefined) {
@@ -152,18 +153,18 @@ export class Connection {
     if (nowMs - this.#takenMs > limits.outboundStallMsMax) {
       return this.drop(
         'stalled',
-        `${pendingBytes} bytes of answers were not taken for ${limits.outboundStallMsMax} ms`,
+        `the client did not read ${pendingBytes} bytes of responses for ${limits.outboundStallMsMax} ms`,
       );
     }
     if (this.#begun.length > 0 || pendingBytes > 0 || this.#waitsFor !== undefined) this.#activeMs = nowMs;
     else if (nowMs - this.#activeMs > limits.idleMsMax) {
-      return this.drop('idle', `silent for ${limits.idleMsMax} ms`);
+      return this.drop('idle', `idle for ${limits.idleMsMax} ms`);
     }
     if (this.#frameSinceMs === undefined || this.#paused) return;
     const elapsedMs = nowMs - this.#frameSinceMs - limits.frameGraceMs;
     const cameBytes = this.#assembler.bufferedBytes - this.#frameSinceBytes;
     if (elapsedMs > 0 && cameBytes * 1000 < elapsedMs * limits.frameBytesPerSecondMin) {
-      this.drop('slow-frame', `a request came slower than ${limits.frameBytesPerSecondMin} bytes a second`);
+      this.drop('slow-frame', `a request arrived slower than ${limits.frameBytesPerSecondMin} bytes a second`);
     }
   }
 
@@ -181,7 +182,7 @@ export class Connection {
     this.work();
   }
 
-  /** Begins what may begin. Called whenever that may have changed. */
+  /** Starts every request that may start. Called whenever that may have changed. */
   work(): void {
     if (this.#working || this.#endedMs !== undefined) return;
     this.#working = true;
@@ -203,14 +204,14 @@ export class Connection {
     }
   }
 
-  /** A whole frame is taken into the budget whether something is left or not: its memory is here already. */
+  /** A complete frame is charged even if the budget is spent, because its memory is already in use. */
   #nextFrame(): Uint8Array | undefined {
     const frame = this.#assembler.next();
     if (frame === undefined) return undefined;
     this.#host.budget.take(frame.byteLength);
     this.#reserve(Math.min(this.#reservedBytes, this.#assembler.bufferedBytes));
     this.#frameSinceMs = this.#bufferedSinceMs = undefined;
-    // A large frame keeps the overdraft until it is answered, or one after another could pile up beyond the budget.
+    // A large frame keeps the overdraft until its response, or several could pile up beyond the budget.
     if (frame.byteLength < this.#host.budget.bytesMax / 16) this.#host.budget.endOverdraft(this.#retry);
     return frame;
   }
@@ -289,27 +290,27 @@ export class Connection {
     return false;
   }
 
-  /** Writes what is ready, as far as everything before it is. */
+  /** Writes the responses that are ready, up to the first that is not. */
   #answer(): void {
     let { outcome } = this.#begun[0] ?? {};
     while (outcome !== undefined) {
       this.#host.budget.give(this.#begun.shift()!.bytes);
       this.#host.budget.endOverdraft(this.#retry);
-      if (outcome.kind === 'answer') this.#write(outcome);
+      if (outcome.kind === 'response') this.#write(outcome);
       else if (outcome.kind === 'close') this.#refuse('refused-request', outcome.why);
       outcome = this.#begun[0]?.outcome;
     }
     if (this.#draining && this.#begun.length === 0) this.#finish();
   }
 
-  #write({ chunks, bytes }: Extract<Outcome, { kind: 'answer' }>): void {
+  #write({ chunks, bytes }: Extract<Outcome, { kind: 'response' }>): void {
     if (this.#endedMs !== undefined || this.#closesAfterProduces) return;
     this.#link.write(chunks);
     if (this.#untakenBytes === 0) this.#untakenSinceMs = this.#host.clock.monotonicMs();
     this.#host.answers.take(bytes);
     this.#untakenBytes += bytes;
     this.#host.metrics.sentBytes += bytes;
-    this.#pendingBytes = this.#link.pendingBytes; // What was added must not look like bytes that were not taken.
+    this.#pendingBytes = this.#link.pendingBytes; // Newly written bytes must not look like a stalled reader.
     if (this.#pendingBytes === 0) this.#taken();
   }
 
@@ -318,7 +319,10 @@ export class Connection {
     this.#untakenBytes = 0;
   }
 
-  /** Reads on, or lets the peer wait: far behind a request that cannot begin, and where the memory of all is spent. */
+  /**
+   * Pauses reading when enough is buffered behind a blocked request or the shared budget is spent, and resumes it
+   * otherwise.
+   */
   #regulate(): void {
     const { bufferedBytes } = this.#assembler;
     this.#reserve(bufferedBytes);
@@ -334,14 +338,14 @@ export class Connection {
     }
   }
 
-  /** Whether more may come behind a request that waits: some may, or the end of the peer would not be seen. */
+  /** Whether to keep reading behind a blocked request. Some reading is needed to notice that the peer has closed. */
   #mayReadAhead(): boolean {
     const { bufferedBytes } = this.#assembler;
-    this.#frameSinceMs = undefined; // The peer may be held up by us at any time.
+    this.#frameSinceMs = undefined; // The broker may pause the peer at any time, so its speed is not measured.
     return bufferedBytes < this.#host.limits.readAheadBytesMax && this.#isMemoryLeft();
   }
 
-  /** Whether the frame that has begun to come may come whole. */
+  /** Whether the rest of a partly received frame may be read. */
   #mayFinish(): boolean {
     if (this.#frameSinceMs === undefined && this.#assembler.bufferedBytes > 0) this.#measureFrame();
     if (this.#assembler.bufferedBytes === 0 || this.#isMemoryLeft()) return true;
@@ -361,14 +365,14 @@ export class Connection {
     this.#frameSinceBytes = bufferedBytes;
   }
 
-  /** The peer did what no peer may. Answers that were written before still go out. */
+  /** Closes the connection after a protocol violation. Responses that were already written are still sent. */
   #refuse(reason: CloseReason, why: string): void {
     if (this.#endedMs !== undefined) return;
     this.#host.closing(this, reason, why);
     this.#finish();
   }
 
-  /** Sends what waits, then ends. What still comes is read and dropped, or the peer's own end would not be seen. */
+  /** Flushes and half-closes the link. Further input is read and discarded, or the peer's close would not be seen. */
   #finish(): void {
     if (this.#endedMs !== undefined) return;
     this.#endedMs = this.#host.clock.monotonicMs();

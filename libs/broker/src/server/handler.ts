@@ -3,46 +3,48 @@ import { type AnyApi, type RequestOf, type ResponseOf, advertisedVersions } from
 import type { Parts } from '../parts.js';
 import type { RequestContext } from './request-context.js';
 
-/** Said by Produce with acks=0: the client waits for no answer, so none is written. */
-export const NO_ANSWER = Symbol('no answer');
-/** Said by Produce with acks=0 after an error: the only way to tell the client is to close (semantics, item 24). */
+/** Returned by Produce with acks=0: the client expects no response, so none is written. */
+export const NO_ANSWER = Symbol('no response');
+/** Returned by Produce with acks=0 after an error: closing the connection is the only way to inform the client. */
 export const CLOSE_CONNECTION = Symbol('close the connection');
 
 export type Answer<A extends AnyApi> = ResponseOf<A> | typeof NO_ANSWER | typeof CLOSE_CONNECTION;
 
 /**
- * One API of the broker. One file each, gathered in `handlers/index.ts`: ApiVersions reads that list, so what we say
- * and what we do cannot differ.
+ * The handler of one API. Each has its own file, and is listed in `handlers/index.ts`, from which ApiVersions is
+ * derived.
  */
 export interface ApiHandler<A extends AnyApi> {
   readonly api: A;
-  /** The range that ApiVersions shows, when it is not the one that Apache Kafka shows. */
+  /** The range that ApiVersions advertises, if it differs from Apache Kafka's. */
   readonly advertised?: readonly [number, number];
   /**
-   * Requests of a connection may begin while earlier ones of such APIs are unanswered, so that a client's produces in
-   * flight share an fdatasync. `handle` must then do in its own turn all that has to happen in order. Default false:
-   * a request begins when the one before it has been answered, as in Kafka.
+   * Whether requests of a connection may start while earlier overlapping ones are pending, so that a client's in-flight
+   * produces share an fdatasync. `handle` must then do everything that depends on order synchronously. Default: false,
+   * so a request starts after the previous response, as in Kafka.
    */
   readonly overlaps?: boolean;
   /**
-   * Asked by nodes of the cluster only: ApiVersions tells it to them alone, and it is answered before clients are
-   * served, as a node needs others to come up.
+   * Marks an inter-node API. ApiVersions advertises it only to nodes, and it is served before clients are, because
+   * nodes need each other to start.
    */
   readonly between?: 'nodes';
-  /** Answered before clients are served, as nodes need it of each other; clients may ask it all the same. */
+  /** Served before clients are, because nodes need it during startup. Clients may use it too. */
   readonly early?: true;
   /** The heap that each array element of a request is estimated to take, which bounds their number. Default: 512. */
   readonly elementHeapBytes?: number;
   /**
-   * Answers a request. May answer at once (hot paths do: an append and the fetches it wakes are one turn of the event
-   * loop) or later; the connection writes answers in the order of the requests.
+   * Handles a request, synchronously or with a promise. Hot paths are synchronous, so an append and the fetches that it
+   * wakes take one tick. The connection writes responses in request order.
    */
   handle(request: RequestOf<A>, parts: Parts, context: RequestContext): Answer<A> | Promise<Answer<A>>;
-  /** The answer when `handle` threw an ApiError: most APIs put the code in one place, some in each partition. */
+  /**
+   * Builds the response for an ApiError thrown by `handle`. Most APIs have one error code, and some one per partition.
+   */
   failed(request: RequestOf<A>, error: ApiError, context: RequestContext): Answer<A>;
 }
 
-/** Any handler of the list: what it is asked is known only together with its table. */
+/** A handler with its request and response types erased, as kept in the list of handlers. */
 export interface AnyHandler {
   readonly api: AnyApi;
   readonly advertised?: readonly [number, number];
@@ -54,17 +56,19 @@ export interface AnyHandler {
   failed(request: unknown, error: ApiError, context: RequestContext): unknown;
 }
 
-/** Lets the compiler infer, and check, the types of a handler from its table; whoever takes it from the list knows them not. */
+/** Infers and checks a handler's types from its API, and then erases them. */
 export function handler<A extends AnyApi>(definition: ApiHandler<A>): AnyHandler {
   return definition;
 }
 
-/** The versions that ApiVersions shows for a handler. */
+/** The versions that ApiVersions advertises for a handler. */
 export function shownVersions({ advertised, api }: Pick<AnyHandler, 'advertised' | 'api'>): readonly [number, number] {
   return advertised ?? advertisedVersions(api) ?? api.versions;
 }
 
-/** The versions that are answered: those shown that have a table. Produce shows 0 to 13 and answers 3 to 13. */
+/**
+ * The advertised versions that have a schema, and are therefore served. Produce advertises 0 to 13 and serves 3 to 13.
+ */
 export function servedVersions(of: Pick<AnyHandler, 'advertised' | 'api'>): readonly [number, number] {
   const shown = shownVersions(of);
   return [Math.max(shown[0], of.api.versions[0]), Math.min(shown[1], of.api.versions[1])];

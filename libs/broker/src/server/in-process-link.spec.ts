@@ -32,8 +32,8 @@ const turns = async (): Promise<void> => {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-describe('a link inside the process', () => {
-  it('carries bytes both ways, later, copied, and tells who is there', async () => {
+describe('an in-process link', () => {
+  it('copies bytes both ways asynchronously, and names the remote end', async () => {
     const [client, server] = pair();
     const mine = client.say('hello ');
     client.say('server');
@@ -46,7 +46,7 @@ describe('a link inside the process', () => {
     expect([client.link.remote, server.link.remote]).toEqual(['server', 'client']);
   });
 
-  it('lets the sender wait while the receiver is paused', async () => {
+  it('makes the sender wait while the receiver is paused', async () => {
     const [client, server] = pair();
     server.link.pause();
     client.say('wait');
@@ -57,7 +57,7 @@ describe('a link inside the process', () => {
     expect([server.text, client.link.pendingBytes, client.drains]).toEqual(['wait', 0, 1]);
   });
 
-  it('hands over what was written before its end, and tells both sides once', async () => {
+  it('delivers what was written before it ended, and notifies both sides once', async () => {
     const [client, server] = pair();
     client.say('last words');
     client.link.end();
@@ -70,7 +70,7 @@ describe('a link inside the process', () => {
     expect([client.ends, server.ends]).toEqual([[undefined], [undefined]]);
   });
 
-  it('that is destroyed tells the other side that it was', async () => {
+  it('reports an error to the other side when it is destroyed', async () => {
     const [client, server] = pair();
     client.say('lost');
     server.link.destroy();
@@ -80,7 +80,7 @@ describe('a link inside the process', () => {
     expect(client.link.pendingBytes).toBe(0);
   });
 
-  it('keeps what comes before it is opened', async () => {
+  it('buffers what arrives before it is opened', async () => {
     const [client, server] = inProcessLinks('client', 'server', setImmediate);
     const early = new Owner(client);
     early.say('early');

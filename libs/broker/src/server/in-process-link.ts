@@ -1,7 +1,9 @@
 import { type Link, type LinkEvents, invariant } from '@trunkline/kernel';
 import { BatchSlab } from '@trunkline/records';
 
-/** Runs something soon, but not now. `setImmediate` lets timers and sockets have their turn; a microtask does not. */
+/**
+ * Runs a function soon, but not synchronously. `setImmediate` lets timers and sockets run first; a microtask does not.
+ */
 export type Defer = (run: () => void) => void;
 
 /** The host that a client on an in-process link appears to come from. */
@@ -10,13 +12,13 @@ export const IN_PROCESS_HOST = 'in-process';
 const NOBODY: LinkEvents = { data() {}, drained() {}, closed() {} };
 
 /**
- * One end of a link inside this process. Bytes are copied when they are handed over, so that the sender may use its
- * memory again once `drained`, and the receiver may keep what it got. A receiver that pauses is not handed anything.
+ * One end of an in-process link. Bytes are copied on delivery, so the sender may reuse its memory after `drained`, and
+ * the receiver may keep what it gets. Nothing is delivered to a paused receiver.
  */
 class InProcessEnd implements Link {
   readonly remote: string;
   readonly #defer: Defer;
-  /** Where copies stand: memory of its own for each costs more than the rest of a small hand-over. */
+  /** The memory for copies. A separate allocation for each would cost more than the rest of a small delivery. */
   readonly #slab: BatchSlab;
   #peer: InProcessEnd | undefined;
   #events: LinkEvents = NOBODY;
@@ -73,7 +75,7 @@ class InProcessEnd implements Link {
   }
 
   destroy(): void {
-    this.#defer(() => this.#closeBoth(new Error('the other side ended the link')));
+    this.#defer(() => this.#closeBoth(new Error('the other side destroyed the link')));
   }
 
   #flushSoon(): void {
@@ -91,7 +93,7 @@ class InProcessEnd implements Link {
       peer.#events.data(bytes);
       if (!this.#closed && this.#outgoingBytes === 0) this.#events.drained();
     }
-    // As with sockets that are never half open: the end of one side is the end of both.
+    // Like a socket without half-open support: ending one side closes both.
     if (this.#ending && this.#outgoingBytes === 0) this.#closeBoth();
   }
 
@@ -122,7 +124,7 @@ class InProcessEnd implements Link {
   }
 }
 
-/** Two ends of one link: what is written into one comes out of the other, a little later. */
+/** Creates the two ends of a link. Bytes written to one end are delivered to the other asynchronously. */
 export function inProcessLinks(
   firstName: string,
   secondName: string,

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { concatBytes } from '@trunkline/kernel';
 import { SECOND, ServerWorld, settled } from '../../test/server-world.js';
 
-describe('limits of memory', () => {
-  it('pass a request at the largest size and refuse the next larger one', () => {
+describe('memory limits', () => {
+  it('accept a request of the maximum size, and reject a larger one', () => {
     const world = new ServerWorld();
     const size = world.heartbeatFrame('', 100).byteLength - 4;
     const limited = new ServerWorld({ requestBytesMax: size });
@@ -15,7 +15,7 @@ describe('limits of memory', () => {
     expect(limited.metrics.connectionsClosed.get('refused-frame')).toBe(1);
   });
 
-  it('let a request wait that comes while the memory of all is spent, and no small one that is here', async () => {
+  it('pause a partial request while the budget is spent, but not a small complete one', async () => {
     const world = new ServerWorld({ queuedRequestBytesMax: 1000 });
     const [holder, large, small] = [world.connect(), world.connect(), world.connect()];
     const parked = world.heartbeatFrame('park', 2000);
@@ -59,7 +59,7 @@ describe('limits of memory', () => {
     }
   });
 
-  it('let a peer send on behind a parked request, a little, and count it', async () => {
+  it('allow and count a little read-ahead behind a parked request', async () => {
     const world = new ServerWorld({ readAheadBytesMax: 1000 });
     const link = world.connect();
     const parked = world.heartbeatFrame('park');
@@ -76,7 +76,7 @@ describe('limits of memory', () => {
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('begin no request of a peer that does not take its answers, until it has', () => {
+  it('start no request of a client until it reads its responses', () => {
     const world = new ServerWorld({ outboundBytesMax: 30, readAheadBytesMax: 100 });
     const link = world.connect();
     link.takes = false;
@@ -93,7 +93,7 @@ describe('limits of memory', () => {
     expect(world.server.answers.takenBytes).toBe(0);
   });
 
-  it('count no answer any more when its peer has gone without taking it', () => {
+  it('release the unread responses of a closed connection', () => {
     const world = new ServerWorld();
     const link = world.connect();
     link.takes = false;
@@ -104,8 +104,8 @@ describe('limits of memory', () => {
   });
 });
 
-describe('limits of time', () => {
-  it('end a silent connection, but none whose request is parked', async () => {
+describe('timeouts', () => {
+  it('close an idle connection, but not one with a parked request', async () => {
     const world = new ServerWorld({ idleMsMax: 600 * SECOND });
     const [silent, parked] = [world.connect(), world.connect()];
     parked.send(world.heartbeatFrame('park'));
@@ -119,7 +119,7 @@ describe('limits of time', () => {
     expect(world.clock.pending).toBe(0);
   });
 
-  it('end a request that comes too slowly, and none that comes as quickly as it must', () => {
+  it('close a connection whose request arrives too slowly, but not one at the minimum rate', () => {
     const world = new ServerWorld({ frameGraceMs: 10 * SECOND, frameBytesPerSecondMin: 100 });
     const [drip, steady] = [world.connect(), world.connect()];
     const begun = Uint8Array.of(0, 1, 0, 0, 0, 12);
@@ -135,7 +135,7 @@ describe('limits of time', () => {
     expect(world.metrics.connectionsClosed.get('slow-frame')).toBe(1);
   });
 
-  it('do not count the time in which the broker itself lets the peer wait', async () => {
+  it('do not count the time in which the broker has paused the client', async () => {
     const world = new ServerWorld({ frameGraceMs: 10 * SECOND, queuedRequestBytesMax: 100 });
     const waiting = world.connect();
     waiting.send(concatBytes([world.find('k'.repeat(100)), Uint8Array.of(0, 1, 0, 0, 0, 12)]));
@@ -148,7 +148,7 @@ describe('limits of time', () => {
     expect(waiting.ended).toBe('destroy');
   });
 
-  it('let a peer go that takes none of its answers, but not one that takes some', () => {
+  it('close a client that reads no responses, but not one that reads slowly', () => {
     const world = new ServerWorld({ outboundStallMsMax: 60 * SECOND });
     const [stuck, slow] = [world.connect(), world.connect()];
     for (const link of [stuck, slow]) {
@@ -164,12 +164,12 @@ describe('limits of time', () => {
   });
 });
 
-describe('limits of connections', () => {
-  it('take as many as are allowed, and one more when one has gone', () => {
+describe('connection limits', () => {
+  it('accept connections up to the limit, and another after one closes', () => {
     const world = new ServerWorld({ connectionsMax: 2 });
     const links = [world.connect('10.0.0.1:1'), world.connect('10.0.0.2:1'), world.connect('10.0.0.3:1')];
     expect(links.map(({ ended }) => ended)).toEqual([undefined, undefined, 'destroy']);
-    expect(world.lines[0]).toContain('max.connections (2) are open');
+    expect(world.lines[0]).toContain('max.connections (2) is reached');
     links[0]!.close();
     const next = world.connect();
     next.send(world.heartbeatFrame());
@@ -177,7 +177,7 @@ describe('limits of connections', () => {
     expect(world.metrics.connectionsOpen).toBe(2);
   });
 
-  it('count each host for itself, with its own limit where one is set', () => {
+  it('apply per host, with overrides', () => {
     const world = new ServerWorld({
       connectionsPerHostMax: 1,
       connectionsPerHostOverrides: new Map([['10.0.0.2', 2]]),
@@ -194,7 +194,7 @@ describe('limits of connections', () => {
     expect(world.lines.join()).toContain('max.connections.per.ip (1)');
   });
 
-  it('take so many new ones a second', () => {
+  it('limit new connections per second', () => {
     const world = new ServerWorld({ connectionsPerSecondMax: 2 });
     expect([world.connect(), world.connect(), world.connect()].map(({ ended }) => ended)).toEqual([
       undefined,
@@ -205,21 +205,21 @@ describe('limits of connections', () => {
     expect(world.connect().ended).toBeUndefined();
   });
 
-  it('do not let strangers fill the log', () => {
+  it('do not let clients flood the log', () => {
     const world = new ServerWorld({ connectionsMax: 0 });
     for (let n = 0; n < 500; n++) world.connect();
     expect(world.lines).toHaveLength(20);
     world.clock.advance(2 * SECOND);
     world.connect();
     expect(world.lines.slice(20)).toEqual([
-      expect.stringContaining('480 more lines'),
+      expect.stringContaining('480 similar log lines'),
       expect.stringContaining('refused'),
     ]);
   });
 });
 
 describe('closing', () => {
-  it('refuses new connections, ends idle ones, and waits for requests that have begun', async () => {
+  it('rejects new connections, closes idle ones, and waits for requests in flight', async () => {
     const world = new ServerWorld();
     const [idle, busy] = [world.connect(), world.connect()];
     busy.send(concatBytes([world.heartbeatFrame('park'), world.heartbeatFrame()]));
@@ -232,14 +232,14 @@ describe('closing', () => {
     await settled();
     expect(drained).toBe(false);
     await world.answer('heartbeat');
-    expect(busy.answers()).toEqual([0]); // The second one had not begun: its client asks the next broker.
+    expect(busy.answers()).toEqual([0]); // The second had not started; its client retries on another broker.
     expect(busy.ended).toBe('end');
     busy.close();
     await draining;
     expect(world.server.budget.takenBytes).toBe(0);
   });
 
-  it('does not wait for ever', async () => {
+  it('does not wait indefinitely', async () => {
     const world = new ServerWorld({ drainMsMax: 5 * SECOND });
     const link = world.connect();
     link.send(world.heartbeatFrame('park'));

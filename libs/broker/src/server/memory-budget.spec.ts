@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryBudget } from './memory-budget.js';
 
 describe('a memory budget', () => {
-  it('is spent from its limit on, and wakes who waits, the longest wait first, until it is spent again', () => {
+  it('is spent at its limit, and wakes waiters oldest first until it is spent again', () => {
     const budget = new MemoryBudget(100);
     budget.take(99);
     expect(budget.isSpent).toBe(false);
@@ -27,7 +27,7 @@ describe('a memory budget', () => {
     expect(budget.takenBytes).toBe(0);
   });
 
-  it('asks each once a round, also one that waits again at once', () => {
+  it('wakes each waiter once per release, even one that immediately waits again', () => {
     const budget = new MemoryBudget(10);
     let asked = 0;
     const again = (): void => {

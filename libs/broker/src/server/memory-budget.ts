@@ -1,9 +1,9 @@
 /**
- * Bytes that all connections together may hold: of requests, received in part, waiting, or in work (KIP-72), or of
- * answers that clients have not taken.
+ * A limit on the bytes that all connections hold together: either of requests that are partly received, queued or being
+ * handled (KIP-72), or of responses that clients have not read.
  *
- * As Kafka's pool it gives as long as anything is left, so a single request may go beyond the limit, and none is
- * refused for being large.
+ * Like Kafka's memory pool, it grants any size while something is left. One request may therefore exceed the limit, and
+ * none is rejected for being large.
  */
 export class MemoryBudget {
   readonly bytesMax: number;
@@ -25,7 +25,7 @@ export class MemoryBudget {
     return this.#takenBytes >= this.bytesMax;
   }
 
-  /** 0 when it is spent, or more than that. */
+  /** The bytes that are left; 0 if the budget is spent or overdrawn. */
   get leftBytes(): number {
     return Math.max(0, this.bytesMax - this.#takenBytes);
   }
@@ -34,13 +34,13 @@ export class MemoryBudget {
     this.#takenBytes += bytes;
   }
 
-  /** Gives bytes back, and wakes who waits, the longest wait first, until the budget is spent again. */
+  /** Releases bytes, and wakes waiters oldest first until the budget is spent again. */
   give(bytes: number): void {
     this.#takenBytes -= bytes;
     if (this.#waking || this.#waiting.size === 0) return;
     this.#waking = true;
     try {
-      // One round over those who wait now: who is still not served waits again, behind the others.
+      // One pass over the current waiters. A waiter that still cannot proceed goes to the end.
       for (const run of Array.from(this.#waiting)) {
         if (this.isSpent) return;
         if (this.#waiting.delete(run)) run();
@@ -50,7 +50,7 @@ export class MemoryBudget {
     }
   }
 
-  /** Calls `run` once when something is left again. The same function waits once. */
+  /** Calls `run` once when bytes are available again. The same function is queued only once. */
   whenFree(run: () => void): void {
     this.#waiting.add(run);
   }

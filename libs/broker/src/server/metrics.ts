@@ -1,13 +1,13 @@
-/** What requests of one API came to, since the start. */
+/** The counters of one API since startup. */
 export interface ApiMetrics {
   requests: number;
-  /** Requests whose handler threw: an ApiError or a defect. Errors inside of answers are not looked for. */
+  /** Requests whose handler threw. Error codes inside responses are not counted. */
   failures: number;
   requestBytes: number;
   responseBytes: number;
-  /** From the whole frame to the answer handed to the socket, waits included. */
+  /** The time from the complete frame to the write of the response, including waits. */
   totalMs: number;
-  /** Requests by {@link REQUEST_MS_BOUNDS}; the last one: slower than all bounds. */
+  /** Request counts by {@link REQUEST_MS_BOUNDS}. The last bucket is for requests above all bounds. */
   readonly requestsByMs: number[];
 }
 
@@ -19,8 +19,8 @@ export type CloseReason =
   'refused-frame' | 'refused-request' | 'idle' | 'slow-frame' | 'stalled' | 'limit' | 'memory' | 'defect';
 
 /**
- * Counters of a broker as plain numbers: whoever counts adds one, whoever shows them reads. No labels that a client
- * could choose.
+ * The counters of a broker, as plain numbers that components increment and exporters read. Clients cannot choose any
+ * label.
  */
 export class BrokerMetrics {
   /** By the API's name; only APIs with a handler. */
@@ -32,15 +32,15 @@ export class BrokerMetrics {
   /** Bytes on the wire, both ways. */
   receivedBytes = 0;
   sentBytes = 0;
-  /** Requests in work or parked. */
+  /** Requests that are being handled or are parked. */
   requestsInFlight = 0;
-  /** BrokerTopicMetrics: bytes and records that produce brought and fetch took, all topics together. */
+  /** Kafka's BrokerTopicMetrics: the bytes and records produced and fetched, summed over all topics. */
   bytesIn = 0;
   bytesOut = 0;
   messagesIn = 0;
   failedProduceRequests = 0;
   failedFetchRequests = 0;
-  /** How far this node's clock is ahead of the active controller's, at least; below 0: behind. */
+  /** A lower bound on how far this node's clock is ahead of the active controller's; negative if it is behind. */
   clockSkewMs = 0;
 
   api(name: string): ApiMetrics {
@@ -58,7 +58,7 @@ export class BrokerMetrics {
   }
 }
 
-/** Counts one answered request. */
+/** Counts one completed request. */
 export function countRequest(metrics: ApiMetrics, ms: number, responseBytes: number): void {
   metrics.totalMs += ms;
   metrics.responseBytes += responseBytes;

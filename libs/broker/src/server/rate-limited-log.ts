@@ -2,7 +2,7 @@ import type { Clock, LogFields, Logger } from '@trunkline/kernel';
 
 const WINDOW_MS = 1_000;
 
-/** Warnings that strangers can cause: some a second, then only how many were left out. */
+/** Rate-limits warnings that clients can trigger, and reports how many were suppressed. */
 export class RateLimitedLog {
   #windowEndMs = 0;
   #written = 0;
@@ -17,7 +17,7 @@ export class RateLimitedLog {
   warn(message: string, fields?: LogFields): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs >= this.#windowEndMs) {
-      if (this.#leftOut > 0) this.logger.warn(`${this.#leftOut} more lines of this kind were left out`);
+      if (this.#leftOut > 0) this.logger.warn(`${this.#leftOut} similar log lines were suppressed`);
       this.#windowEndMs = nowMs + WINDOW_MS;
       this.#written = 0;
       this.#leftOut = 0;

@@ -1,4 +1,4 @@
-/** What a handler may know of the request beside its body. */
+/** The information about a request that a handler gets in addition to its body. */
 export interface RequestContext {
   readonly apiVersion: number;
   readonly correlationId: number;
@@ -6,12 +6,12 @@ export interface RequestContext {
   readonly clientId: string | null;
   /** The peer's host, for `client_host` of groups: `/127.0.0.1`. */
   readonly clientHost: string;
-  /** The listener the request came on: answers tell this listener's address (semantics, item 18). */
+  /** The listener on which the request arrived. Responses advertise addresses on this listener. */
   readonly listenerName: string;
-  /** Rises by one a connection, unique in the process. */
+  /** A counter that identifies the connection within this broker. */
   readonly connectionId: number;
-  /** Aborted when the connection has gone: a parked request may be let go. */
+  /** Aborted when the connection has closed, so that a parked request can be dropped. */
   readonly closed: AbortSignal;
-  /** The estimated heap that the request holds until it is answered. Absent if it did not come over a connection. */
+  /** The estimated heap that the request holds until its response. Absent if it did not come over a connection. */
   readonly heapBytes?: number;
 }

@@ -19,9 +19,9 @@ import { type ApiMetrics, type BrokerMetrics, countRequest } from './metrics.js'
 import type { RequestContext } from './request-context.js';
 import { requestReadLimits } from './request-limits.js';
 
-/** What shall happen to the connection: an answer's bytes, nothing, or its end. */
+/** What the connection must do: write a response, do nothing, or close. */
 export type Outcome =
-  | { readonly kind: 'answer'; readonly chunks: readonly Uint8Array[]; readonly bytes: number }
+  | { readonly kind: 'response'; readonly chunks: readonly Uint8Array[]; readonly bytes: number }
   | { readonly kind: 'none' }
   | { readonly kind: 'close'; readonly why: string };
 
@@ -47,14 +47,14 @@ export interface RouterOptions {
   readonly requestHeapBytesMax: number | undefined;
   /** The estimated heap of all requests in flight. */
   readonly heap: MemoryBudget;
-  /** Hears of a broken invariant: the process, or the simulated node, has to end. */
+  /** Called when an invariant is violated. The process, or the simulated node, must then stop. */
   readonly onDefect: (defect: Error) => void;
-  /** Whether there may be other nodes; else what only nodes ask is not served. Default true. */
+  /** Whether there may be other nodes. If not, inter-node APIs are not served. Default: true. */
   readonly hasNodes?: boolean;
 }
 
 function answered(chunks: readonly Uint8Array[]): Outcome {
-  return { kind: 'answer', chunks, bytes: byteLength(chunks) };
+  return { kind: 'response', chunks, bytes: byteLength(chunks) };
 }
 
 /** A request of up to about ten partitions starts even if the heap budget is spent, unless it overlaps another. */
@@ -66,11 +66,11 @@ const ORDINARY_REQUEST_HEAP_BYTES = 2 * 1024 * 1024;
 const NONE: Outcome = { kind: 'none' };
 
 /**
- * Takes a frame to its handler and the answer back to bytes. The one place in the broker that catches.
+ * Decodes a frame, calls its handler and encodes the response. This is where the errors of all handlers are caught.
  *
- * Unreadable or unknown: the connection ends, never an error body (semantics, item 8), but for ApiVersions of an unknown
- * version, which is told our own range (item 5). An ApiError becomes the API's own form of error. Anything else is our
- * fault: logged with its stack, answered with UNKNOWN_SERVER_ERROR.
+ * A malformed or unsupported request closes the connection without a response, except that an unknown ApiVersions
+ * version gets the supported range. An ApiError becomes the API's error response. Anything else is an internal error:
+ * it is logged with its stack, and the response is UNKNOWN_SERVER_ERROR.
  */
 export class Router {
   readonly heap: MemoryBudget;
@@ -90,12 +90,12 @@ export class Router {
     }
   }
 
-  /** Whether the request in this frame may begin while earlier ones of its kind are unanswered. */
+  /** Whether the request in this frame may start while earlier overlapping ones are pending. */
   overlaps(frame: Uint8Array): boolean {
     return this.#routes.get(apiKeyOf(frame))?.handler.overlaps === true;
   }
 
-  /** Whether the request in this frame is answered before clients are served: other nodes need it to come up. */
+  /** Whether the request in this frame is served during startup, because other nodes need it. */
   isEarly(frame: Uint8Array): boolean {
     const handler = this.#routes.get(apiKeyOf(frame))?.handler;
     return handler?.early === true || handler?.between === 'nodes';
@@ -160,7 +160,7 @@ export class Router {
     const ordinaryBytes = call.heapBytes > ORDINARY_REQUEST_HEAP_BYTES ? 0 : call.heapBytes;
     this.#ordinaryHeapBytes += ordinaryBytes;
     this.heap.take(call.heapBytes);
-    // Named one by one: a spread costs more than the rest of this method.
+    // Fields are listed individually, because a spread costs more than the rest of this method.
     const context: RequestContext = {
       apiVersion: received.apiVersion,
       correlationId: received.correlationId,
@@ -173,7 +173,7 @@ export class Router {
     };
     const finish = (outcome: Outcome): void => {
       metrics.requestsInFlight -= 1;
-      const bytes = outcome.kind === 'answer' ? outcome.bytes : 0;
+      const bytes = outcome.kind === 'response' ? outcome.bytes : 0;
       countRequest(route.metrics, parts.clock.monotonicMs() - beganMs, bytes);
       this.#ordinaryHeapBytes -= ordinaryBytes;
       this.heap.give(call.heapBytes);
@@ -204,7 +204,7 @@ export class Router {
 
   #encode({ received: { api, apiVersion, correlationId } }: Call, answer: unknown): Outcome {
     if (answer === NO_ANSWER) return NONE;
-    if (answer === CLOSE_CONNECTION) return { kind: 'close', why: `${api.name} failed, and is not answered` };
+    if (answer === CLOSE_CONNECTION) return { kind: 'close', why: `${api.name} failed, and the client expects no response` };
     return answered(encodeResponse(api, apiVersion, correlationId, answer as ResponseOf<AnyApi>));
   }
 
@@ -214,15 +214,15 @@ export class Router {
     try {
       return this.#encode(call, call.route.handler.failed(call.request, this.#asApiError(call, reason), context));
     } catch (error) {
-      this.#report(`${name}: the answer to a failure could not be made`, error);
-      return { kind: 'close', why: `${name} could not be answered` };
+      this.#report(`${name}: could not build the error response`, error);
+      return { kind: 'close', why: `could not respond to ${name}` };
     }
   }
 
   #asApiError({ received }: Call, reason: unknown): ApiError {
     if (reason instanceof ApiError && reason.code in ERROR_CODES) return reason;
     this.#report(`${received.api.name} v${received.apiVersion} failed`, reason);
-    return new ApiError('UNKNOWN_SERVER_ERROR', 'the broker failed; its log says more', { cause: reason });
+    return new ApiError('UNKNOWN_SERVER_ERROR', 'internal error; see the broker log', { cause: reason });
   }
 
   #report(what: string, reason: unknown): void {
@@ -236,8 +236,8 @@ export class Router {
       const advice = reason.detail.includes('when decoded') ? '; see trunkline.request.max.heap.bytes' : '';
       return { kind: 'close', why: reason.detail + advice };
     }
-    this.#report('a request could not be read', reason);
-    return { kind: 'close', why: 'the request could not be read' };
+    this.#report('could not decode a request', reason);
+    return { kind: 'close', why: 'the request could not be decoded' };
   }
 
   #unserved({ api, apiVersion, correlationId, clientId }: ReceivedRequest, route: Route | undefined): Outcome {
@@ -249,9 +249,9 @@ export class Router {
       };
       return answered(encodeResponse(ApiVersions, 0, correlationId, body));
     }
-    const served = route === undefined ? 'is not served' : `has versions ${route.first} to ${route.last}`;
+    const served = route === undefined ? 'is not supported' : `supports versions ${route.first} to ${route.last}`;
     const client = printable(clientId ?? '', 64);
-    return { kind: 'close', why: `${api.name} v${apiVersion} was asked for by client "${client}"; it ${served}` };
+    return { kind: 'close', why: `${api.name} v${apiVersion} was requested by client "${client}"; the API ${served}` };
   }
 }
 

@@ -14,9 +14,9 @@ export function estimatedAsyncMs(heapBytes: number): number {
 }
 
 /**
- * Shares the event loop between requests. Once a time slice is used up, further work is queued, and each iteration
- * of the event loop runs one slice of it. Short and long tasks have a FIFO queue each, which take turns to go first, so
- * that a short task never waits behind many long ones. Cheap requests go on without waiting.
+ * Shares the event loop between requests. Once a time slice is used up, further work is queued, and each iteration of
+ * the event loop runs one slice of it. Short and long tasks have a FIFO queue each, which alternate in going first, so
+ * that a short task never waits behind many long ones. Cheap requests proceed without waiting.
  */
 export class Scheduler {
   /** Increases with each time slice, so that a connection can tell how much of the current one it has used. */

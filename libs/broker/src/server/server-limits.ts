@@ -1,7 +1,7 @@
 /** The default of `ServerLimits.requestHeapBytesMax`. */
 export const REQUEST_HEAP_BYTES_MAX = 32 * 1024 * 1024;
 
-/** What strangers may take of this process. Kafka's names where they exist. */
+/** The limits on what clients can make this process hold. Comments give the setting where there is one. */
 export interface ServerLimits {
   /** socket.request.max.bytes */
   readonly requestBytesMax: number;
@@ -10,8 +10,8 @@ export interface ServerLimits {
   /** queued.max.request.bytes: all connections together; Infinity: no limit */
   readonly queuedRequestBytesMax: number;
   /**
-   * trunkline.queued.max.response.bytes: answers that peers have not taken, of all connections together; beyond it a
-   * fetch gets one batch at most. Infinity: no limit
+   * trunkline.queued.max.response.bytes: the unread responses of all connections. Above it, a fetch returns at most one
+   * batch. Infinity: no limit
    */
   readonly queuedResponseBytesMax: number;
   /** max.connections */
@@ -24,23 +24,23 @@ export interface ServerLimits {
   readonly connectionsPerSecondMax: number;
   /** connections.max.idle.ms; Infinity: never */
   readonly idleMsMax: number;
-  /** Requests of one connection that may be in work together, where their API allows it. */
+  /** The requests of one connection that may run concurrently, if their API allows it. */
   readonly overlappingRequestsMax: number;
-  /** Bytes that are read behind a request that cannot begin yet. */
+  /** The bytes that are read ahead behind a request that cannot start yet. */
   readonly readAheadBytesMax: number;
-  /** Answers that a peer has not taken: above this its next request waits. */
+  /** The unread response bytes of one connection above which its next request waits. */
   readonly outboundBytesMax: number;
-  /** A peer that takes no byte of its answers for so long is let go. */
+  /** A connection that reads none of its responses for this long is closed. */
   readonly outboundStallMsMax: number;
-  /** A frame may take so long whatever its size ... */
+  /** The time that a frame of any size may take to arrive. */
   readonly frameGraceMs: number;
-  /** ... and must come at least this quickly from then on. */
+  /** The minimum rate at which a frame must arrive after `frameGraceMs`. */
   readonly frameBytesPerSecondMin: number;
   /** How long a closing server lets requests finish. */
   readonly drainMsMax: number;
 }
 
-/** Kafka's defaults where it has some; real ones where Kafka has none. */
+/** Kafka's defaults, with finite limits for some things that Kafka leaves unbounded. */
 export const SERVER_LIMITS: ServerLimits = Object.freeze({
   requestBytesMax: 104_857_600,
   requestHeapBytesMax: REQUEST_HEAP_BYTES_MAX,

@@ -30,7 +30,7 @@ export interface ServerOptions {
   readonly network: Network;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** What answers hold; fetches look at it before they read. */
+  /** The budget of unread responses. Fetches check it before they read. */
   readonly answers: MemoryBudget;
   readonly scheduler: Scheduler;
   /** Connections over sockets that the process has descriptors for. Default: no limit but `max.connections`. */
@@ -79,12 +79,12 @@ export class Server implements ConnectionHost {
     this.#connectionLimitLog = new RateLimitedLog(options.logger, options.clock);
   }
 
-  /** Whether requests begin. Until then connections are accepted, and their first request waits. */
+  /** Whether requests may start. Until then, connections are accepted and their first request waits. */
   get serving(): boolean {
     return this.#serving;
   }
 
-  /** Whether requests begin that nodes need of each other to come up. */
+  /** Whether the requests that other nodes need during startup may start. */
   get servingNodes(): boolean {
     return this.#servingNodes;
   }
@@ -106,7 +106,7 @@ export class Server implements ConnectionHost {
     return listener.address;
   }
 
-  /** Takes a link over as a connection of that listener, or ends it when a limit says so. */
+  /** Adopts a link as a connection of that listener, or closes it if a limit is reached. */
   accept(link: Link, listenerName: string): void {
     const host = hostOf(link.remote);
     const refused = this.#refusal(host);
@@ -146,13 +146,13 @@ export class Server implements ConnectionHost {
     if (this.#connections.size === 0) this.#whenEmpty?.();
   }
 
-  /** Accepts nothing more. Connections live on: see {@link drain}. */
+  /** Stops accepting connections. Existing ones stay open; see {@link drain}. */
   async stopListening(): Promise<void> {
     this.#closing = true;
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()));
   }
 
-  /** Lets requests that have begun finish for `drainMsMax`, then ends every connection. */
+  /** Lets in-flight requests finish for up to `drainMsMax`, then closes every connection. */
   async drain(): Promise<void> {
     for (const connection of this.#connections.keys()) connection.drain();
     if (this.#connections.size > 0) {
@@ -170,12 +170,12 @@ export class Server implements ConnectionHost {
 
   #refusal(host: string): string | undefined {
     const { limits } = this;
-    if (this.#closing) return 'the broker is closing';
+    if (this.#closing) return 'the broker is shutting down';
     const full = this.#fullReason(host);
     if (full !== undefined && !this.#displaceSilent()) return full;
     const perHostMax = limits.connectionsPerHostOverrides.get(host) ?? limits.connectionsPerHostMax;
     if ((this.#perHost.get(host) ?? 0) >= perHostMax)
-      return `max.connections.per.ip (${perHostMax}) are open from there`;
+      return `max.connections.per.ip (${perHostMax}) is reached for this host`;
     const nowMs = this.clock.monotonicMs();
     if (nowMs >= this.#rateWindowEndMs) {
       this.#rateWindowEndMs = nowMs + RATE_WINDOW_MS;
@@ -190,7 +190,7 @@ export class Server implements ConnectionHost {
 
   #fullReason(host: string): string | undefined {
     const { connectionsMax } = this.limits;
-    if (this.#connections.size >= connectionsMax) return `max.connections (${connectionsMax}) are open`;
+    if (this.#connections.size >= connectionsMax) return `max.connections (${connectionsMax}) is reached`;
     const sockets = this.#connections.size - (this.#perHost.get(IN_PROCESS_HOST) ?? 0);
     if (host === IN_PROCESS_HOST || sockets < this.#socketsMax) return undefined;
     return `the file descriptor limit allows ${this.#socketsMax} connections; raise ulimit -n`;
@@ -222,7 +222,7 @@ export class Server implements ConnectionHost {
     shed(this.answers, 'responses', 2, 'unread responses, and trunkline.queued.max.response.bytes is exceeded');
   }
 
-  /** One timer looks at all connections: a timer a request would cost more than the request. */
+  /** One timer checks all connections, because a timer per request would cost more than the request. */
   #check(): void {
     this.#timer = undefined;
     const nowMs = this.clock.monotonicMs();
@@ -232,7 +232,7 @@ export class Server implements ConnectionHost {
   }
 }
 
-/** `127.0.0.1:53412`, `::1:53412`, `unix`: the part that names the machine. */
+/** The host part of a remote address such as `127.0.0.1:53412`, `::1:53412` or `unix`. */
 function hostOf(remote: string): string {
   const colon = remote.lastIndexOf(':');
   return colon === -1 ? remote : remote.slice(0, colon);

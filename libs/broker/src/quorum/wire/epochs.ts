@@ -100,7 +100,7 @@ function writeAnswer(response: Leadership, world: WireWorld) {
   };
 }
 
-/** Both answers have the same form. */
+/** Both responses have the same shape. */
 function readAnswer(told: Told<typeof BeginQuorumEpoch> | Told<typeof EndQuorumEpoch>, world: WireWorld): Leadership {
   if (told.errorCode !== 0) return bareLeadership(told.errorCode);
   return readLeadership(onlyOne(told.topics, isNamedMetadata), told.nodeEndpoints, world);

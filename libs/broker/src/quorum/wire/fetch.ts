@@ -88,7 +88,7 @@ function partitionAsked(request: FetchRequest) {
   return {
     partition: 0,
     currentLeaderEpoch,
-    // As int64, so that it is no plain fetch of a client.
+    // An int64, as in the fetch of a replica.
     fetchOffset: BigInt(fetchOffset),
     lastFetchedEpoch,
     partitionMaxBytes: request.maxBytes,
@@ -113,7 +113,7 @@ function partitionTold(response: FetchResponse) {
   };
 }
 
-/** A replica of Apache Kafka says it for all partitions only. */
+/** A replica of Apache Kafka sets only the request-level limit. */
 function bytesAsked({ maxBytes }: FetchAsked, partitionMaxBytes: number): number {
   if (maxBytes === NO_RECORDS) return NO_RECORDS;
   return Math.max(1, partitionMaxBytes > 0 ? Math.min(maxBytes, partitionMaxBytes) : maxBytes);

@@ -18,10 +18,10 @@ import {
   writeLeadership,
 } from './wire-form.js';
 
-/** Versions of the quorum's own protocol that a voter of ours knows (KIP-853). */
+/** The KRaft versions that this voter supports (KIP-853). */
 const KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 };
 
-/** AddRaftVoter (80). Its answer does not say who leads. */
+/** AddRaftVoter (80). Its response does not name the leader. */
 export const addRaftVoterForm: WireForm<typeof AddRaftVoter, AddRaftVoterRequest, VoterChangeResponse> = {
   api: AddRaftVoter,
   writeRequest: ({ clusterId, timeoutMs, voterId, voterDirectoryId, listeners, ackWhenCommitted }) => ({
@@ -53,7 +53,7 @@ export const addRaftVoterForm: WireForm<typeof AddRaftVoter, AddRaftVoterRequest
   }),
 };
 
-/** RemoveRaftVoter (81). Its answer does not say who leads. */
+/** RemoveRaftVoter (81). Its response does not name the leader. */
 export const removeRaftVoterForm: WireForm<typeof RemoveRaftVoter, RemoveRaftVoterRequest, VoterChangeResponse> = {
   api: RemoveRaftVoter,
   writeRequest: ({ clusterId, voterId, voterDirectoryId }) => ({
@@ -79,7 +79,7 @@ export const removeRaftVoterForm: WireForm<typeof RemoveRaftVoter, RemoveRaftVot
   }),
 };
 
-/** UpdateRaftVoter (82). Its answer has no text. */
+/** UpdateRaftVoter (82). Its response has no error message. */
 export const updateRaftVoterForm: WireForm<typeof UpdateRaftVoter, UpdateRaftVoterRequest, VoterChangeResponse> = {
   api: UpdateRaftVoter,
   writeRequest: ({ clusterId, currentLeaderEpoch, voterId, voterDirectoryId, listeners }) => ({

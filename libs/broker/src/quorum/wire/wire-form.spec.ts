@@ -26,7 +26,7 @@ const led = {
 };
 const nobody = { errorCode: 'NOT_LEADER_OR_FOLLOWER' as const, leaderId: nodeId(-1), leaderEpoch: epoch(8), nodeEndpoints: [] }; // prettier-ignore
 const changed = { errorMessage: 'why' };
-/** Answers to changes of the voters do not say who leads. */
+/** Responses to voter changes do not name the leader. */
 const bare = { leaderId: nodeId(-1), leaderEpoch: epoch(0), nodeEndpoints: [] };
 
 function batch(baseOffset: number): LogBatch {
@@ -137,7 +137,7 @@ const SAMPLES: readonly Sample[] = [
   ),
 ];
 
-/** Through the bytes of the newest version. */
+/** Encodes and decodes a request in the latest version. */
 function asked({ form }: Sample, request: RaftRequest): RequestOf<AnyApi> {
   const { api } = form;
   const version = api.versions[1];
@@ -152,39 +152,39 @@ function told({ form }: Sample, response: RaftResponse): RaftResponse {
 }
 
 describe.each(SAMPLES.map((one) => [one.name, one] as const))('%s', (_name, one) => {
-  it('says on the wire all that raft asks', () => {
+  it('preserves every Raft request', () => {
     for (const request of one.requests) expect(one.form.readRequest(asked(one, request))).toEqual(request);
   });
 
-  it('says on the wire all that raft answers', () => {
+  it('preserves every Raft response', () => {
     for (const response of one.responses) {
       expect(told(one, response)).toEqual(response);
     }
   });
 
-  it('tells another cluster nothing but that', () => {
+  it('preserves INCONSISTENT_CLUSTER_ID', () => {
     const answer = told(one, { ...one.responses[0]!, errorCode: 'INCONSISTENT_CLUSTER_ID' });
     expect(answer.errorCode).toBe('INCONSISTENT_CLUSTER_ID');
   });
 });
 
-describe('what another node says', () => {
+describe('a message from another node', () => {
   const [vote, , , fetch] = SAMPLES as [Sample, Sample, Sample, Sample];
 
-  it('is refused when it asks of another partition', () => {
+  it('is rejected if it names another partition', () => {
     const request = asked(vote, vote.requests[0]!) as unknown as { topics: { topicName: string }[] };
     const other = { ...request, topics: request.topics.map((topic) => ({ ...topic, topicName: 'orders' })) };
     expect(() => vote.form.readRequest(other as never)).toThrow(/INVALID_REQUEST: the quorum has one partition/);
     expect(() => vote.form.readRequest({ ...request, topics: [] } as never)).toThrow(ApiError);
   });
 
-  it('is not taken in when a checksum does not hold', () => {
+  it('is rejected if a checksum is wrong', () => {
     const damaged = batch(39);
     damaged.bytes[damaged.bytes.byteLength - 1]! ^= 1;
     expect(() => told(fetch, { ...fetched, ...led, records: [damaged] })).toThrow(/CORRUPT_MESSAGE: the checksum/);
   });
 
-  it('is no answer when the code is none of the quorum’s', () => {
+  it('is rejected if its error code is not a quorum error', () => {
     const broken = { throttleTimeMs: 0, errorCode: -1, sessionId: 0, responses: [], nodeEndpoints: [] };
     expect(() => fetch.form.readResponse(broken as never, WORLD)).toThrow('UNKNOWN_SERVER_ERROR');
   });

@@ -12,25 +12,25 @@ import {
 } from '@trunkline/raft';
 import type { Asked, Told } from '../../peers/peers.js';
 
-/** What the forms of messages differ by from node to node. */
+/** The node-specific inputs of a codec. */
 export interface WireWorld {
-  /** Of controllers: the end points of answers are theirs. */
+  /** The name of the controller listener, to which the endpoints in responses belong. */
   readonly listenerName: string;
   readonly crc32c: Crc32c;
 }
 
-/** One API of the quorum: raft's messages as the wire has them, and back. */
+/** Converts the Raft messages of one quorum API to and from their wire format. */
 export interface WireForm<A extends AnyApi, Request extends RaftRequest, Response extends RaftResponse> {
   readonly api: A;
   writeRequest(request: Request): Asked<A>;
-  /** Throws ApiError INVALID_REQUEST for another partition, or numbers that cannot be. */
+  /** Throws ApiError INVALID_REQUEST for another partition or an out-of-range number. */
   readRequest(asked: RequestOf<A>): Request;
   writeResponse(response: Response, world: WireWorld): ResponseOf<A>;
-  /** Throws an ApiError when the answer cannot be understood. */
+  /** Throws an ApiError if the response is invalid. */
   readResponse(told: Told<A>, world: WireWorld): Response;
 }
 
-/** The codes that raft knows. */
+/** The error codes that Raft handles. */
 const KNOWN: ReadonlySet<string> = new Set<RaftErrorCode>([
   'NONE',
   'REQUEST_TIMED_OUT',
@@ -48,14 +48,14 @@ const KNOWN: ReadonlySet<string> = new Set<RaftErrorCode>([
   'BROKER_NOT_AVAILABLE',
 ]);
 
-/** Throws the answer's code when it is none of the quorum's own: then nothing of the answer counts. */
+/** Converts an error code. Throws it if Raft does not handle it, which discards the whole response. */
 export function raftError(code: number): RaftErrorCode {
   const name: string = errorName(code);
-  if (!KNOWN.has(name)) throw new ApiError(name, 'so the other node answered');
+  if (!KNOWN.has(name)) throw new ApiError(name, 'the other node returned an unexpected error');
   return name as RaftErrorCode;
 }
 
-/** The one partition of the one topic. Throws INVALID_REQUEST. */
+/** Returns the only partition of the only topic. Throws INVALID_REQUEST otherwise. */
 export function onlyOne<Topic extends { readonly partitions: readonly unknown[] }>(
   topics: readonly Topic[],
   isMetadata: (topic: Topic) => boolean,
@@ -69,17 +69,17 @@ export function onlyOne<Topic extends { readonly partitions: readonly unknown[] 
   return partition;
 }
 
-/** Answers whose code concerns the request as a whole have no partitions. */
+/** A response with a top-level error has no partitions. */
 export function isTopLevel({ errorCode: code }: Leadership): boolean {
   return code === 'INCONSISTENT_CLUSTER_ID';
 }
 
-/** Leadership out of an answer that has nothing but a code. */
+/** The leadership of a response that has only an error code. */
 export function bareLeadership(code: number): Leadership {
   return { errorCode: raftError(code), leaderId: NO_LEADER, leaderEpoch: epoch(0), nodeEndpoints: [] };
 }
 
-/** What a partition of an answer says of the leader. */
+/** Reads the leader from a partition of a response. */
 export function readLeadership(
   partition: { readonly errorCode: number; readonly leaderId: number; readonly leaderEpoch: number },
   nodeEndpoints: readonly { readonly nodeId: number; readonly host: string; readonly port: number }[],
@@ -96,12 +96,12 @@ export function readLeadership(
   };
 }
 
-/** The form of it in a partition of an answer. */
+/** Writes the leader for a partition of a response. */
 export function writeLeadership({ errorCode: code, leaderId, leaderEpoch }: Leadership) {
   return { errorCode: errorCode(code), leaderId, leaderEpoch };
 }
 
-/** Where nodes are, one end point each: that of the controllers' listener, else the first. */
+/** Writes one endpoint per node: that of the controller listener, or else the first. */
 export function writeEndpoints(peers: readonly Peer[], { listenerName }: WireWorld) {
   return peers.flatMap(({ id, endpoints }) => {
     const endpoint = endpointOf(endpoints, listenerName);
@@ -109,12 +109,12 @@ export function writeEndpoints(peers: readonly Peer[], { listenerName }: WireWor
   });
 }
 
-/** The one of the controllers' listener, else the first. */
+/** The endpoint of the controller listener, or else the first. */
 export function endpointOf(endpoints: readonly Endpoint[], listenerName: string): Endpoint | undefined {
   return endpoints.find(({ name }) => name === listenerName) ?? endpoints[0];
 }
 
-/** A null on the wire: the asker does not say. */
+/** Null on the wire means that the sender gave no cluster id. */
 export function readClusterId(clusterId: string | null): string | undefined {
   return clusterId ?? undefined;
 }
@@ -125,11 +125,11 @@ export const readEndpoints = (endpoints: readonly Endpoint[]): readonly Endpoint
   endpoints.map(({ name, host, port }) => ({ name, host, port }));
 
 export function readOffset(value: bigint): Offset {
-  if (value < -1n || value > MAX_SAFE) throw new ApiError('INVALID_REQUEST', `${value} is no offset`);
+  if (value < -1n || value > MAX_SAFE) throw new ApiError('INVALID_REQUEST', `${value} is not a valid offset`);
   return offset(Number(value));
 }
 
-/** A watermark may be told as "more than there can be". */
+/** A watermark may be the largest int64, which is clamped. */
 export function readWatermark(value: bigint): Offset {
   return readOffset(value > MAX_SAFE ? MAX_SAFE : value);
 }

@@ -1,14 +1,15 @@
 /**
- * Where the answers to one fetch loop land: the same memory again and again, for a follower asks only once the answer
- * before is in its files. New memory for each costs more than writing it does: a fault a page, and the collector's time.
+ * A reusable buffer for the responses of one fetch loop. Reuse is safe because a follower fetches again only after it
+ * has written the previous response. A new buffer would cost more than the write: a page fault per page, plus garbage
+ * collection.
  *
- * What is not given back is left to whoever holds it. The collector takes what an idle loop does not use.
+ * A buffer that is not released stays with its holder. An idle loop's buffer can be garbage collected.
  */
 export class AnswerMemory {
   #last: WeakRef<ArrayBuffer> | undefined;
   #isFree = false;
 
-  /** So many bytes, of any content. */
+  /** Returns `bytes` bytes of arbitrary content. */
   readonly take = (bytes: number): Uint8Array => {
     let memory = this.#isFree ? this.#last?.deref() : undefined;
     if (memory === undefined || memory.byteLength < bytes) {
@@ -19,7 +20,7 @@ export class AnswerMemory {
     return new Uint8Array(memory, 0, bytes);
   };
 
-  /** Nobody reads what was taken last any more. */
+  /** Marks the last buffer as no longer in use. */
   giveBack(): void {
     this.#isFree = true;
   }

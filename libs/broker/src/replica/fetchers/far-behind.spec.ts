@@ -5,7 +5,7 @@ import { buildBatch } from '@trunkline/records';
 import { GatedDisk, type TestCluster, startTestCluster, until } from '@trunkline/testing';
 
 let cluster: TestCluster | undefined;
-/** Of the node that was away. */
+/** The disk of the node that falls behind. */
 const disk = new GatedDisk(new NodeDisk());
 afterEach(async () => {
   disk.release();
@@ -34,16 +34,16 @@ const isInSync = (name: string) => (): boolean =>
     .broker.parts.metadata.image.topics.byName(name)!
     .partitions[0]!.isr.includes(3 as never);
 
-it('a follower that is far behind with one partition holds up no producer of another', async () => {
+it('a follower that is far behind on one partition does not delay the producers of another', async () => {
   cluster = await startTestCluster({ nodes: 3, disk: (node) => (node === 3 ? disk : new NodeDisk()) });
   for (const name of ['big', 'small']) await create(name);
   await cluster.stopNode(3);
   for (let batch = 0; batch < 10; batch++) expect(await produce('big', 900_000)).toBe('NONE');
   disk.hold('sync', /big-0.*\.log$/);
   await cluster.restart(3);
-  await until('the first answer is on its way to the disk', () => disk.held > 0);
-  disk.step(); // From here on it is known to be behind.
-  await until('the next one is', () => disk.held > 0);
+  await until('the first response is being synced', () => disk.held > 0);
+  disk.step(); // From here on the partition is known to be behind.
+  await until('the next response is being synced', () => disk.held > 0);
   await until('3 keeps up with the other', isInSync('small'));
   for (let record = 0; record < 5; record++) expect(await produce('small', 10)).toBe('NONE');
   expect([isInSync('small')(), isInSync('big')(), disk.held]).toEqual([true, false, 1]);

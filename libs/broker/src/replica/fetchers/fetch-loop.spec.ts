@@ -26,10 +26,10 @@ const CONFIG = {
 } as const;
 const SETTINGS = replicationSettings({ integer: () => 0 });
 
-/** The leader's end of the wire: what it was asked last, and how it answers. */
+/** A fake leader that records requests, and responds when the test says so. */
 class Leader implements Peers {
   readonly asked: string[] = [];
-  /** Of the first partition of the last question. */
+  /** The limit of the first partition in the last request. */
   bytesWanted: number | undefined;
   #answer: (answer: Answer) => void = () => {};
   #into: AskPeer['into'];
@@ -44,13 +44,13 @@ class Leader implements Peers {
     this.asked.push(`${sessionEpoch}: ${wishes.join()}`);
     return new Promise((resolve, reject) => {
       this.#answer = resolve as (answer: Answer) => void;
-      signal?.addEventListener('abort', () => reject(new PeerGone(id, 'is not waited for', false)));
+      signal?.addEventListener('abort', () => reject(new PeerGone(id, 'is no longer awaited', false)));
     });
   };
 
   onLost(): void {}
 
-  /** Answers with one batch in the memory that it was given, and says which that is. */
+  /** Responds with one batch in the caller's buffer, and returns that buffer. */
   async sends(baseOffset: number, value: string): Promise<ArrayBufferLike> {
     const { bytes } = batchOf([value], { baseOffset, leaderEpoch: 1 });
     const records = this.#into!(bytes.byteLength);
@@ -125,7 +125,7 @@ describe('a fetch loop', () => {
     return { leader, fetchers, follow, first };
   }
 
-  it('begins its session anew when it gives up a fetch: what that answer told is told once only', async () => {
+  it('starts a new session when it abandons a fetch, because the leader would not repeat that response', async () => {
     const { leader, fetchers, follow } = await begun();
     expect(leader.asked).toEqual(['0: 0 in 1', '1: ']);
     await follow(1);
@@ -133,21 +133,21 @@ describe('a fetch loop', () => {
     fetchers.close();
   });
 
-  it('asks for large answers only while it keeps up', async () => {
+  it('requests large responses only while it keeps up', async () => {
     const { leader, fetchers, follow } = await begun();
     await follow(1);
     expect(leader.bytesWanted).toBe(1 << 18);
     await leader.sends(0, 'all there is');
-    await until('it asks for more', () => leader.bytesWanted === 1 << 20);
+    await until('it requests more', () => leader.bytesWanted === 1 << 20);
     const records = batchOf(['one of many'], { baseOffset: 1, leaderEpoch: 1 }).bytes;
     await leader.answers([{ partitionIndex: 0, highWatermark: 100n, records }]);
-    await until('it asks for less', () => leader.bytesWanted === 1 << 18);
+    await until('it requests less', () => leader.bytesWanted === 1 << 18);
     fetchers.close();
   });
 
-  it('takes no answer that the role before had asked for: the log may have been cut since', async () => {
+  it('ignores a response to a request of its previous role, because the log may have been truncated since', async () => {
     const { leader, fetchers, follow, first } = await begun();
-    await follow(1); // Now the other connection is parked, and the next news does not end this fetch.
+    await follow(1); // The other connection is now parked, so the next change does not abort this fetch.
     await first.become(reign(3));
     fetchers.placed(first);
     await turn();
@@ -159,7 +159,7 @@ describe('a fetch loop', () => {
   });
 });
 
-describe('the memory of answers', () => {
+describe('the response buffer', () => {
   async function begun() {
     const { leader, fetchers, world } = following();
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
@@ -176,7 +176,7 @@ describe('the memory of answers', () => {
     return { leader, fetchers, disk, partition, values };
   }
 
-  it('is used again, and readers get what came from every offset, large or small', async () => {
+  it('is reused, and readers still get the right records from every offset', async () => {
     const { leader, fetchers, values } = await begun();
     const sent = [9_000, 10, 5_000, 6_000, 20, 30].map((bytes, at) => `${at}`.repeat(bytes));
     const held = new Set<ArrayBufferLike>();
@@ -186,7 +186,7 @@ describe('the memory of answers', () => {
     fetchers.close();
   });
 
-  it('is not when a new reign asks on while the disk has not got the last one', async () => {
+  it('is not reused when a new leader epoch fetches before the last response is on disk', async () => {
     const { leader, fetchers, disk, partition, values } = await begun();
     const sent = ['a', 'b'].map((letter) => letter.repeat(5_000));
     disk.hold();

@@ -1,4 +1,4 @@
-import { ApiError, asError, type Clock, type Crc32c, type Logger, type NodeId } from '@trunkline/kernel';
+import { ApiError, asError, type Clock, type Crc32c, type Logger, type NodeId, backoffDelayMs } from '@trunkline/kernel';
 import { errorName, Fetch } from '@trunkline/protocol';
 import type { Peers, Told } from '../../peers/peers.js';
 import type { ReplicationSettings } from '../replication-settings.js';
@@ -8,21 +8,21 @@ import { FollowedPartition } from './followed-partition.js';
 import { type FollowerWish, LeaderSession } from './leader-session.js';
 import { comeIntoRange } from './out-of-range.js';
 
-/** What fetch loops share. */
+/** The dependencies that all fetch loops share. */
 export interface FetchWorld {
   readonly nodeId: NodeId;
-  /** This broker's epoch: the leader counts only what was fetched in the present uptime (KIP-903). */
+  /** This broker's epoch. The leader counts only fetches from the current run (KIP-903). */
   readonly brokerEpoch: () => bigint;
   readonly peers: Peers;
   readonly clock: Clock;
   readonly crc32c: Crc32c;
   readonly logger: Logger;
   readonly settings: ReplicationSettings;
-  /** What comes from leaders. */
+  /** The replication traffic from leaders to this node. */
   readonly flow: ReplicaFlow;
 }
 
-/** Whether a loop copies partitions that are far behind, or those that keep up; and who copies the others. */
+/** Whether a loop handles partitions that are far behind or those that keep up, and how to hand over the others. */
 export interface FetchPace {
   readonly areBehind: boolean;
   readonly pass: (followed: FollowedPartition) => void;
@@ -30,7 +30,7 @@ export interface FetchPace {
 
 type Answer = Told<typeof Fetch>;
 
-/** Partitions whose answer is not there any more, or whose leader has just changed: no news for an operator. */
+/** Errors that are normal during leader changes, deletions and retention, and are not logged. */
 const USUAL: ReadonlySet<string> = new Set([
   'NOT_LEADER_OR_FOLLOWER',
   'FENCED_LEADER_EPOCH',
@@ -39,19 +39,20 @@ const USUAL: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'OFFSET_OUT_OF_RANGE',
 ]);
-/** What a full disk refuses has crossed the network: a partition without room is not asked for more often than this. */
+/** The maximum backoff of a partition without disk space. Each attempt transfers records that are then discarded. */
 const FULL_REST_MS = 5_000;
 const LANES = ['a', 'b'] as const;
 const REST_MS_MIN = 20;
-/** Partitions join in rows: as long as they do, no fetch parks for longer, or both connections would be parked. */
+/** Partitions join in bursts. During a burst, fetches park only this long, or both connections would end up parked. */
 const JOINING_WAIT_MS_MAX = 20;
 
 /**
- * Copies partitions from one leader: one fetch after the other, parked there, answered at once when there is news.
+ * Replicates partitions from one leader with one long-polling fetch at a time.
  *
- * A partition that fails rests alone; one whose log is being cut is not asked for meanwhile. When a partition joins while
- * a fetch is parked, that one is given up and the next goes over a second connection, so that nobody waits for a parked
- * answer. An answer is used for a partition only as long as its role is the one that asked (KAFKA-13207).
+ * A failing partition backs off without affecting the others, and one whose log is being truncated is skipped. When a
+ * partition joins while a fetch is parked, that fetch is abandoned and the next uses a second connection, so the new
+ * partition does not wait. A response applies to a partition only if its role is still the one that requested it
+ * (KAFKA-13207).
  */
 export class FetchLoop {
   readonly #followed = new Map<string, FollowedPartition>();
@@ -60,7 +61,7 @@ export class FetchLoop {
   readonly #parkedUntilMs = [0, 0];
   #lane: 0 | 1 = 0;
   #isAsking = false;
-  /** Serves one fetch after the other until it is aborted. */
+  /** Shared by successive fetches until it is aborted. */
   #giveUp = new AbortController();
   #joinedMs = -Infinity;
   #wake: (() => void) | undefined;
@@ -68,7 +69,7 @@ export class FetchLoop {
   #failures = 0;
   #closed = false;
 
-  /** `copies`: who is followed here; others are passed on. */
+  /** `selection` determines which partitions stay in this loop. */
   constructor(
     readonly leaderId: NodeId,
     private readonly name: string,
@@ -78,12 +79,12 @@ export class FetchLoop {
     void this.#run();
   }
 
-  /** Partitions it follows now. */
+  /** The number of partitions in this loop. */
   get size(): number {
     return this.#followed.size;
   }
 
-  /** Follows a partition from now on, in the role that it has now. */
+  /** Adds a partition, in its current follower role. */
   follow(followed: FollowedPartition): void {
     if (this.#followed.get(followed.key)?.role === followed.role) return;
     this.#followed.set(followed.key, followed);
@@ -109,7 +110,7 @@ export class FetchLoop {
       try {
         const answer = await this.#ask(wishes, restMs);
         this.#failures = 0;
-        this.#interrupted = false; // It came all the same.
+        this.#interrupted = false; // The response arrived despite any abort.
         await this.#take(answer, wishes);
       } catch (reason) {
         await this.#askingFailed(reason);
@@ -117,13 +118,13 @@ export class FetchLoop {
     }
   }
 
-  /** What is asked next. Partitions that are over are forgotten. */
+  /** The partitions of the next fetch. Drops those whose role has ended. */
   #wishes(nowMs: number): Map<string, FollowerWish> {
     const wishes = new Map<string, FollowerWish>();
     for (const [key, followed] of this.#followed) {
       if (followed.isOver) this.#followed.delete(key);
       else if (!followed.isBusy && followed.isBehind !== this.copies.areBehind) {
-        this.#followed.delete(key); // What it has taken here is on its disk by now.
+        this.#followed.delete(key); // Everything that this loop fetched for it is on disk by now.
         this.copies.pass(followed);
       } else if (!followed.isBusy && followed.restUntilMs <= nowMs && !this.#isThrottled(followed, nowMs)) {
         wishes.set(key, followed.wish(this.world.settings.fetchBytesMax));
@@ -132,7 +133,7 @@ export class FetchLoop {
     return wishes;
   }
 
-  /** Who is behind rests while the rate of throttled replicas is used up (KIP-73), and looks soon whether it still holds. */
+  /** A lagging partition waits while the throttle is exhausted (KIP-73), and rechecks soon in case it was removed. */
   #isThrottled(followed: FollowedPartition, nowMs: number): boolean {
     const restMs = this.world.flow.restMs(followed.partition);
     if (restMs === 0 || followed.role.lag === 0) return false;
@@ -144,7 +145,7 @@ export class FetchLoop {
     const { nodeId, brokerEpoch, peers, clock, settings } = this.world;
     if (this.#giveUp.signal.aborted) this.#giveUp = new AbortController();
     this.#isAsking = true;
-    // Not longer than the first that rests: an answer comes by itself then, whether or not the other connection is free.
+    // Park no longer than the shortest backoff, so that the fetch returns in time even if the other connection is busy.
     const nowMs = clock.monotonicMs();
     const isJoining = nowMs - this.#joinedMs < settings.fetchWaitMs;
     const waitMsMax = isJoining ? Math.min(JOINING_WAIT_MS_MAX, settings.fetchWaitMs) : settings.fetchWaitMs;
@@ -170,7 +171,7 @@ export class FetchLoop {
   }
 
   async #askingFailed(reason: unknown): Promise<void> {
-    this.#session.reset(); // What the leader has told in an answer that nobody heard, it would not tell again.
+    this.#session.reset(); // The leader would not repeat what it sent in the lost response.
     if (this.#interrupted) {
       this.#interrupted = false;
       return;
@@ -178,14 +179,13 @@ export class FetchLoop {
     this.#parkedUntilMs[this.#lane] = 0;
     const { settings, logger } = this.world;
     if (this.#failures === 0 && !this.#closed) {
-      logger.warn(`cannot fetch from node ${this.leaderId}; trying again`, { why: asError(reason).message });
+      logger.warn(`cannot fetch from node ${this.leaderId}; retrying`, { why: asError(reason).message });
     }
-    const restMs = Math.min(settings.backoffMsMax, REST_MS_MIN * 2 ** Math.min(this.#failures, 20));
-    this.#failures += 1;
+    const restMs = backoffDelayMs({ initialMs: REST_MS_MIN, maxMs: settings.backoffMsMax }, ++this.#failures);
     await this.#rest(restMs);
   }
 
-  /** Something else is to be asked: gives up a parked fetch, if the other connection is free. */
+  /** The set of partitions has changed, so a parked fetch is abandoned if the other connection is free. */
   #interrupt(): void {
     this.#wake?.();
     const other = this.#lane === 0 ? 1 : 0;
@@ -229,13 +229,13 @@ export class FetchLoop {
       } else if (errorName(data.errorCode) === 'OFFSET_OUT_OF_RANGE') {
         const { nodeId, peers, settings } = this.world;
         this.#await(followed, comeIntoRange(followed, { nodeId, peers, timeoutMs: settings.answerMsMax }));
-      } else throw new ApiError(errorName(data.errorCode), `the answer of node ${this.leaderId}`);
+      } else throw new ApiError(errorName(data.errorCode), `returned by node ${this.leaderId}`);
     } catch (reason) {
       this.#failed(followed, reason);
     }
   }
 
-  /** It takes a while: the others go on. */
+  /** Excludes the partition from fetches during slow work, while the others continue. */
   #await(followed: FollowedPartition, work: Promise<void>): void {
     followed.isBusy = true;
     void work
@@ -254,10 +254,10 @@ export class FetchLoop {
     const isUsual = code !== undefined && USUAL.has(code);
     if (!isFirst || isUsual || followed.isOver) return;
     const facts = { leader: this.leaderId, why: asError(reason).message };
-    logger.warn(`${followed.partition.name} cannot be copied from its leader; trying again`, facts);
+    logger.warn(`${followed.partition.name} cannot be replicated from its leader; retrying`, facts);
   }
 
-  /** Until the first partition has rested; undefined: none rests. */
+  /** The time until the first backoff ends, or undefined if no partition is backing off. */
   #nextRestMs(nowMs: number): number | undefined {
     let next: number | undefined;
     for (const { restUntilMs, isOver } of this.#followed.values()) {
@@ -267,7 +267,7 @@ export class FetchLoop {
     return next;
   }
 
-  /** Until the time is over, something is to be done, or the end. */
+  /** Sleeps until the delay has passed, there is work, or the loop is closed. */
   async #rest(restMs: number | undefined): Promise<void> {
     if (this.#closed) return;
     await new Promise<void>((resolve) => {

@@ -1,10 +1,10 @@
-import { type Crc32c, epoch } from '@trunkline/kernel';
+import { type Crc32c, epoch, backoffDelayMs } from '@trunkline/kernel';
 import { clampedOffset } from '../clamped-offset.js';
 import type { FollowerRole } from '../follower-role.js';
 import type { Partition } from '../partition.js';
 import type { FollowerWish } from './leader-session.js';
 
-/** What a leader answered for one partition, without an error. */
+/** The leader's successful response for one partition. */
 export interface PartitionData {
   readonly highWatermark: bigint;
   readonly logStartOffset: bigint;
@@ -13,22 +13,25 @@ export interface PartitionData {
 }
 
 const REST_MS_MIN = 20;
-/** Of the bytes that may be asked for. Producers wait for who keeps up, and are held up by large answers to who does not. */
+/**
+ * The share of the fetch limit for a partition that is catching up. Its large responses would delay the partitions that
+ * producers wait for.
+ */
 const CATCH_UP_SHARE = 1 / 4;
 
-/** A partition that a fetch loop follows: one replica, one leader, one reign. */
+/** A partition in a fetch loop, for one leader and one leader epoch. */
 export class FollowedPartition {
   readonly key: string;
-  /** It is asked for again from then on. */
+  /** The partition is not fetched before this time. */
   restUntilMs = 0;
-  /** Its log is being cut or moved: it is not asked for meanwhile. */
+  /** Its log is being truncated or its start moved, so it is not fetched. */
   isBusy = false;
   /**
-   * Its leader had more than an answer holds, and it has not caught up since. Such answers are large: who is in sync must
-   * not wait for them, or for their way to the disk, and producers with it.
+   * The leader had more than one response holds, and the replica has not caught up since. In-sync partitions, and their
+   * producers, must not wait for such large responses to arrive and be written.
    */
   isBehind = false;
-  /** What it asked last: only the answer to this is for it, and not one to the role before, of another log's end. */
+  /** The last request. A response to any other, such as one of a previous role with another log end, is ignored. */
   asked: FollowerWish | undefined;
   #failures = 0;
   #bytesMax = 0;
@@ -41,12 +44,12 @@ export class FollowedPartition {
     this.key = `${partition.topicId} ${partition.index}`;
   }
 
-  /** Whether there is nothing to follow any more: another reign, another role, a log that failed or is gone. */
+  /** Whether to stop following, because the epoch or role has changed, or the log has failed or been deleted. */
   get isOver(): boolean {
     return this.role.ended || this.partition.follower !== this.role || this.partition.ended !== undefined;
   }
 
-  /** Whether all that it took is known to be in its files, so that nobody reads the answers any more. */
+  /** Whether all fetched records are known to be in the log's files, so that the response buffer is free. */
   get hasStoredAll(): boolean {
     const { log } = this.partition;
     return !this.isBusy && !this.isOver && log.durableEnd >= log.endOffset;
@@ -69,7 +72,7 @@ export class FollowedPartition {
     return this.asked;
   }
 
-  /** Takes an answer: in this turn, or a promise when the log must be cut or moved first. */
+  /** Applies a response. Returns a promise if the log must first be truncated or its start moved. */
   take(
     { highWatermark, logStartOffset, divergingEpoch, records }: PartitionData,
     crc32c: Crc32c,
@@ -83,18 +86,18 @@ export class FollowedPartition {
     return this.role.take(records === null ? [] : [records], answer, crc32c);
   }
 
-  /** An answer with so many bytes was taken. */
+  /** Records a successful response with `bytes` of records. */
   succeeded(bytes: number): void {
     this.#failures = 0;
     const { lag } = this.role;
-    if (bytes > 0) this.#keepsUp = lag === 0; // An idle partition keeps its wish, which a session need not repeat.
+    if (bytes > 0) this.#keepsUp = lag === 0; // An idle partition keeps its limit, so that the session need not resend it.
     this.isBehind = lag > 0 && (this.isBehind || 2 * bytes >= this.#bytesMax);
   }
 
-  /** It rests, the longer the more often it fails in a row. Says whether this is the first time. */
+  /** Backs off exponentially. Returns whether this is the first failure in a row. */
   failed(nowMs: number, restMsMax: number): boolean {
-    this.restUntilMs = nowMs + Math.min(restMsMax, REST_MS_MIN * 2 ** Math.min(this.#failures, 20));
     this.#failures += 1;
+this.restUntilMs = nowMs + backoffDelayMs({ initialMs: REST_MS_MIN, maxMs: restMsMax }, this.#failures);
     this.#keepsUp = false;
     return this.#failures === 1;
   }

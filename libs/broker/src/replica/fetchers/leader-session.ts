@@ -1,6 +1,6 @@
 import type { Offset, Uuid } from '@trunkline/kernel';
 
-/** What a follower asks of one partition. */
+/** A follower's fetch parameters for one partition. */
 export interface FollowerWish {
   readonly topicId: Uuid;
   readonly partition: number;
@@ -9,7 +9,7 @@ export interface FollowerWish {
   readonly lastFetchedEpoch: number;
   readonly logStartOffset: Offset;
   readonly partitionMaxBytes: number;
-  /** Left out: the follower need not hear at once that the watermark moved. */
+  /** Omitted if the follower does not need prompt watermark updates. */
   readonly highWatermark?: Offset;
 }
 
@@ -28,13 +28,13 @@ export interface SessionPart {
 
 const LAST_EPOCH = 0x7fff_ffff;
 
-/** A follower's end of a fetch session (KIP-227): only what differs from what the leader remembers is asked. */
+/** The follower's side of a fetch session (KIP-227). It sends only what differs from the leader's state. */
 export class LeaderSession {
   #id = 0;
   #epoch = 0;
   #asked = new Map<string, FollowerWish>();
 
-  /** The next request: all the wishes, of which the leader may know some. */
+  /** Builds the next request from the parameters of all partitions. */
   next(wishes: ReadonlyMap<string, FollowerWish>): SessionPart {
     const isNew = this.#epoch === 0;
     const asked = isNew ? [...wishes] : [...wishes].filter(([key, wish]) => !isSame(wish, this.#asked.get(key)));
@@ -53,13 +53,13 @@ export class LeaderSession {
     };
   }
 
-  /** The leader answered, and keeps a session of this id; 0: it keeps none. */
+  /** Records the session id of a response; 0 means that the leader keeps no session. */
   answered(sessionId: number): void {
     if (sessionId === 0) this.reset();
     this.#id = sessionId;
   }
 
-  /** Begins anew; what the leader may have kept is given up with the next request. */
+  /** Starts over. The next request closes any session that the leader still has. */
   reset(): void {
     this.#epoch = 0;
     this.#asked.clear();

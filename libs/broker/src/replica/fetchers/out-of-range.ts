@@ -8,7 +8,7 @@ const LATEST = -1n;
 const EARLIEST = -2n;
 const LANE = 'replica-offsets';
 
-/** How a leader is asked where its log begins and ends. */
+/** The dependencies for requesting a leader's log start and end offsets. */
 export interface OffsetsAsker {
   readonly nodeId: NodeId;
   readonly peers: Peers;
@@ -16,8 +16,8 @@ export interface OffsetsAsker {
 }
 
 /**
- * The leader has not what comes next here. Its log begins behind the end of this one: this one begins again there. Or it
- * ends before (after an unclean election): what is beyond goes. Neither: it was so, and is not any more.
+ * Handles OFFSET_OUT_OF_RANGE on a follower. If the leader's log ends before this one (after an unclean election), this
+ * log is truncated. If it starts after this one ends, this log restarts there. Otherwise the condition has passed.
  */
 export async function comeIntoRange({ partition, role }: FollowedPartition, asker: OffsetsAsker): Promise<void> {
   const ask = async (timestamp: bigint) => {
@@ -26,8 +26,8 @@ export async function comeIntoRange({ partition, role }: FollowedPartition, aske
     const request = { replicaId: nodeId, topics: [{ name: partition.topic, partitions: [wish] }] };
     const { topics } = await peers.ask(role.leaderId, ListOffsets, request, { timeoutMs, lane: LANE });
     const found = topics[0]?.partitions[0];
-    if (found === undefined) throw new ApiError('INVALID_REQUEST', `no answer about the offsets of ${partition.name}`);
-    if (found.errorCode !== 0) throw new ApiError(errorName(found.errorCode), `the offsets of ${partition.name}`);
+    if (found === undefined) throw new ApiError('INVALID_REQUEST', `ListOffsets returned no result for ${partition.name}`);
+    if (found.errorCode !== 0) throw new ApiError(errorName(found.errorCode), `could not list the offsets of ${partition.name}`);
     return clampedOffset(found.offset);
   };
   const end = await ask(LATEST);

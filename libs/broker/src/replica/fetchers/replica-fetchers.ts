@@ -4,24 +4,24 @@ import { FetchLoop, type FetchWorld } from './fetch-loop.js';
 import { FollowedPartition } from './followed-partition.js';
 
 /**
- * Copies every partition that this node follows from its leader: `num.replica.fetchers` loops a leader, each with
- * connections and a fetch session of its own, and as many again for partitions that are far behind, once there are such.
- * Partitions leave a loop by themselves, when their role has ended.
+ * Replicates every partition that this node follows. Each leader gets `num.replica.fetchers` loops, each with its own
+ * connections and fetch session, and as many again on demand for partitions that are far behind. A partition leaves its
+ * loop when its role ends.
  */
 export class ReplicaFetchers {
   readonly #loops = new Map<string, FetchLoop>();
-  /** Each is in one loop, and goes on to others from there. */
+  /** The roles that are already in a loop. Loops hand them over to each other. */
   readonly #begun = new WeakSet<FollowerRole>();
   #closed = false;
 
   constructor(private readonly world: FetchWorld) {}
 
-  /** Fetches that are kept open. */
+  /** The number of fetch loops. */
   get size(): number {
     return this.#loops.size;
   }
 
-  /** The role of a partition may have changed. */
+  /** Called when the role of a partition may have changed. */
   placed(partition: Partition): void {
     const { follower } = partition;
     if (follower === undefined || follower.ended || partition.ended !== undefined) return;

@@ -50,7 +50,7 @@ describe('a single broker whose disk was full', () => {
   it.each([
     { code: 'ENOSPC', names: ['a'] },
     { code: 'EDQUOT', names: ['a', 'b'] },
-  ])('is not ready during $code, and then takes records again (directories: $names)', async ({ code, names }) => {
+  ])('is not ready during $code, and then accepts records again (directories: $names)', async ({ code, names }) => {
     const dirs = await directories(...names);
     scratch = dirname(dirs[0]!);
     const disk = new FullDisk();

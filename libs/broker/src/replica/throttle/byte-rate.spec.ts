@@ -5,27 +5,27 @@ import { ByteRate } from './byte-rate.js';
 const WINDOWS = { windowMs: 1000, count: 11 };
 
 describe('a rate over windows', () => {
-  it('lets one window’s worth go at once, and then as much as the time brings', () => {
+  it('allows one window’s worth immediately, and then the rate', () => {
     const rate = new ByteRate(WINDOWS);
     expect(rate.leftBytes(100, 0)).toBe(100);
     rate.record(100, 0);
     expect([rate.leftBytes(100, 0), rate.leftBytes(100, 1000), rate.leftBytes(100, 1500)]).toEqual([0, 0, 50]);
   });
 
-  it('says how long to rest', () => {
+  it('computes the delay', () => {
     const rate = new ByteRate(WINDOWS);
     rate.record(300, 0);
     expect([rate.restMs(100, 0), rate.restMs(100, 1000), rate.restMs(100, 3000)]).toEqual([3000, 2000, 0]);
   });
 
-  it('saves up what was not used for all its windows, and no longer', () => {
+  it('accumulates unused allowance over its windows, and no longer', () => {
     const rate = new ByteRate(WINDOWS);
     rate.record(1, 0);
     expect(rate.leftBytes(100, 10_000)).toBe(999);
     expect(rate.leftBytes(100, 11_000)).toBe(100);
   });
 
-  it('ends a rest of more than all windows with the window that it comes from', () => {
+  it('ends a delay when the window that caused it expires', () => {
     const rate = new ByteRate(WINDOWS);
     rate.record(5000, 0);
     rate.record(100, 2000);
@@ -34,14 +34,14 @@ describe('a rate over windows', () => {
     expect(rate.restMs(100, 11_000)).toBe(0);
   });
 
-  it('lets a rate of nothing go a little once in all its windows, as Kafka does', () => {
+  it('lets a rate of zero pass a little once per span of windows, as Kafka does', () => {
     const rate = new ByteRate(WINDOWS);
     expect(rate.restMs(0, 0)).toBe(0);
     rate.record(1, 0);
     expect(rate.restMs(0, 1)).toBe(10_999);
   });
 
-  it('is kept by whoever rests when told to, and the rest is no longer than needed', () => {
+  it('holds for a caller that obeys the delay, which is no longer than needed', () => {
     const moves = fc.array(fc.integer({ min: 1, max: 3000 }), { minLength: 20, maxLength: 200 });
     fc.assert(
       fc.property(moves, fc.integer({ min: 500, max: 5000 }), (sizes, perSecond) => {
@@ -55,7 +55,7 @@ describe('a rate over windows', () => {
           rate.record(size, nowMs);
           total += size;
         }
-        // But for the first window's worth, and the last that went.
+        // Allows for the first window's worth and the last transfer.
         expect(total).toBeLessThanOrEqual((perSecond * (nowMs + 2 * WINDOWS.windowMs)) / 1000 + 3000);
       }),
     );

@@ -1,4 +1,4 @@
-/** Windows of time over which a rate is measured. */
+/** The time windows over which a rate is measured. */
 export interface RateWindows {
   /** replication.quota.window.size.seconds, in milliseconds */
   readonly windowMs: number;
@@ -12,11 +12,11 @@ interface Window {
 }
 
 /**
- * Bytes a second over the last windows, measured as Kafka's quotas do (SimpleRate): the bytes of all windows that are
- * remembered, over the time since the oldest began, and over one window at least. So after a rest one window's worth may
- * go at once, and never more than all windows' worth.
+ * Measures bytes per second as Kafka's quotas do (SimpleRate): the bytes of all retained windows, divided by the time
+ * since the oldest started, or by one window at least. After an idle period one window's worth may be sent immediately,
+ * and a burst never exceeds the worth of all windows.
  *
- * Time comes with each call and must not go back.
+ * Each call passes the time, which must not decrease.
  */
 export class ByteRate {
   readonly #remembered: Window[] = [];
@@ -35,20 +35,20 @@ export class ByteRate {
     this.#bytes += bytes;
   }
 
-  /** Bytes that may follow now before the rate is above `perSecond`; below zero when it is. */
+  /** The bytes that may be sent now without exceeding `perSecond`; negative if it is exceeded. */
   leftBytes(perSecond: number, nowMs: number): number {
     this.#forget(nowMs);
     const sinceMs = nowMs - (this.#remembered[0]?.startMs ?? nowMs);
     return (perSecond * Math.max(this.windows.windowMs, sinceMs)) / 1000 - this.#bytes;
   }
 
-  /** Whole milliseconds until the rate is down to `perSecond` when nothing follows; 0: it is. */
+  /** The milliseconds, rounded up, until the rate falls to `perSecond` if nothing more is sent; 0 if it has. */
   restMs(perSecond: number, nowMs: number): number {
     if (this.leftBytes(perSecond, nowMs) >= 0) return 0;
     let [bytes, atMs] = [this.#bytes, nowMs];
     for (const { startMs, bytes: own } of this.#remembered) {
       const forgottenMs = startMs + this.#spanMs;
-      // Whole ones, as timers have them: a moment later the window may be forgotten, and the rate above it again.
+      // Rounded as timers are, because a moment later the window may have expired and the rate risen again.
       const downMs = Math.ceil(startMs + (bytes * 1000) / perSecond);
       if (downMs < forgottenMs) return Math.max(atMs, downMs) - nowMs;
       bytes -= own;

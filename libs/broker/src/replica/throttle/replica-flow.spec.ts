@@ -11,8 +11,8 @@ function flow() {
   return { clock, flow: new ReplicaFlow(clock, { windowMs: 1000, count: 11 }) };
 }
 
-describe('what moves between replicas', () => {
-  it('is counted, and held up for throttled partitions only', () => {
+describe('replication traffic', () => {
+  it('is counted, and delayed only for throttled partitions', () => {
     const { clock, flow: here } = flow();
     here.throttle(1000, new Map([['slow', new Set([1])]]));
     here.moved(OTHER, 5000);
@@ -27,7 +27,7 @@ describe('what moves between replicas', () => {
     expect(here.restMs(SLOW)).toBe(0);
   });
 
-  it('is free again once the throttle is taken away', () => {
+  it('is unlimited again once the throttle is removed', () => {
     const { flow: here } = flow();
     here.throttle(1000, new Map([['slow', 'all']]));
     here.moved(SLOW, 3000);

@@ -1,7 +1,7 @@
 import type { Clock } from '@trunkline/kernel';
 import { ByteRate, type RateWindows } from './byte-rate.js';
 
-/** A partition, as throttles name it. */
+/** A partition, as throttles identify it. */
 export interface FlowingPartition {
   readonly topic: string;
   readonly index: number;
@@ -10,21 +10,18 @@ export interface FlowingPartition {
 /** Which partitions of which topics are throttled on this node. */
 export type ThrottledPartitions = ReadonlyMap<string, ReadonlySet<number> | 'all'>;
 
-/** Bytes a second for which there is no limit: what Kafka's default comes to. */
+/** The rate that means no limit. Kafka's default is at least this large. */
 export const UNLIMITED_BYTES = Number.MAX_SAFE_INTEGER;
 
-/**
- * What is left after a rest has to be worth a fetch: whoever waits for the rate waits at least so long, so that it
- * neither spins nor moves a batch at a time.
- */
+/** The minimum delay of a throttled partition, so that it neither spins nor transfers one batch at a time. */
 const REST_MS_MIN = 50;
 
 /**
- * What this node's replicas send to followers, or take from leaders: how much it was, and how much more may move of
- * those that are throttled (KIP-73). Everything else is counted, and never held up.
+ * One direction of this node's replication traffic. It counts all bytes, and limits those of throttled partitions
+ * (KIP-73). Other partitions are never delayed.
  */
 export class ReplicaFlow {
-  /** Since the start, throttled or not. */
+  /** All bytes since startup, throttled or not. */
   bytes = 0;
   #rate: ByteRate;
   #perSecond = UNLIMITED_BYTES;
@@ -37,14 +34,14 @@ export class ReplicaFlow {
     this.#rate = new ByteRate(windows);
   }
 
-  /** Whether there is a rate that holds for this partition. */
+  /** Whether a rate limit applies to this partition. */
   throttles({ topic, index }: FlowingPartition): boolean {
     if (this.#throttled.size === 0 || this.#perSecond >= UNLIMITED_BYTES) return false;
     const throttled = this.#throttled.get(topic);
     return throttled === 'all' || throttled?.has(index) === true;
   }
 
-  /** Another rate holds, for other partitions. What has moved still counts. */
+  /** Sets the rate and the throttled partitions. Bytes already transferred still count. */
   throttle(perSecond: number, partitions: ThrottledPartitions): void {
     this.#perSecond = perSecond;
     this.#throttled = partitions;
@@ -55,14 +52,14 @@ export class ReplicaFlow {
     if (bytes > 0 && this.throttles(partition)) this.#rate.record(bytes, this.clock.monotonicMs());
   }
 
-  /** Milliseconds until some of this partition may move; 0: now. */
+  /** The milliseconds until this partition may transfer data; 0 if it may now. */
   restMs(partition: FlowingPartition): number {
     if (!this.throttles(partition)) return 0;
     const restMs = this.#rate.restMs(this.#perSecond, this.clock.monotonicMs());
     return restMs === 0 ? 0 : Math.max(REST_MS_MIN, Math.ceil(restMs));
   }
 
-  /** How much of this partition may move at once; at least one batch may, whatever its size, when there is no rest. */
+  /** The bytes that this partition may transfer now. Without a delay, one batch of any size is allowed. */
   leftBytes(partition: FlowingPartition): number {
     if (!this.throttles(partition)) return UNLIMITED_BYTES;
     return Math.max(0, Math.floor(this.#rate.leftBytes(this.#perSecond, this.clock.monotonicMs())));

@@ -10,19 +10,19 @@ import {
 import type { RateWindows } from './byte-rate.js';
 import { ReplicaFlow } from './replica-flow.js';
 
-/** Which end of replication a setting is of. */
+/** The two sides of replication, as they appear in setting names. */
 const SIDES = ['leader', 'follower'] as const;
 type Side = (typeof SIDES)[number];
 
 /**
- * Both ends of replication on this node, throttled as the metadata says (KIP-73): the rate by
- * `leader.replication.throttled.rate` and `follower.replication.throttled.rate` of brokers, the partitions by
- * `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas` of topics.
+ * Both directions of this node's replication traffic, throttled according to the metadata (KIP-73). The broker configs
+ * `leader.replication.throttled.rate` and `follower.replication.throttled.rate` set the rates, and the topic configs
+ * `leader.replication.throttled.replicas` and `follower.replication.throttled.replicas` select the partitions.
  */
 export class ReplicaFlows {
-  /** To followers of partitions that are led here. */
+  /** Traffic to the followers of partitions that this node leads. */
   readonly leader: ReplicaFlow;
-  /** From the leaders of partitions that follow here. */
+  /** Traffic from the leaders of partitions that this node follows. */
   readonly follower: ReplicaFlow;
   readonly #throttled: Readonly<Record<Side, Map<string, ReadonlySet<number> | 'all'>>> = {
     leader: new Map(),
@@ -38,7 +38,7 @@ export class ReplicaFlows {
     this.follower = new ReplicaFlow(clock, windows);
   }
 
-  /** Takes in what the metadata says; costs nothing when no config has changed. */
+  /** Applies a metadata change. Costs nothing if no config has changed. */
   apply({ deletedTopics, changedConfigs }: MetadataDelta, image: MetadataImage): void {
     if (deletedTopics.length === 0 && changedConfigs.length === 0) return;
     for (const side of SIDES) {
@@ -63,7 +63,7 @@ export class ReplicaFlows {
   }
 }
 
-/** What `partition:broker` pairs, or `*`, mean to one broker; undefined: nothing. */
+/** The partitions that a list of `partition:broker` pairs, or `*`, throttles on one broker; undefined if none. */
 export function throttledHere(replicas: string, nodeId: number): ReadonlySet<number> | 'all' | undefined {
   if (replicas.trim() === '*') return 'all';
   const pairs = replicas.split(',').map((pair) => pair.trim().split(':').map(Number));
