@@ -46,9 +46,9 @@ export interface FlagValues {
 }
 
 /** The flags are invalid. Commander prints the message. */
-export class FlagFault extends Error {}
+export class FlagError extends Error {}
 
-type Read = Readonly<Record<string, string | boolean | (string | boolean)[] | undefined>>;
+type ParsedFlags = Readonly<Record<string, string | boolean | (string | boolean)[] | undefined>>;
 
 const COMMANDS = new Set(['start', 'settings', 'cluster', 'format', 'help']);
 
@@ -59,7 +59,7 @@ export function isFileArgument(argument: string | undefined): boolean {
 }
 
 /** Combines the parsed flags with the positional `file`. Throws {@link FlagError}. */
-export function flagValues(read: Read, file?: string): FlagValues {
+export function flagValues(read: ParsedFlags, file?: string): FlagValues {
   const settings = new Map<string, string>();
   for (const { name, setting } of FLAGS) {
     const value = read[name];
@@ -69,7 +69,7 @@ export function flagValues(read: Read, file?: string): FlagValues {
   for (const [name, value] of settingPairs(set)) settings.set(name, value);
   const config = typeof read['config'] === 'string' ? read['config'] : undefined;
   if (file !== undefined && config !== undefined) {
-    throw new FlagFault(`only one properties file can be given, got ${file} and --config ${config}`);
+    throw new FlagError(`only one properties file can be given, got ${file} and --config ${config}`);
   }
   return { configFile: file ?? config, settings };
 }
@@ -79,7 +79,7 @@ export function settingPairs(pairs: readonly string[]): ReadonlyMap<string, stri
   return new Map(
     pairs.map((pair): [string, string] => {
       const at = pair.indexOf('=');
-      if (at < 1) throw new FlagFault(`--set ${pair} must have the form KEY=VALUE`);
+      if (at < 1) throw new FlagError(`--set ${pair} must have the form KEY=VALUE`);
       return [pair.slice(0, at).trim(), pair.slice(at + 1)];
     }),
   );

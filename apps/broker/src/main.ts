@@ -23,18 +23,18 @@ import { type HttpSettings, type Settings, readSettings } from './settings.js';
  * Errors that are printed without a stack trace. They are matched by name because lazily loaded modules have their own
  * classes.
  */
-const FAULTS = new Set(['StartFault', 'ConfigFault', 'TextFileError']);
+const OPERATOR_ERRORS = new Set(['StartFault', 'ConfigFault', 'TextFileError']);
 
 /** How long shutdown may take after the parent process has exited. */
 const ORPHAN_MS_MAX = 10_000;
 
 /** Runs the command line. Exits with code 1 on failure. */
 export function main(): void {
-  giveReceivedBytesRoom();
+  tuneGarbageCollector();
   if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_MS_MAX);
   const args = process.argv.slice(2);
   commandOf(args)(args).catch((error: unknown) => {
-    const plain = error instanceof Error && FAULTS.has(error.name);
+    const plain = error instanceof Error && OPERATOR_ERRORS.has(error.name);
     const text = error instanceof Error ? (plain ? error.message : (error.stack ?? error.message)) : String(error);
     process.stderr.write(`trunkline-broker: ${text}\n`);
     process.exit(1);
@@ -48,7 +48,7 @@ export function main(): void {
  * young-generation collections free the buffers first (2 full collections instead of 14 in five busy seconds, for 20 MB
  * more). V8 flags are not stable, so they are set only on the Node version on which they were tested.
  */
-function giveReceivedBytesRoom(): void {
+function tuneGarbageCollector(): void {
   if (!process.versions.node.startsWith('24.')) return;
   setFlagsFromString('--external-memory-accounted-in-global-limit');
   setFlagsFromString('--heap-growing-percent=200');
@@ -87,7 +87,7 @@ async function run(args: readonly string[]): Promise<void> {
       `ulimit -n is ${descriptors}, which allows ${sockets} connections; max.connections is ${connectionsMax}`,
     );
   }
-  let ended: (() => void) | undefined;
+  let onShutdown: (() => void) | undefined;
   const broker = await Broker.start({
     config: settings.broker,
     resources: { heapBytes, sockets },
@@ -105,10 +105,10 @@ async function run(args: readonly string[]): Promise<void> {
     },
     onEnded: ({ message }) => {
       process.stderr.write(`trunkline-broker: ${message}\n`);
-      ended?.();
+      onShutdown?.();
     },
   });
-  ended = () => void broker.close().finally(() => process.exit(1));
+  onShutdown = () => void broker.close().finally(() => process.exit(1));
   const serve = async (wanted: HttpSettings): Promise<{ close(): Promise<void> } | undefined> => {
     const { serveHttp } = await import('./http/http-server.js');
     return serveHttp(broker, wanted, logger, httpSockets).catch(async (error: unknown) => {
@@ -118,13 +118,13 @@ async function run(args: readonly string[]): Promise<void> {
   };
   let http: { close(): Promise<void> } | undefined;
   // Before `ready`, because a supervisor may send a signal as soon as it reads that line.
-  endWithSignals(logger, async () => {
+  shutDownOnSignals(logger, async () => {
     await Promise.all([broker.close(), http?.close()]);
   });
   // A configured HTTP address must bind, or the start fails. Kafka clients do not wait for the default one.
   if (settings.http !== 'off' && settings.http.explicit) http = await serve(settings.http);
   process.stdout.write(
-    `ready ${broker.addresses.map(({ name, address }) => `${name}://${shown(address)}`).join(',')}\n`,
+    `ready ${broker.addresses.map(({ name, address }) => `${name}://${formatAddress(address)}`).join(',')}\n`,
   );
   if (settings.http !== 'off' && !settings.http.explicit) http = await serve(settings.http);
 }
@@ -153,11 +153,11 @@ async function loggerOf({ logFormat, logLevel }: Settings): Promise<Logger> {
 }
 
 /** The first signal shuts down gracefully and exits with code 0; a second one exits immediately. */
-function endWithSignals(logger: Logger, close: () => Promise<void>): void {
-  let ending = false;
+function shutDownOnSignals(logger: Logger, close: () => Promise<void>): void {
+  let isStopping = false;
   const end = (signal: NodeJS.Signals): void => {
-    if (ending) process.exit(1);
-    ending = true;
+    if (isStopping) process.exit(1);
+    isStopping = true;
     logger.info(`${signal}: shutting down`);
     close().then(
       () => process.exit(0),
@@ -171,7 +171,7 @@ function endWithSignals(logger: Logger, close: () => Promise<void>): void {
   process.on('SIGINT', end);
 }
 
-function shown(address: Broker['addresses'][number]['address']): string {
+function formatAddress(address: Broker['addresses'][number]['address']): string {
   if ('path' in address) return `unix:${address.path}`;
   return `${address.host.includes(':') ? `[${address.host}]` : address.host}:${address.port}`;
 }

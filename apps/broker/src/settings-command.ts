@@ -27,8 +27,8 @@ export function runSettingsCommand(args: readonly string[]): void {
   program.parse([...args], { from: 'user' });
 }
 
-/** The settings with an effect come first. */
-function allSettings(): SettingDescription[] {
+/** Every setting of the broker and of the program. Those with an effect come first. */
+export function allSettings(): SettingDescription[] {
   return [...describeSettings(), ...APP_SETTINGS]
     .map(({ name, default: value, hasEffect, description }) => ({ name, default: value, hasEffect, description }))
     .toSorted((left, right) => Number(right.hasEffect) - Number(left.hasEffect) || (left.name < right.name ? -1 : 1));

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { FlagFault, flagValues } from './flags.js';
+import { FlagError, flagValues } from './flags.js';
 import { type Settings, readSettings } from './settings.js';
 
 const dirs: string[] = [];
@@ -57,7 +57,7 @@ describe('settings', () => {
     expect(() => read({ http: 'a:99999' })).toThrow('at most 65535');
     expect(() => read({ 'log-level': 'loud' })).toThrow('must be debug, info, warn or error');
     expect(() => read({ config: '/no/such/file' })).toThrow('/no/such/file: no such file');
-    expect(() => read({ set: ['novalue'] })).toThrow(FlagFault);
+    expect(() => read({ set: ['novalue'] })).toThrow(FlagError);
   });
 
   it('that are invalid are reported together, whichever source they come from', () => {

@@ -23,7 +23,7 @@ function directory(): string {
 }
 
 /** A disk on which every open fails. */
-class RefusingDisk extends NodeDisk {
+class FailingDisk extends NodeDisk {
   constructor(private readonly code: string) {
     super();
   }
@@ -41,16 +41,16 @@ const versions = handler({
 describe('a broker', () => {
   it('responds over an in-process link', async () => {
     broker = await startTestBroker({ handlers: [versions] });
-    const answer = await broker.send(ApiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' });
-    expect(answer.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 4 }]);
+    const response = await broker.send(ApiVersions, 3, { clientSoftwareName: 'test', clientSoftwareVersion: '1' });
+    expect(response.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 4 }]);
   });
 
   it('restarts on its directory, and rejects a second broker there', async () => {
     broker = await startTestBroker({ handlers: [versions] });
     await expect(startTestBroker({ dataDir: broker.dataDir })).rejects.toThrow('it is locked by another process');
-    const { clusterId } = broker.broker.parts.metadata.image;
+    const { clusterId } = broker.broker.components.metadata.image;
     await broker.restart();
-    expect(broker.broker.parts.metadata.image.clusterId).toBe(clusterId);
+    expect(broker.broker.components.metadata.image.clusterId).toBe(clusterId);
     await broker.send(ApiVersions, 0, {});
   });
 });
@@ -64,9 +64,9 @@ describe('a failed start', () => {
     ['EMFILE', 'too many files are open'],
   ])('explains what to do about %s, and leaves nothing open', async (code, text) => {
     const dataDir = directory();
-    const refused = startTestBroker({ dataDir, disk: new RefusingDisk(code) as Disk });
-    await expect(refused).rejects.toThrow(`the data directory ${dataDir} cannot be used: ${text}`);
-    await expect(refused).rejects.toBeInstanceOf(StartFault);
+    const starting = startTestBroker({ dataDir, disk: new FailingDisk(code) as Disk });
+    await expect(starting).rejects.toThrow(`the data directory ${dataDir} cannot be used: ${text}`);
+    await expect(starting).rejects.toBeInstanceOf(StartFault);
     broker = await startTestBroker({ dataDir });
   });
 
@@ -95,16 +95,16 @@ describe('the listeners of a broker', () => {
       'listener.security.protocol.map': 'IN:PLAINTEXT,OUT:PLAINTEXT',
     };
     broker = await startTestBroker({ network, config });
-    const told: unknown[] = [];
+    const reported: unknown[] = [];
     for (const { address } of broker.broker.addresses) {
       const client = new LinkClient(await network.connect(address, 1000));
       const { brokers } = await client.send(Metadata, 9, { topics: [] });
-      told.push(brokers.map(({ host, port }) => ({ host, port })));
+      reported.push(brokers.map(({ host, port }) => ({ host, port })));
       client.close();
     }
     const [inside] = broker.broker.addresses;
     expect(inside?.advertised.port).toBeGreaterThan(0);
-    expect(told).toEqual([[inside?.advertised], [{ host: 'outside.example', port: 7777 }]]);
+    expect(reported).toEqual([[inside?.advertised], [{ host: 'outside.example', port: 7777 }]]);
   });
 
   it('advertise the TCP address to clients of a Unix socket', async () => {

@@ -22,31 +22,31 @@ import type { Voter } from '@trunkline/raft';
 import type { BrokerConfig } from './config.js';
 import type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';
 import { type HostResources, resourceLimits } from './config/resource-limits.js';
-import { type Figures, figuresOf } from './figures/figures.js';
-import { MetadataEvents } from './figures/metadata-events.js';
+import { type BrokerStats, collectStats } from './metrics/broker-stats.js';
+import { MetadataEvents } from './metrics/metadata-events.js';
 import { GroupCoordinator } from './groups/group-coordinator.js';
 import { HANDLERS } from './handlers/index.js';
 import { type BrokerProblem, problemsOf } from './health.js';
 import { DataPath } from './data-path.js';
 import { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import type { FoundDirectory } from './directories/log-directory.js';
-import { holdDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
+import { lockDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
 import { checkPartitions, requireMetadataDirectory } from './directories/partition-check.js';
 import { SpaceRetryDisk, spaceWaitLimitMs } from './directories/space-retry-disk.js';
 import { loggingMissingCodecs } from './missing-codecs.js';
 import { ActiveController } from './node/active-controller.js';
 import { ClusterLinks } from './node/cluster-links.js';
-import { createTopicsAnywhere } from './node/create-topics-anywhere.js';
+import { createTopicsViaController } from './node/create-topics-via-controller.js';
 import { EnvelopeForwarding } from './node/envelope-forwarding.js';
-import { joinCluster, joinMsMax, openRounds } from './node/join-cluster.js';
+import { joinCluster, joinMsMax, startPeriodicElections } from './node/join-cluster.js';
 import { identityOf } from './node/identity.js';
-import { type MetadataLogOptions, metadataLogOf, type NodeMetadataLog } from './node/metadata-log-of.js';
-import { Opened } from './opened.js';
-import type { Parts } from './parts.js';
+import { type MetadataLogOptions, createMetadataLog, type NodeMetadataLog } from './node/create-metadata-log.js';
+import { CloseStack } from './close-stack.js';
+import type { BrokerComponents } from './components.js';
 import { RoutedControllerChannel } from './peers/routed-controller-channel.js';
-import { recogniseOwnDisk, takePart, takePlace } from './quorum/quorum-life.js';
-import { ForgottenDisk } from './quorum/first-disk.js';
-import { answerHere } from './server/answer-here.js';
+import { verifyOwnDirectoryId, watchQuorum, startAutoJoin } from './quorum/quorum-lifecycle.js';
+import { WipedDiskError } from './quorum/wiped-disk.js';
+import { handleLocally } from './server/handle-locally.js';
 import type { AnyHandler } from './server/handler.js';
 import { type Defer, IN_PROCESS_HOST, inProcessLinks } from './server/in-process-link.js';
 import { MemoryBudget } from './server/memory-budget.js';
@@ -54,7 +54,7 @@ import { BrokerMetrics } from './server/metrics.js';
 import { Router } from './server/router.js';
 import { Scheduler } from './server/scheduler.js';
 import { Server } from './server/server.js';
-import { StartFault, directoryFault, listenerFault } from './start-fault.js';
+import { StartFault, directoryError, listenerError } from './start-fault.js';
 
 /** A broker's config and its platform dependencies. */
 export interface BrokerOptions {
@@ -116,24 +116,24 @@ const SECURITY_PROTOCOL_PLAINTEXT = 0;
  */
 export class Broker {
   readonly addresses: readonly BoundListener[];
-  readonly parts: Parts;
+  readonly components: BrokerComponents;
   readonly #server: Server;
-  readonly #opened: Opened;
+  readonly #closeStack: CloseStack;
   readonly #defer: Defer;
   readonly #disks: readonly [DescriptorRetryDisk, SpaceRetryDisk];
 
   private constructor(
     disks: readonly [DescriptorRetryDisk, SpaceRetryDisk],
-    parts: Parts,
+    components: BrokerComponents,
     server: Server,
     addresses: readonly BoundListener[],
-    opened: Opened,
+    closeStack: CloseStack,
     defer: Defer,
   ) {
-    this.parts = parts;
+    this.components = components;
     this.#server = server;
     this.addresses = addresses;
-    this.#opened = opened;
+    this.#closeStack = closeStack;
     this.#defer = defer;
     this.#disks = disks;
   }
@@ -145,51 +145,59 @@ export class Broker {
    * not writable, or a port is in use. Everything that was opened is closed again.
    */
   static async start(options: BrokerOptions): Promise<Broker> {
-    const opened = new Opened();
+    const closeStack = new CloseStack();
     const spaceDisk = new SpaceRetryDisk(options.disk, options.clock, options.logger);
     const disk = new DescriptorRetryDisk(spaceDisk, options.clock, options.logger);
     try {
       const compression = loggingMissingCodecs(options.compression, options.logger);
       const broker = await start(
         { ...options, disk, compression },
-        opened,
-        (...parts) => new Broker([disk, spaceDisk], ...parts),
+        closeStack,
+        (...components) => new Broker([disk, spaceDisk], ...components),
       );
       disk.retries = true;
-      spaceDisk.waitLimitMs = () => (opened.isClosing ? 0 : spaceWaitLimitMs(broker.parts));
+      spaceDisk.waitLimitMs = () => (closeStack.isClosing ? 0 : spaceWaitLimitMs(broker.components));
       return broker;
     } catch (error) {
-      await opened.close();
-      if (!(error instanceof ForgottenDisk)) throw error;
-      await takeAnotherId(options);
+      await closeStack.close();
+      if (!(error instanceof WipedDiskError)) throw error;
+      await assignNewDirectoryId(options);
       return Broker.start(options);
     }
   }
 
   get metrics(): BrokerMetrics {
-    return this.parts.metrics;
+    return this.components.metrics;
   }
 
   /** A snapshot of this node and its cluster. Visits every partition, so it is meant for scrapes. */
-  readonly figures = (): Figures => figuresOf(this.parts);
+  readonly stats = (): BrokerStats => collectStats(this.components);
+
+  /** @deprecated Use `stats`. */
+  readonly figures = this.stats;
+
+  /** @deprecated Use `components`. */
+  get parts(): BrokerComponents {
+    return this.components;
+  }
 
   /** The bytes of requests that all connections hold in memory. */
   readonly requestMemoryBytes = (): number => this.#server.budget.takenBytes;
 
   /** Whether requests are served, and no problem keeps the broker from writing. */
   get ready(): boolean {
-    if (this.#opened.isClosing || !this.#server.serving) return false;
+    if (this.#closeStack.isClosing || !this.#server.serving) return false;
     return this.problems().every(({ severity }) => severity === 'degraded');
   }
 
   /** What keeps this broker from storing or serving records; empty if it is healthy. For probes. */
-  readonly problems = (): readonly BrokerProblem[] => problemsOf(this.parts, ...this.#disks);
+  readonly problems = (): readonly BrokerProblem[] => problemsOf(this.components, ...this.#disks);
 
   /** Opens an in-process connection and returns the client's end. It carries the same bytes as a socket. */
   link(listenerName?: string): Link {
     const name = listenerName ?? this.addresses[0]?.name;
     invariant(name !== undefined, 'a broker has a listener');
-    const [client, server] = inProcessLinks(IN_PROCESS_HOST, `broker-${this.parts.config.nodeId}`, this.#defer);
+    const [client, server] = inProcessLinks(IN_PROCESS_HOST, `broker-${this.components.config.nodeId}`, this.#defer);
     this.#server.accept(server, name);
     return client;
   }
@@ -199,24 +207,24 @@ export class Broker {
    * clean-shutdown marker. May be called more than once.
    */
   close(): Promise<void> {
-    return this.#opened.close();
+    return this.#closeStack.close();
   }
 }
 
-type Make = (parts: Parts, server: Server, addresses: readonly BoundListener[], opened: Opened, defer: Defer) => Broker;
+type CreateBroker = (components: BrokerComponents, server: Server, addresses: readonly BoundListener[], closeStack: CloseStack, defer: Defer) => Broker;
 
-async function start(options: BrokerOptions, opened: Opened, make: Make): Promise<Broker> {
+async function start(options: BrokerOptions, closeStack: CloseStack, create: CreateBroker): Promise<Broker> {
   const { config, network, clock, logger } = options;
   for (const warning of config.warnings ?? []) logger.warn(warning);
   const handlers = options.handlers ?? HANDLERS;
-  const { parts, dataPath, links } = await openParts(options, handlers, opened).catch((error: unknown) => {
-    throw error instanceof StartFault ? error : directoryFault(config.dataDir, error);
+  const { components, dataPath, links } = await openComponents(options, handlers, closeStack).catch((error: unknown) => {
+    throw error instanceof StartFault ? error : directoryError(config.dataDir, error);
   });
-  const { delayed, groups, metrics } = parts;
+  const { delayed, groups, metrics } = components;
   const onDefect = options.onDefect ?? throwLater;
   const router = new Router({
     handlers,
-    parts,
+    components,
     metrics,
     logger,
     onDefect,
@@ -231,69 +239,69 @@ async function start(options: BrokerOptions, opened: Opened, make: Make): Promis
     network,
     clock,
     logger,
-    answers: parts.fetches.memory,
-    scheduler: parts.scheduler,
+    responses: components.fetches.memory,
+    scheduler: components.scheduler,
     socketsMax: options.resources?.sockets,
   });
-  opened.add(() => server.drain());
-  opened.add(async () => delayed.stop()); // Parked fetches would hold up the drain.
-  opened.add(async () => groups.drain()); // So would group members that wait for a rebalance.
-  opened.add(() => server.stopListening());
+  closeStack.add(() => server.drain());
+  closeStack.add(async () => delayed.stop()); // Parked fetches would hold up the drain.
+  closeStack.add(async () => groups.drain()); // So would group members that wait for a rebalance.
+  closeStack.add(() => server.stopListening());
   const bound: BoundListener[] = [];
   for (const listener of config.listeners) bound.push(await bind(server, listener));
   const addresses = bound.map((listener) => reachable(listener, bound));
   if (config.cluster.isAlone) {
-    await register(parts, addresses, opened);
-    dataPath.tellDirectories();
+    await register(components, addresses, closeStack);
+    dataPath.startDirectoryReports();
   } else {
-    const life = { parts, disk: options.disk, opened, onEnded: options.onEnded };
+    const lifecycle = { components, disk: options.disk, closeStack, onEnded: options.onEnded };
     server.serveNodes();
-    takePart(life);
-    await recogniseOwnDisk(parts);
-    await joinCluster({ ...life, dataPath, links, endPoints: endPointsOf(addresses) });
-    await takePlace(life);
+    watchQuorum(lifecycle);
+    await verifyOwnDirectoryId(components);
+    await joinCluster({ ...lifecycle, dataPath, links, endPoints: endPointsOf(addresses) });
+    await startAutoJoin(lifecycle);
   }
   await dataPath.setAsideStrays();
   server.serve();
-  return make(parts, server, addresses, opened, options.defer ?? queueMicrotask);
+  return create(components, server, addresses, closeStack, options.defer ?? queueMicrotask);
 }
 
 /** Gives a new directory id to a voter whose wiped disk was formatted without --join, as --join would have done. */
-async function takeAnotherId({ config, disk, random, logger }: BrokerOptions): Promise<void> {
+async function assignNewDirectoryId({ config, disk, random, logger }: BrokerOptions): Promise<void> {
   const directoryId = random.uuid();
   await renameDirectory(disk, config.dataDir, directoryId);
   const why = `node ${config.nodeId} was a member of this cluster with another disk, and ${config.dataDir} is blank`;
   logger.warn(`${why}; joining with the new directory id ${directoryId}, as "trunkline-broker format --join" would`);
 }
 
-interface OpenParts {
-  readonly parts: Parts;
+interface OpenComponents {
+  readonly components: BrokerComponents;
   readonly dataPath: DataPath;
   readonly links: ClusterLinks;
 }
 
-async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[], opened: Opened): Promise<OpenParts> {
+async function openComponents(options: BrokerOptions, handlers: readonly AnyHandler[], closeStack: CloseStack): Promise<OpenComponents> {
   const { config, disk, network, clock, random, logger, crc32c, compression } = options;
   const { dataDir: dir, nodeId, cluster } = config;
-  await holdDirectory(disk, dir, opened);
-  const here: { metadata?: MetadataManager; parts?: Parts } = {};
+  await lockDirectory(disk, dir, closeStack);
+  const here: { metadata?: MetadataManager; components?: BrokerComponents } = {};
   const image = (): MetadataImage | undefined => here.metadata?.image;
-  const voters = (): readonly Voter[] => here.parts?.quorum?.status.voters ?? [];
+  const voters = (): readonly Voter[] => here.components?.quorum?.status.voters ?? [];
   const links = new ClusterLinks({ nodeId, cluster, network, clock, random, image, voters });
   const { peers } = links;
-  opened.add(async () => peers.close());
-  const askVoters = (): Promise<string> => links.clusterId(joinMsMax(config));
-  const identity = await identityOf({ config, disk, random, clusterId: options.clusterId, askVoters });
+  closeStack.add(async () => peers.close());
+  const fetchClusterId = (): Promise<string> => links.clusterId(joinMsMax(config));
+  const identity = await identityOf({ config, disk, random, clusterId: options.clusterId, fetchClusterId });
   const { directoryId } = identity;
-  const found = await openDirectories({ config, disk, random, logger, identity, opened });
-  const { metadata, quorum } = await openMetadata({ ...options, identity, peers }, found, opened);
+  const found = await openDirectories({ config, disk, random, logger, identity, closeStack });
+  const { metadata, quorum } = await openMetadata({ ...options, identity, peers }, found, closeStack);
   here.metadata = metadata;
   const controllerChannel = new RoutedControllerChannel({
     nodeId,
     metadata,
     peers,
     voters: () => cluster.voters.map((voter) => voter.nodeId),
-    here: (api, request) => answerHere(handlers, there(here.parts, 'the components have been created'), api, request),
+    local: (api, request) => handleLocally(handlers, defined(here.components, 'the components have been created'), api, request),
     clock,
     random,
   });
@@ -308,48 +316,48 @@ async function openParts(options: BrokerOptions, handlers: readonly AnyHandler[]
     heartbeatMs: config.integer('broker.heartbeat.interval.ms'),
     isAlone: cluster.isAlone,
   });
-  opened.add(async () => activeController.close());
-  if (!cluster.isAlone) openRounds(config, metadata, options, opened);
+  closeStack.add(async () => activeController.close());
+  if (!cluster.isAlone) startPeriodicElections(config, metadata, options, closeStack);
   const forwarding = new EnvelopeForwarding(controllerChannel);
-  const createTopics = createTopicsAnywhere(metadata, activeController, forwarding);
+  const createTopics = createTopicsViaController(metadata, activeController, forwarding);
   const autoTopics = new TopicAutoCreation({ manager: metadata, statics: config.statics, clock, logger, createTopics });
   const onAllLost = (why: string): void => {
     logger.error(`${why}; shutting down`);
     options.onEnded?.(new StartFault(why));
-    opened.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
+    closeStack.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
   };
   const limits = resourceLimits(config, options.resources);
   const dataPath = await DataPath.open({ ...options, limits, metadata, peers, controllerChannel, found, onAllLost });
-  opened.add(() => dataPath.close());
+  closeStack.add(() => dataPath.close());
   const { replicas, directories, delayed, fetches, flows, producerIds } = dataPath;
   const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);
-  const world = { config, clock, random, logger, crc32c, compression, scheduler };
+  const platform = { config, clock, random, logger, crc32c, compression, scheduler };
   const groups = await GroupCoordinator.open({
-    ...world,
+    ...platform,
     metadata,
     autoTopics,
     replicas,
     runId: options.runId,
     stateBytesMax: limits.groupStateBytesMax,
   });
-  opened.add(async () => groups.close());
+  closeStack.add(async () => groups.close());
   const node = { peers, controllerChannel, activeController, forwarding, quorum };
   const data = { directoryId, directories, replicas, delayed, fetches, flows, producerIds, groups };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
-  here.parts = { ...world, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...node, ...data };
-  return { parts: here.parts, dataPath, links };
+  here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...node, ...data };
+  return { components: here.components, dataPath, links };
 }
 
 async function openMetadata(
   options: MetadataLogOptions,
   found: readonly FoundDirectory[],
-  opened: Opened,
+  closeStack: CloseStack,
 ): Promise<{ readonly metadata: MetadataManager; readonly quorum: NodeMetadataLog['quorum'] }> {
   const { config, disk, random, identity } = options;
   await requireMetadataDirectory(options);
-  const { log, quorum, close } = await metadataLogOf(options);
-  opened.add(async () => close());
+  const { log, quorum, close } = await createMetadataLog(options);
+  closeStack.add(async () => close());
   const metadata = await MetadataManager.open({
     random,
     statics: config.statics,
@@ -359,7 +367,7 @@ async function openMetadata(
     ignoresCase: await ignoresCase(disk, found),
     bytesBetweenSnapshots: config.integer('metadata.log.max.record.bytes.between.snapshots'),
   });
-  opened.add(() => metadata.close());
+  closeStack.add(() => metadata.close());
   if (config.cluster.isAlone) await checkPartitions(options, metadata); // A cluster node checks once it has caught up.
   return { metadata, quorum };
 }
@@ -370,7 +378,7 @@ async function bind(server: Server, { name, address, advertised }: ListenerConfi
     const port = advertised.port === 0 && 'port' in bound ? bound.port : advertised.port;
     return { name, address: bound, advertised: { host: advertised.host, port } };
   } catch (error) {
-    throw listenerFault(name, address, error);
+    throw listenerError(name, address, error);
   }
 }
 
@@ -391,8 +399,8 @@ function endPointsOf(addresses: readonly BoundListener[]): readonly Endpoint[] {
 }
 
 /** Registers a single-node broker with its own controller, and arranges for its shutdown to be recorded. */
-async function register(parts: Parts, addresses: readonly BoundListener[], opened: Opened): Promise<void> {
-  const { metadata, config, random, directories } = parts;
+async function register(components: BrokerComponents, addresses: readonly BoundListener[], closeStack: CloseStack): Promise<void> {
+  const { metadata, config, random, directories } = components;
   const { brokerEpoch } = await metadata.submit((controller) =>
     controller.registerBroker({
       brokerId: config.nodeId,
@@ -403,10 +411,10 @@ async function register(parts: Parts, addresses: readonly BoundListener[], opene
       logDirs: directories.online.map(({ id }) => id),
     }),
   );
-  opened.add(() => metadata.submit((controller) => controller.beginBrokerShutdown(config.nodeId, brokerEpoch)));
+  closeStack.add(() => metadata.submit((controller) => controller.beginBrokerShutdown(config.nodeId, brokerEpoch)));
 }
 
-function there<T>(part: T | undefined, claim: string): T {
+function defined<T>(part: T | undefined, claim: string): T {
   invariant(part !== undefined, claim);
   return part;
 }

@@ -8,7 +8,7 @@ const from = (values: Record<string, string>, origin = 'test'): { origin: string
 });
 const read = (values: Record<string, string>, hostname?: string): BrokerConfig =>
   brokerConfig([from(values)], hostname);
-const fault = (values: Record<string, string>): string => {
+const problem = (values: Record<string, string>): string => {
   try {
     read(values);
   } catch (error) {
@@ -39,7 +39,7 @@ describe('the config of a broker', () => {
 
   it('has a valid default for every setting', () => {
     for (const { name, defaultValue } of BROKER_CONFIG_DEFINITIONS.values()) {
-      if (defaultValue !== null) expect([name, fault({ [name]: defaultValue })]).toEqual([name, 'no fault']);
+      if (defaultValue !== null) expect([name, problem({ [name]: defaultValue })]).toEqual([name, 'no fault']);
     }
   });
 
@@ -89,7 +89,7 @@ describe('an invalid setting', () => {
     [{ 'log.dirs': '/a,/a' }, 'Invalid value /a,/a for configuration log.dirs'],
     [{ 'max.connections.per.ip.overrides': 'host' }, 'must have the form host:limit,host:limit'],
   ])('is reported with its name, its value and what is allowed: %j', (values, text) => {
-    expect(fault(values as Record<string, string>)).toContain(text);
+    expect(problem(values as Record<string, string>)).toContain(text);
   });
 });
 
@@ -128,6 +128,6 @@ describe('listeners', () => {
     [{ 'advertised.listeners': 'OTHER://a:1' }, 'is not the name of a listener'],
     [{ 'listener.security.protocol.map': 'PLAINTEXT' }, 'must have the form NAME:PROTOCOL'],
   ])('that are invalid are reported: %j', (values, text) => {
-    expect(fault(values as Record<string, string>)).toContain(text);
+    expect(problem(values as Record<string, string>)).toContain(text);
   });
 });

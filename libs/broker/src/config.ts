@@ -7,10 +7,10 @@ import {
   brokerFault,
   parseConfig,
 } from '@trunkline/metadata';
-import { type ClusterConfig, ClusterFault, parseCluster } from './config/cluster.js';
+import { type ClusterConfig, ClusterConfigError, parseCluster } from './config/cluster.js';
 import { ConfigFault, type ConfigProblem } from './config/config-fault.js';
 import { KAFKA_ONLY_SETTINGS } from './config/kafka-only-settings.js';
-import { type ListenerConfig, ListenerFault, parseListeners } from './config/listeners.js';
+import { type ListenerConfig, ListenerConfigError, parseListeners } from './config/listeners.js';
 import { type SettingsSource, mergeSettings } from './config/merge-settings.js';
 import { ALIASES } from './config/setting-effects.js';
 import { settingWarnings } from './config/setting-warnings.js';
@@ -92,7 +92,7 @@ export function brokerConfig(sources: readonly SettingsSource[], hostname = 'loc
       return parse();
     } catch (error) {
       if (error instanceof ConfigFault) problems.push(...error.problems);
-      else if (error instanceof ListenerFault || error instanceof ClusterFault) {
+      else if (error instanceof ListenerConfigError || error instanceof ClusterConfigError) {
         const { key, value, message } = error;
         problems.push({ key, message: `${where(key)}: ${key}=${value} ${message}` });
       } else throw error;
@@ -123,7 +123,7 @@ export function brokerConfig(sources: readonly SettingsSource[], hostname = 'loc
     statics: {
       nodeId: id,
       values: new Map([
-        ...(merged.has('listeners') ? toldAddresses(listeners) : []),
+        ...(merged.has('listeners') ? derivedAdvertisedListeners(listeners) : []),
         ...[...merged].map(([name, { value }]) => [name, value] as const),
       ]),
     },
@@ -134,12 +134,12 @@ export function brokerConfig(sources: readonly SettingsSource[], hostname = 'loc
 }
 
 /** Derives `advertised.listeners` from configured `listeners`, so that DescribeConfigs shows the broker's address. */
-function toldAddresses(listeners: readonly ListenerConfig[]): readonly (readonly [string, string])[] {
+function derivedAdvertisedListeners(listeners: readonly ListenerConfig[]): readonly (readonly [string, string])[] {
   if (listeners.some(({ advertised }) => advertised.port === 0)) return []; // The port is known only after binding.
-  const told = listeners.map(({ name, advertised: { host, port } }) => {
+  const response = listeners.map(({ name, advertised: { host, port } }) => {
     return `${name}://${host.includes(':') ? `[${host}]` : host}:${port}`;
   });
-  return [['advertised.listeners', told.join(',')]];
+  return [['advertised.listeners', response.join(',')]];
 }
 
 function textOf(value: ConfigValue | null): string | null {
@@ -154,9 +154,9 @@ function definitionOf(name: string): ConfigDefinition {
 
 function valueOf(name: string, text: string | undefined): ConfigValue | null {
   const definition = definitionOf(name);
-  const shown = text ?? definition.defaultValue;
-  if (shown === null) return null;
-  const parsed = parseConfig(definition, shown);
+  const effective = text ?? definition.defaultValue;
+  if (effective === null) return null;
+  const parsed = parseConfig(definition, effective);
   invariant('value' in parsed, `the value of ${name} was checked`);
   return parsed.value;
 }
@@ -228,12 +228,12 @@ function readOverrides(text: string, origin: string): ReadonlyMap<string, number
   const overrides = new Map<string, number>();
   for (const pair of text.split(',')) {
     if (pair.trim() === '') continue;
-    const parts = /^(.+):(\d+)$/.exec(pair.trim());
-    if (parts === null || Number(parts[2]) > UNLIMITED) {
+    const match = /^(.+):(\d+)$/.exec(pair.trim());
+    if (match === null || Number(match[2]) > UNLIMITED) {
       const name = 'max.connections.per.ip.overrides';
       throw new ConfigFault(name, `${origin}: ${name}=${text} must have the form host:limit,host:limit`);
     }
-    overrides.set(parts[1]!, Number(parts[2]));
+    overrides.set(match[1]!, Number(match[2]));
   }
   return overrides;
 }

@@ -17,7 +17,7 @@ import type { ResourceLimits } from './config/resource-limits.js';
 import { DirectoryAssignments } from './directories/directory-assignments.js';
 import { LogDirectories } from './directories/log-directories.js';
 import type { FoundDirectory } from './directories/log-directory.js';
-import { Pace } from './directories/pace.js';
+import { CopyThrottle } from './directories/copy-throttle.js';
 import { Fetches } from './fetch/fetches.js';
 import { nearestReplica } from './fetch/nearest-replica.js';
 import { MemoryBudget } from './server/memory-budget.js';
@@ -25,7 +25,7 @@ import { RateLimitedLog } from './server/rate-limited-log.js';
 import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';
 import { ProducerIds } from './producer-ids.js';
-import { Delayed } from './replica/delayed.js';
+import { Purgatory } from './replica/purgatory.js';
 import { ReplicaRecovery } from './replica/recovery/replica-recovery.js';
 import { ReplicaManager } from './replica/replica-manager.js';
 import { Replication, type ReplicationPeers } from './replica/replication.js';
@@ -71,7 +71,7 @@ function producerBudgetOf({ limits, logger, clock }: DataPathOptions): ProducerB
 /** Wires together the components that store, serve and replicate records. */
 export class DataPath {
   readonly replicas: ReplicaManager;
-  readonly delayed: Delayed;
+  readonly delayed: Purgatory;
   readonly fetches: Fetches;
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;
@@ -101,7 +101,7 @@ export class DataPath {
     });
     directories.onPlaced = (identity, directory) => this.#assignments.placed(identity, directory);
     directories.onFailed = (directory, reason) => this.#directoryFailed(directory.path, reason);
-    this.delayed = new Delayed(clock);
+    this.delayed = new Purgatory(clock);
     this.fetches = new Fetches({
       clock,
       random,
@@ -127,11 +127,11 @@ export class DataPath {
     const { clock } = options;
     const bytesPerSecond = (): number =>
       Number(brokerConfigText(metadata.image.configs, config.statics, MOVE_RATE) ?? Infinity);
-    const pace = new Pace(clock, bytesPerSecond);
+    const throttle = new CopyThrottle(clock, bytesPerSecond);
     const directories = await LogDirectories.open({
       ...options,
       producerBudget: producerBudgetOf(options),
-      pace: (bytes) => pace.take(bytes),
+      pace: (bytes) => throttle.take(bytes),
       config: {
         retentionCheckMs: config.integer('log.retention.check.interval.ms'),
         checkpointMs: config.integer('log.flush.offset.checkpoint.interval.ms'),
@@ -153,14 +153,14 @@ export class DataPath {
    * is registered and its metadata includes the registration: older metadata may describe a previous run whose records
    * are lost. Resolves when this node leads its partitions.
    */
-  async replicate(world: ReplicationPeers): Promise<void> {
+  async replicate(cluster: ReplicationPeers): Promise<void> {
     const { config, clock, crc32c, logger } = this.options;
     const settings = replicationSettings(config);
     const { replicas, flows } = this;
     const { nodeId } = config;
-    this.#ownEpoch = world.brokerEpoch;
+    this.#ownEpoch = cluster.brokerEpoch;
     this.#replication = new Replication({
-      ...world,
+      ...cluster,
       nodeId,
       replicas,
       clock,
@@ -175,9 +175,9 @@ export class DataPath {
   async #allocateProducerIds(): Promise<ProducerIdBlock> {
     const { config, controllerChannel } = this.options;
     const request = { brokerId: config.nodeId, brokerEpoch: this.#epoch };
-    const told = await controllerChannel.ask(AllocateProducerIds, request, ALLOCATE_MS_MAX);
-    if (told.errorCode !== 0) throw new ApiError(errorName(told.errorCode), 'the controller did not allocate producer ids');
-    return { first: told.producerIdStart, size: BigInt(told.producerIdLen) };
+    const response = await controllerChannel.ask(AllocateProducerIds, request, ALLOCATE_MS_MAX);
+    if (response.errorCode !== 0) throw new ApiError(errorName(response.errorCode), 'the controller did not allocate producer ids');
+    return { first: response.producerIdStart, size: BigInt(response.producerIdLen) };
   }
 
   /**
@@ -216,9 +216,9 @@ export class DataPath {
    * Starts reporting to the controller which directory holds each replica, and which replicas need recovery. Call it
    * once the broker is registered.
    */
-  tellDirectories(): void {
+  startDirectoryReports(): void {
     if (this.#closed) return;
-    this.#assignments.begin();
+    this.#assignments.start();
     const { config, clock, logger, peers, controllerChannel: controller } = this.options;
     const { replicas, directories } = this;
     const node = { nodeId: config.nodeId, brokerEpoch: () => this.#epoch, peers, controller };

@@ -1,7 +1,7 @@
 import { logFaultOf } from '@trunkline/log';
 import type { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import type { SpaceRetryDisk } from './directories/space-retry-disk.js';
-import type { Parts } from './parts.js';
+import type { BrokerComponents } from './components.js';
 
 /** Something that keeps a broker from storing or serving records. */
 export interface BrokerProblem {
@@ -17,11 +17,11 @@ const PARTITIONS_SHOWN_MAX = 5;
 
 /** The current problems of a broker. Visits every partition, so it is meant for probes and not for requests. */
 export function problemsOf(
-  parts: Parts,
+  components: BrokerComponents,
   disk: Pick<DescriptorRetryDisk, 'isWaiting'>,
   metadataDisk?: Pick<SpaceRetryDisk, 'isWaiting'>,
 ): readonly BrokerProblem[] {
-  const { metadata, directories, replicas } = parts;
+  const { metadata, directories, replicas } = components;
   const problems: BrokerProblem[] = [];
   const add = (severity: BrokerProblem['severity'], message: string): void => void problems.push({ severity, message });
   if (metadata.failure !== undefined) add('fatal', `the metadata cannot be changed: ${metadata.failure.message}`);

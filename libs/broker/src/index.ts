@@ -4,16 +4,16 @@ export type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';
 export type { HostResources } from './config/resource-limits.js';
 export { nearestName } from './config/nearest.js';
 export { type SettingDescription, describeSettings } from './config/setting-effects.js';
-export type { Figures, QuorumFigures } from './figures/figures.js';
-export type { PartitionFigures } from './figures/partition-figures.js';
+export type { BrokerStats, QuorumStats } from './metrics/broker-stats.js';
+export type { PartitionStats } from './metrics/partition-stats.js';
 export { HANDLERS } from './handlers/index.js';
-export type { Parts } from './parts.js';
+export type { BrokerComponents } from './components.js';
 export {
   type AnyHandler,
-  type Answer,
+  type HandlerResponse,
   type ApiHandler,
   CLOSE_CONNECTION,
-  NO_ANSWER,
+  NO_RESPONSE,
   handler,
   servedVersions,
   shownVersions,
@@ -26,8 +26,8 @@ export { StartFault } from './start-fault.js';
 // The components of the data path, for simulations that assemble their own nodes.
 export { Fetches } from './fetch/fetches.js';
 export type { ControllerChannel } from './peers/controller-channel.js';
-export { type Asked, type AskPeer, PeerGone, type Peers, PeerSilent, type Told } from './peers/peers.js';
-export { Delayed } from './replica/delayed.js';
+export { type PeerRequest, type PeerRequestOptions, PeerGone, type Peers, PeerSilent, type PeerResponse } from './peers/peers.js';
+export { Purgatory } from './replica/purgatory.js';
 export type { Partition } from './replica/partition.js';
 export { ReplicaManager } from './replica/replica-manager.js';
 export { Replication } from './replica/replication.js';
@@ -37,3 +37,4 @@ export { MemoryBudget } from './server/memory-budget.js';
 // Formatting of data directories, for programs that start cluster nodes.
 export { type MetaProperties, firstDirectoryId, formatDirectory, readMetaProperties } from '@trunkline/metadata';
 export type { BrokerProblem } from './health.js';
+export * from './deprecated.js';

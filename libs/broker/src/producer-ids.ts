@@ -14,8 +14,8 @@ export class ProducerIds {
   #next = 0n;
   #end = 0n;
   #prefetchAt = 0n;
-  #following: ProducerIdBlock | undefined;
-  #asking: Promise<void> | undefined;
+  #nextBlock: ProducerIdBlock | undefined;
+  #allocating: Promise<void> | undefined;
 
   /** `allocate` obtains a block from the controller, and rejects if that is not possible now. */
   constructor(private readonly allocate: () => Promise<ProducerIdBlock>) {}
@@ -23,29 +23,29 @@ export class ProducerIds {
   /** Returns an unused id. Rejects with the error of `allocate`; the next call tries again. */
   async next(): Promise<bigint> {
     while (this.#next === this.#end) {
-      if (this.#following === undefined) await this.#ask();
-      this.#turnTo(this.#following);
+      if (this.#nextBlock === undefined) await this.#allocateBlock();
+      this.#switchTo(this.#nextBlock);
     }
     const id = this.#next;
     this.#next += 1n;
-    if (this.#next >= this.#prefetchAt && this.#following === undefined) {
-      this.#ask().catch(() => {}); // The call that finds the block exhausted retries, and gets the error.
+    if (this.#next >= this.#prefetchAt && this.#nextBlock === undefined) {
+      this.#allocateBlock().catch(() => {}); // The call that finds the block exhausted retries, and gets the error.
     }
     return id;
   }
 
-  #turnTo(block: ProducerIdBlock | undefined): void {
+  #switchTo(block: ProducerIdBlock | undefined): void {
     if (block === undefined || this.#next !== this.#end) return; // Another waiting call has already switched blocks.
-    this.#following = undefined;
+    this.#nextBlock = undefined;
     this.#next = block.first;
     this.#end = block.first + block.size;
     this.#prefetchAt = block.first + BigInt(Math.floor(Number(block.size) * PREFETCH_AT));
   }
 
-  #ask(): Promise<void> {
-    this.#asking ??= this.allocate()
-      .then((block) => void (this.#following = block))
-      .finally(() => (this.#asking = undefined));
-    return this.#asking;
+  #allocateBlock(): Promise<void> {
+    this.#allocating ??= this.allocate()
+      .then((block) => void (this.#nextBlock = block))
+      .finally(() => (this.#allocating = undefined));
+    return this.#allocating;
   }
 }

@@ -180,7 +180,7 @@ describe('group state', () => {
     const { memberId } = await join('a', 20_000, version);
     expect(errorName((await join('b', 20_000, version)).errorCode)).toBe('POLICY_VIOLATION');
     await broker.send(LeaveGroup, 2, { groupId: 'a', memberId });
-    expect(broker.broker.parts.groups.memory.memberBytes).toBe(0);
+    expect(broker.broker.components.groups.memory.memberBytes).toBe(0);
     expect((await join('b', 20_000, version)).memberId).not.toBe('');
   });
 });

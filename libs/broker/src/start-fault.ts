@@ -8,7 +8,7 @@ export class StartFault extends Error {
   }
 }
 
-const DIRECTORY_FAULTS: Readonly<Record<string, string>> = {
+const DIRECTORY_ERRORS: Readonly<Record<string, string>> = {
   ELOCKED: 'it is locked by another process; stop that process, or choose another directory with --data-dir (log.dirs)',
   EACCES: 'permission denied; change its owner or mode, or choose another directory with --data-dir (log.dirs)',
   EPERM: 'permission denied; change its owner or mode, or choose another directory with --data-dir (log.dirs)',
@@ -23,21 +23,21 @@ const DIRECTORY_FAULTS: Readonly<Record<string, string>> = {
 };
 
 /** Explains why a data directory could not be opened. */
-export function directoryFault(dir: string, reason: unknown): StartFault {
-  const told = DIRECTORY_FAULTS[systemCode(reason) ?? ''];
-  if (told !== undefined) return new StartFault(`the data directory ${dir} cannot be used: ${told}`, { cause: reason });
+export function directoryError(dir: string, reason: unknown): StartFault {
+  const response = DIRECTORY_ERRORS[systemCode(reason) ?? ''];
+  if (response !== undefined) return new StartFault(`the data directory ${dir} cannot be used: ${response}`, { cause: reason });
   const why = reason instanceof ApiError ? reason.detail : String(reason);
   return new StartFault(`the data directory ${dir} cannot be used: ${why}`, { cause: reason });
 }
 
 /** The node's directory belongs to cluster `own`, but the configured voters belong to another cluster. */
-export function clusterFault(nodeId: NodeId, own: string): StartFault {
+export function clusterMismatchError(nodeId: NodeId, own: string): StartFault {
   const why = `its data directory belongs to cluster ${own}, but the voters belong to another cluster`;
   return new StartFault(`the cluster rejected node ${nodeId}: ${why}; use another directory, or correct controller.quorum.voters`);
 }
 
 /** Explains why a listener could not be bound. */
-export function listenerFault(name: string, address: Address, reason: unknown): StartFault {
+export function listenerError(name: string, address: Address, reason: unknown): StartFault {
   const where = 'path' in address ? address.path : `${address.host}:${address.port}`;
   const choose = `choose another with --listeners ${name}://host:port (listeners; port 0 picks a free port)`;
   switch (systemCode(reason)) {

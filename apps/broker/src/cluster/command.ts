@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import { dataDirFromEnvironment } from '../data-dir.js';
-import { FlagFault, settingPairs } from '../flags.js';
+import { FlagError, settingPairs } from '../flags.js';
 import { type ClusterOptions, startCluster, startClusterNode } from './cluster.js';
 
 const DATA_DIR = '.trunkline-cluster';
@@ -13,17 +13,17 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
     .description('start a cluster on this machine for development and tests, with one process and port per node')
     .allowExcessArguments(false)
     .addHelpText('after', '\nPrints each node\'s process id, then "ready HOST:PORT,..." once all nodes are serving.')
-    .action((options: Given) => startCluster(optionsOf(options, cluster)));
+    .action((options: RawOptions) => startCluster(optionsOf(options, cluster)));
   const startNode = withOptions(cluster.command('start-node'))
     .description('restart a killed node, or add a node (an added node hosts partitions but is not a voter)')
     .argument('<id>', 'the node id, starting at 1')
-    .action((id: string, options: Given) =>
-      startClusterNode(Number(id), optionsOf({ ...cluster.opts<Given>(), ...options }, startNode)),
+    .action((id: string, options: RawOptions) =>
+      startClusterNode(Number(id), optionsOf({ ...cluster.opts<RawOptions>(), ...options }, startNode)),
     );
   await program.parseAsync([...args], { from: 'user' });
 }
 
-interface Given {
+interface RawOptions {
   readonly nodes?: string;
   readonly basePort?: string;
   readonly dataDir?: string;
@@ -39,13 +39,13 @@ function withOptions(command: Command): Command {
     .addOption(new Option('--set <KEY=VALUE>', 'a setting for every node, by its Kafka name; repeatable').argParser(many)); // prettier-ignore
 }
 
-function optionsOf({ nodes, basePort, dataDir, set }: Given, command: Command): ClusterOptions {
+function optionsOf({ nodes, basePort, dataDir, set }: RawOptions, command: Command): ClusterOptions {
   try {
     const settings = settingPairs(set ?? []);
     const directory = dataDir ?? dataDirFromEnvironment(process.env) ?? DATA_DIR;
     return { nodes: numberOf(nodes), basePort: numberOf(basePort), dataDir: directory, settings };
   } catch (error) {
-    if (error instanceof FlagFault) command.error(error.message);
+    if (error instanceof FlagError) command.error(error.message);
     throw error;
   }
 }

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
 /** A node exited before it was ready. The node has written the reason to stderr. */
-export class NodeFault extends Error {
+export class NodeExitError extends Error {
   override readonly name = 'StartFault';
 }
 
@@ -13,8 +13,8 @@ export interface NodeProcess {
   /** Resolves when the node is ready. Rejects with a {@link NodeExitError} if it exits first. */
   readonly ready: Promise<void>;
   /** Resolves with the exit code or signal. */
-  readonly ended: Promise<number | NodeJS.Signals>;
-  end(signal: NodeJS.Signals): void;
+  readonly exited: Promise<number | NodeJS.Signals>;
+  kill(signal: NodeJS.Signals): void;
 }
 
 export function startNode(id: number, args: readonly string[]): NodeProcess {
@@ -27,19 +27,19 @@ export function startNode(id: number, args: readonly string[]): NodeProcess {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
-  const ended = endOf(child);
+  const exited = exitOf(child);
   const ready = new Promise<void>((resolve, reject) => {
     createInterface({ input: child.stdout! }).on('line', (line) => {
       if (line.startsWith('ready ')) resolve();
     });
     createInterface({ input: child.stderr! }).on('line', (line) => process.stderr.write(`node ${id}: ${line}\n`));
-    void ended.then((how) => reject(new NodeFault(`node ${id} exited with ${how} before it was ready; see its output above`)));
+    void exited.then((status) => reject(new NodeExitError(`node ${id} exited with ${status} before it was ready; see its output above`)));
   });
   ready.catch(() => {}); // Prevents an unhandled rejection; callers that await it still see the error.
-  return { id, pid: child.pid ?? -1, ready, ended, end: (signal) => void child.kill(signal) };
+  return { id, pid: child.pid ?? -1, ready, exited, kill: (signal) => void child.kill(signal) };
 }
 
-function endOf(child: ChildProcess): Promise<number | NodeJS.Signals> {
+function exitOf(child: ChildProcess): Promise<number | NodeJS.Signals> {
   return new Promise((resolve) => {
     child.once('error', () => resolve(1));
     child.once('close', (code, signal) => resolve(code ?? signal ?? 1));

@@ -63,7 +63,7 @@ describe('a local cluster plan', () => {
     [() => clusterPlan(3, 65_535, NOTHING_SET), /--base-port must be a port from 1 to 65526/],
     [() => clusterPlan(3, 1, new Map([['node.id', '7']])), /--set node\.id: this setting differs for each node/],
     [() => nodeArguments(clusterPlan(3, 1, NOTHING_SET), 0, 'data'), /the node id must be an integer from 1 to 9/],
-  ])('rejects invalid input with a clear message %#', (make, sentence) => {
-    expect(make).toThrow(sentence);
+  ])('rejects invalid input with a clear message %#', (make, message) => {
+    expect(make).toThrow(message);
   });
 });

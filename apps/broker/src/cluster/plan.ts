@@ -14,14 +14,14 @@ export interface ClusterPlan {
 }
 
 /** The requested cluster is invalid. The message is printed without a stack trace. */
-export class PlanFault extends Error {
+export class PlanError extends Error {
   override readonly name = 'ConfigFault';
 }
 
 const NODES_MAX = 9;
 const PORT_MAX = 65_535;
 /** Settings that differ for each node. */
-const OWN = new Set([
+const PER_NODE_SETTINGS = new Set([
   'node.id',
   'listeners',
   'advertised.listeners',
@@ -41,14 +41,14 @@ export function clusterPlan(
   { clusterId, formatted }: ClusterIdentity,
 ): ClusterPlan {
   if (!Number.isInteger(voters) || voters < 1 || voters > NODES_MAX) {
-    throw new PlanFault(`--nodes must be an integer from 1 to ${NODES_MAX}`);
+    throw new PlanError(`--nodes must be an integer from 1 to ${NODES_MAX}`);
   }
   if (!Number.isInteger(basePort) || basePort < 1 || basePort + NODES_MAX > PORT_MAX) {
-    throw new PlanFault(`--base-port must be a port from 1 to ${PORT_MAX - NODES_MAX}; each node uses the next port`);
+    throw new PlanError(`--base-port must be a port from 1 to ${PORT_MAX - NODES_MAX}; each node uses the next port`);
   }
   for (const name of settings.keys()) {
-    if (OWN.has(name))
-      throw new PlanFault(`--set ${name}: this setting differs for each node and is set by the cluster command`);
+    if (PER_NODE_SETTINGS.has(name))
+      throw new PlanError(`--set ${name}: this setting differs for each node and is set by the cluster command`);
   }
   return { voters, basePort, settings: Object.fromEntries(settings), clusterId, formatted };
 }
@@ -66,7 +66,7 @@ export function parsePlan(text: string, path: string): ClusterPlan {
     if (typeof clusterId !== 'string' || !Array.isArray(formatted)) throw new Error('the cluster id is missing');
     return clusterPlan(voters, basePort, new Map(Object.entries(settings)), { clusterId, formatted });
   } catch (error) {
-    throw new PlanFault(`${path} cannot be read (${error instanceof Error ? error.message : String(error)})`);
+    throw new PlanError(`${path} cannot be read (${error instanceof Error ? error.message : String(error)})`);
   }
 }
 
@@ -83,13 +83,13 @@ export const isFirstVoter = ({ voters, formatted }: ClusterPlan, id: number): bo
 /** The command line of one node. A node that is not a voter runs as a broker only. */
 export function nodeArguments(plan: ClusterPlan, id: number, dataDir: string): string[] {
   if (!Number.isInteger(id) || id < 1 || id > NODES_MAX)
-    throw new PlanFault(`the node id must be an integer from 1 to ${NODES_MAX}`);
+    throw new PlanError(`the node id must be an integer from 1 to ${NODES_MAX}`);
   const voters = Array.from({ length: plan.voters }, (_, index) => `${index + 1}@${addressOf(plan, index + 1)}`);
-  const copies = Math.min(3, plan.voters);
+  const replicationFactor = Math.min(3, plan.voters);
   const settings: Readonly<Record<string, string>> = {
-    'default.replication.factor': String(copies),
-    'min.insync.replicas': String(Math.min(2, copies)),
-    'offsets.topic.replication.factor': String(copies),
+    'default.replication.factor': String(replicationFactor),
+    'min.insync.replicas': String(Math.min(2, replicationFactor)),
+    'offsets.topic.replication.factor': String(replicationFactor),
     'http.listener': 'off',
     ...plan.settings,
     'node.id': String(id),

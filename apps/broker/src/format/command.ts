@@ -20,7 +20,7 @@ export async function runFormatCommand(args: readonly string[]): Promise<void> {
     .addOption(new Option('--node-id <N>', 'the node.id of the node').makeOptionMandatory())
     .addOption(new Option('--join', 'join a cluster that has run before, with or without this node'))
     .addHelpText('after', HELP)
-    .action(async (given: Given) => {
+    .action(async (given: RawOptions) => {
       const { dataDir, clusterId, nodeId, join = false } = given;
       const { directoryId } = await formatNode({ dataDir, clusterId, nodeId: Number(nodeId), join });
       process.stdout.write(
@@ -30,7 +30,7 @@ export async function runFormatCommand(args: readonly string[]): Promise<void> {
   await program.parseAsync([...args], { from: 'user' });
 }
 
-interface Given {
+interface RawOptions {
   readonly dataDir: string;
   readonly clusterId: string;
   readonly nodeId: string;

@@ -12,7 +12,7 @@ export interface FormatOptions {
 }
 
 /** The directory cannot be formatted as requested. The message is printed without a stack trace. */
-export class FormatFault extends Error {
+export class FormatError extends Error {
   override readonly name = 'ConfigFault';
 }
 
@@ -20,11 +20,11 @@ export class FormatFault extends Error {
 export async function formatNode(options: FormatOptions): Promise<MetaProperties> {
   const { dataDir, clusterId, join } = options;
   if (!Number.isInteger(options.nodeId) || options.nodeId < 0 || options.nodeId > NODE_ID_MAX) {
-    throw new FormatFault(`--node-id must be an integer from 0 to ${NODE_ID_MAX}`);
+    throw new FormatError(`--node-id must be an integer from 0 to ${NODE_ID_MAX}`);
   }
   if (dataDir.includes(',')) {
     const others = 'the others are formatted when the node starts';
-    throw new FormatFault(`--data-dir must name one directory, the first of log.dirs; ${others}`);
+    throw new FormatError(`--data-dir must name one directory, the first of log.dirs; ${others}`);
   }
   const id = nodeId(options.nodeId);
   const directoryId = join ? nodeRandom.uuid() : firstDirectoryId(clusterId, id);
@@ -33,7 +33,7 @@ export async function formatNode(options: FormatOptions): Promise<MetaProperties
     await formatDirectory(new NodeDisk(), dataDir, properties);
   } catch (reason) {
     if (!(reason instanceof ApiError)) throw reason;
-    throw new FormatFault(reason.detail, { cause: reason });
+    throw new FormatError(reason.detail, { cause: reason });
   }
   return properties;
 }

@@ -8,10 +8,10 @@ import { Counter, Gauge, Registry, collectDefaultMetrics } from 'prom-client';
 export class Prometheus {
   readonly #registry = new Registry();
   /** Collected once per scrape. */
-  #figures: Figures;
+  #stats: Figures;
 
   constructor(private readonly broker: Broker) {
-    this.#figures = broker.figures();
+    this.#stats = broker.stats();
     collectDefaultMetrics({ register: this.#registry });
     this.#traffic(broker);
     this.#requests(broker);
@@ -22,7 +22,7 @@ export class Prometheus {
   }
 
   text(): Promise<string> {
-    this.#figures = this.broker.figures();
+    this.#stats = this.broker.stats();
     return this.#registry.metrics();
   }
 
@@ -86,16 +86,16 @@ export class Prometheus {
   }
 
   /** Every node reports these from its own copy of the metadata. */
-  #cluster({ parts, metrics }: Broker): void {
+  #cluster({ components, metrics }: Broker): void {
     this.#gauge('trunkline_clock_skew_ms', 'Lead of this clock over the active controller’s', () => metrics.clockSkewMs);
     const controller = 'kafka_controller_kafkacontroller';
-    const topics = (): typeof parts.metadata.image.topics => parts.metadata.image.topics;
+    const topics = (): typeof components.metadata.image.topics => components.metadata.image.topics;
     this.#gauge(`${controller}_globaltopiccount`, 'Topics', () => topics().size);
     this.#gauge(`${controller}_globalpartitioncount`, 'Partitions', () => topics().partitionCount);
     this.#gauges(controller, [
-      ['activecontrollercount', '1 on the active controller, 0 elsewhere', (now) => Number(now.isActiveController)],
-      ['activebrokercount', 'Unfenced brokers', (now) => now.activeBrokers],
-      ['fencedbrokercount', 'Registered brokers that are fenced', (now) => now.fencedBrokers],
+      ['activecontrollercount', '1 on the active controller, 0 elsewhere', (stats) => Number(stats.isActiveController)],
+      ['activebrokercount', 'Unfenced brokers', (stats) => stats.activeBrokers],
+      ['fencedbrokercount', 'Registered brokers that are fenced', (stats) => stats.fencedBrokers],
       ['offlinepartitionscount', 'Partitions without a leader', ({ partitions }) => partitions.offline],
       [
         'preferredreplicaimbalancecount',
@@ -104,11 +104,11 @@ export class Prometheus {
       ],
     ]);
     const unclean = 'kafka_controller_controllerstats_uncleanleaderelections_total';
-    this.#counter(unclean, 'Elections of a leader that may lack acknowledged records', () => parts.events.uncleanElections);
+    this.#counter(unclean, 'Elections of a leader that may lack acknowledged records', () => components.events.uncleanElections);
   }
 
   /** Metrics of the partitions that this node leads and of the replicas that it hosts. */
-  #replicas({ parts: { events, flows } }: Broker): void {
+  #replicas({ components: { events, flows } }: Broker): void {
     const manager = 'kafka_server_replicamanager';
     this.#gauges(manager, [
       ['partitioncount', 'Replicas hosted on this broker', ({ partitions }) => partitions.held],
@@ -117,8 +117,8 @@ export class Prometheus {
       ['underminisrpartitioncount', 'Led partitions below min.insync.replicas', ({ partitions }) => partitions.underMinIsr],
       ['atminisrpartitioncount', 'Led partitions exactly at min.insync.replicas', ({ partitions }) => partitions.atMinIsr],
       ['reassigningpartitions', 'Led partitions being reassigned', ({ partitions }) => partitions.reassigning],
-      ['offlinereplicacount', 'Hosted replicas whose log is unusable', (now) => now.offlineReplicas],
-      ['damagedreplicacount', 'Hosted replicas in which a read found damage', (now) => now.damagedReplicas],
+      ['offlinereplicacount', 'Hosted replicas whose log is unusable', (stats) => stats.offlineReplicas],
+      ['damagedreplicacount', 'Hosted replicas in which a read found damage', (stats) => stats.damagedReplicas],
     ]);
     this.#counter(`${manager}_isrshrinks_total`, 'ISR shrinks of partitions led by this broker', () => events.isrShrinks);
     this.#counter(`${manager}_isrexpands_total`, 'ISR expansions of partitions led by this broker', () => events.isrExpands);
@@ -126,7 +126,7 @@ export class Prometheus {
     this.#counter(`${topics}_replicationbytesin_total`, 'Bytes replicated from leaders', () => flows.follower.bytes);
     this.#counter(`${topics}_replicationbytesout_total`, 'Bytes replicated to followers', () => flows.leader.bytes);
     this.#gauges('kafka_server_replicafetchermanager', [
-      ['maxlag', 'Largest lag of a follower on this broker, in records', (now) => now.followerLagMax],
+      ['maxlag', 'Largest lag of a follower on this broker, in records', (stats) => stats.followerLagMax],
     ]);
   }
 
@@ -138,10 +138,10 @@ export class Prometheus {
       ['log_end_offset', 'End offset of the local metadata log', ({ quorum }) => quorum.logEndOffset],
     ]);
     this.#gauges('kafka_server_broker_metadata_metrics', [
-      ['last_applied_record_offset', 'Last metadata offset that this node has applied', (now) => now.metadataOffset - 1],
+      ['last_applied_record_offset', 'Last metadata offset that this node has applied', (stats) => stats.metadataOffset - 1],
     ]);
     const lag = 'trunkline_quorum_voter_lag_records';
-    const lags = (): ReadonlyMap<number, number> => this.#figures.quorum.lagOfVoters;
+    const lags = (): ReadonlyMap<number, number> => this.#stats.quorum.lagOfVoters;
     new Gauge({
       name: lag,
       help: 'Metadata records that a voter lacks; reported by the leader only',
@@ -156,9 +156,9 @@ export class Prometheus {
 
   #gauges(
     prefix: string,
-    rows: readonly (readonly [name: string, help: string, read: (now: Figures) => number])[],
+    rows: readonly (readonly [name: string, help: string, read: (stats: Figures) => number])[],
   ): void {
-    for (const [name, help, read] of rows) this.#gauge(`${prefix}_${name}`, help, () => read(this.#figures));
+    for (const [name, help, read] of rows) this.#gauge(`${prefix}_${name}`, help, () => read(this.#stats));
   }
 
   #counter(name: string, help: string, read: () => number): void {

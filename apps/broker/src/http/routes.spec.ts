@@ -10,7 +10,7 @@ const broker = {
   ready: true,
   problems: () => problems,
   addresses: [{ name: 'PLAINTEXT', advertised: { host: 'a', port: 1 } }],
-  figures: () => {
+  stats: () => {
     throw new Error('no metrics');
   },
 };

@@ -58,7 +58,7 @@ describe('the settings of a cluster', () => {
       /broker.heartbeat.interval.ms \(500\) must be less than broker.session.timeout.ms \(500\)/,
     ],
     ['an unknown listener', { 'inter.broker.listener.name': 'X' }, /must be one of the listeners: PLAINTEXT/],
-  ])('reject %s with a clear message', (_, settings, sentence) => {
-    expect(() => clusterOf(settings)).toThrow(sentence);
+  ])('reject %s with a clear message', (_, settings, message) => {
+    expect(() => clusterOf(settings)).toThrow(message);
   });
 });

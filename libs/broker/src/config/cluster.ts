@@ -25,7 +25,7 @@ export interface ClusterConfig {
 }
 
 /** An invalid cluster setting. The message completes a sentence that starts with `key=value`. */
-export class ClusterFault extends Error {
+export class ClusterConfigError extends Error {
   constructor(
     readonly key: string,
     readonly value: string,
@@ -37,7 +37,7 @@ export class ClusterFault extends Error {
 }
 
 /** The raw settings that {@link parseCluster} reads. */
-export interface ClusterTexts {
+export interface RawClusterSettings {
   readonly nodeId: NodeId;
   readonly roles: readonly string[];
   readonly voters: readonly string[];
@@ -47,17 +47,17 @@ export interface ClusterTexts {
 }
 
 /** Parses the cluster membership. Throws {@link ClusterConfigError}. */
-export function parseCluster(texts: ClusterTexts): ClusterConfig {
+export function parseCluster(texts: RawClusterSettings): ClusterConfig {
   const { roles, listeners } = texts;
   const voters = texts.voters.map(parseVoter);
   const isController = roles.includes('controller');
   const isBroker = roles.includes('broker');
-  refuseOddVoters(texts, voters, isController);
+  validateVoters(texts, voters, isController);
   const first = listeners[0]?.name ?? '';
   const interBrokerListener = texts.interBrokerListener ?? first;
   const controllerListener = texts.controllerListeners[0] ?? first;
-  refuseUnknownListener('inter.broker.listener.name', interBrokerListener, listeners);
-  if (isController) refuseUnknownListener('controller.listener.names', controllerListener, listeners);
+  validateListenerName('inter.broker.listener.name', interBrokerListener, listeners);
+  if (isController) validateListenerName('controller.listener.names', controllerListener, listeners);
   return Object.freeze({
     isAlone: voters.length === 0,
     isBroker,
@@ -68,42 +68,42 @@ export function parseCluster(texts: ClusterTexts): ClusterConfig {
   });
 }
 
-function refuseOddVoters(
-  { nodeId: self, roles, voters: texts }: ClusterTexts,
+function validateVoters(
+  { nodeId: self, roles, voters: texts }: RawClusterSettings,
   voters: readonly QuorumVoter[],
   isController: boolean,
 ): void {
   const named = voters.some((voter) => voter.nodeId === self);
   const text = texts.join(',');
   if (new Set(voters.map((voter) => voter.nodeId)).size < voters.length) {
-    throw new ClusterFault('controller.quorum.voters', text, 'names a node twice');
+    throw new ClusterConfigError('controller.quorum.voters', text, 'names a node twice');
   }
   if (voters.length > 0 && isController && !named) {
     const why = `must name this node (node.id=${self}), which has the controller role; or set process.roles=broker`;
-    throw new ClusterFault('controller.quorum.voters', text, why);
+    throw new ClusterConfigError('controller.quorum.voters', text, why);
   }
   if (named && !isController) {
-    throw new ClusterFault('process.roles', roles.join(','), 'must include controller, because controller.quorum.voters names this node');
+    throw new ClusterConfigError('process.roles', roles.join(','), 'must include controller, because controller.quorum.voters names this node');
   }
   if (voters.length === 0 && !(isController && roles.includes('broker'))) {
     const why = 'must be broker,controller when controller.quorum.voters is empty';
-    throw new ClusterFault('process.roles', roles.join(','), why);
+    throw new ClusterConfigError('process.roles', roles.join(','), why);
   }
 }
 
-function refuseUnknownListener(key: string, name: string, listeners: readonly ListenerConfig[]): void {
+function validateListenerName(key: string, name: string, listeners: readonly ListenerConfig[]): void {
   const names = listeners.map((listener) => listener.name);
-  if (!names.includes(name)) throw new ClusterFault(key, name, `must be one of the listeners: ${names.join(', ')}`);
+  if (!names.includes(name)) throw new ClusterConfigError(key, name, `must be one of the listeners: ${names.join(', ')}`);
 }
 
 function parseVoter(text: string): QuorumVoter {
-  const parts = /^(\d{1,9})@(\[[0-9A-Fa-f:.%a-z]+\]|[^:[\]/\s@]+):(\d{1,5})$/.exec(text.trim());
-  if (parts === null || Number(parts[3]) > 65_535 || Number(parts[3]) === 0) {
-    throw new ClusterFault(
+  const match = /^(\d{1,9})@(\[[0-9A-Fa-f:.%a-z]+\]|[^:[\]/\s@]+):(\d{1,5})$/.exec(text.trim());
+  if (match === null || Number(match[3]) > 65_535 || Number(match[3]) === 0) {
+    throw new ClusterConfigError(
       'controller.quorum.voters',
       text,
       'must have the form id@host:port, with a port from 1 to 65535',
     );
   }
-  return { nodeId: nodeId(Number(parts[1])), host: parts[2]!.replace(/^\[|\]$/g, ''), port: Number(parts[3]) };
+  return { nodeId: nodeId(Number(match[1])), host: match[2]!.replace(/^\[|\]$/g, ''), port: Number(match[3]) };
 }

@@ -15,7 +15,7 @@ export interface AdvertisedAddress {
 }
 
 /** An invalid listener. The message completes a sentence that starts with `key=value`. */
-export class ListenerFault extends Error {
+export class ListenerConfigError extends Error {
   constructor(
     readonly key: string,
     readonly value: string,
@@ -26,11 +26,11 @@ export class ListenerFault extends Error {
   }
 }
 
-const FORM = 'must have the form NAME://host:port or NAME://unix:/path, with a port from 0 to 65535';
-const EVERYWHERE = new Set(['', '0.0.0.0', '::']);
+const EXPECTED_FORMAT = 'must have the form NAME://host:port or NAME://unix:/path, with a port from 0 to 65535';
+const WILDCARD_HOSTS = new Set(['', '0.0.0.0', '::']);
 
 /** The raw values of `listeners`, `advertised.listeners` and `listener.security.protocol.map`. */
-export interface ListenerTexts {
+export interface RawListenerSettings {
   readonly listeners: readonly string[];
   readonly advertised: readonly string[];
   readonly protocols: string;
@@ -47,27 +47,27 @@ export function parseListeners({
   protocols,
   controllers,
   hostname,
-}: ListenerTexts): readonly ListenerConfig[] {
+}: RawListenerSettings): readonly ListenerConfig[] {
   const protocolOf = parseProtocols(protocols);
-  const told = new Map<string, AdvertisedAddress>();
+  const response = new Map<string, AdvertisedAddress>();
   for (const text of advertised) {
     const { name, address } = parse('advertised.listeners', text);
-    if ('path' in address) throw new ListenerFault('advertised.listeners', text, 'must name a host and a port');
-    if (EVERYWHERE.has(address.host)) {
-      throw new ListenerFault('advertised.listeners', text, 'must name a host that clients can reach');
+    if ('path' in address) throw new ListenerConfigError('advertised.listeners', text, 'must name a host and a port');
+    if (WILDCARD_HOSTS.has(address.host)) {
+      throw new ListenerConfigError('advertised.listeners', text, 'must name a host that clients can reach');
     }
-    told.set(name, address);
+    response.set(name, address);
   }
   const parsed = listeners.map((text) => ({ text, ...parse('listeners', text) }));
   const names = new Set<string>();
   for (const { name, text } of parsed) {
-    if (names.has(name)) throw new ListenerFault('listeners', text, `names the listener ${name} twice`);
+    if (names.has(name)) throw new ListenerConfigError('listeners', text, `names the listener ${name} twice`);
     names.add(name);
     const protocol = protocolOf.get(name);
     if (protocol !== 'PLAINTEXT') {
       const why =
         protocol === undefined ? `${name} is not in listener.security.protocol.map` : `${protocol} is not supported`;
-      throw new ListenerFault('listeners', text, `must be a PLAINTEXT listener: ${why}`);
+      throw new ListenerConfigError('listeners', text, `must be a PLAINTEXT listener: ${why}`);
     }
   }
   // A broker without the controller role does not listen on these, but connects to the controllers through them.
@@ -75,38 +75,38 @@ export function parseListeners({
     const protocol = protocolOf.get(name.toUpperCase()) ?? 'PLAINTEXT';
     if (protocol !== 'PLAINTEXT') {
       const why = `must be a PLAINTEXT listener: ${protocol} is not supported`;
-      throw new ListenerFault('controller.listener.names', name, why);
+      throw new ListenerConfigError('controller.listener.names', name, why);
     }
   }
-  for (const name of told.keys()) {
-    if (!names.has(name)) throw new ListenerFault('advertised.listeners', name, 'is not the name of a listener');
+  for (const name of response.keys()) {
+    if (!names.has(name)) throw new ListenerConfigError('advertised.listeners', name, 'is not the name of a listener');
   }
   const first = parsed.find(({ address }) => !('path' in address));
   return parsed.map(({ name, address }) => ({
     name,
     address,
-    advertised: told.get(name) ?? reachable('path' in address ? first?.address : address, hostname),
+    advertised: response.get(name) ?? reachable('path' in address ? first?.address : address, hostname),
   }));
 }
 
 function reachable(address: Address | undefined, hostname: string): AdvertisedAddress {
   if (address === undefined || 'path' in address) return { host: hostname, port: 0 };
-  return EVERYWHERE.has(address.host) ? { host: hostname, port: address.port } : address;
+  return WILDCARD_HOSTS.has(address.host) ? { host: hostname, port: address.port } : address;
 }
 
 function parse(key: string, text: string): { readonly name: string; readonly address: Address } {
-  const parts = /^([A-Za-z0-9_.-]+):\/\/(.*)$/.exec(text.trim());
-  if (parts === null) throw new ListenerFault(key, text, FORM);
-  const name = parts[1]!.toUpperCase();
-  const where = parts[2]!;
+  const match = /^([A-Za-z0-9_.-]+):\/\/(.*)$/.exec(text.trim());
+  if (match === null) throw new ListenerConfigError(key, text, EXPECTED_FORMAT);
+  const name = match[1]!.toUpperCase();
+  const where = match[2]!;
   if (where.startsWith('unix:')) {
     const path = where.slice('unix:'.length);
-    if (!path.startsWith('/')) throw new ListenerFault(key, text, 'must name a Unix socket by an absolute path');
+    if (!path.startsWith('/')) throw new ListenerConfigError(key, text, 'must name a Unix socket by an absolute path');
     return { name, address: { path } };
   }
-  const place = /^(\[[0-9A-Fa-f:.%a-z]+\]|[^:[\]/\s]*):(\d{1,5})$/.exec(where);
-  if (place === null || Number(place[2]) > 65_535) throw new ListenerFault(key, text, FORM);
-  return { name, address: { host: place[1]!.replace(/^\[|\]$/g, ''), port: Number(place[2]) } };
+  const position = /^(\[[0-9A-Fa-f:.%a-z]+\]|[^:[\]/\s]*):(\d{1,5})$/.exec(where);
+  if (position === null || Number(position[2]) > 65_535) throw new ListenerConfigError(key, text, EXPECTED_FORMAT);
+  return { name, address: { host: position[1]!.replace(/^\[|\]$/g, ''), port: Number(position[2]) } };
 }
 
 function parseProtocols(text: string): ReadonlyMap<string, string> {
@@ -115,7 +115,7 @@ function parseProtocols(text: string): ReadonlyMap<string, string> {
     if (pair.trim() === '') continue;
     const [name = '', protocol] = pair.split(':').map((part) => part.trim().toUpperCase());
     if (protocol === undefined || protocol === '') {
-      throw new ListenerFault('listener.security.protocol.map', text, 'must have the form NAME:PROTOCOL,NAME:PROTOCOL');
+      throw new ListenerConfigError('listener.security.protocol.map', text, 'must have the form NAME:PROTOCOL,NAME:PROTOCOL');
     }
     protocols.set(name, protocol);
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { SimDisk, SimRandom, startTestBroker, type TestBroker, until } from '@trunkline/testing';
-import { type Asking, createTopic, heldBy, moveTo, produce, valuesOf } from '../../test/log-dirs-world.js';
+import { type SendRequest, createTopic, heldBy, moveTo, produce, valuesOf } from '../../test/requests.js';
 
 const config = { 'log.dirs': '/data/a,/data/b', 'log.segment.bytes': '1048576' };
 
@@ -20,15 +20,15 @@ describe('a power cut while a replica moves', () => {
       const disk = new SimDisk({ seed });
       const random = new SimRandom(seed);
       let broker: TestBroker = await startTestBroker({ disk: disk.process(), dataDir: '/data/a', config });
-      const ask: Asking = (api, version, body) => broker.send(api, version, body);
-      await createTopic(ask, 't', 1);
+      const send: SendRequest = (api, version, body) => broker.send(api, version, body);
+      await createTopic(send, 't', 1);
       const acknowledged: string[] = [];
       const write = async (value: string): Promise<void> => {
-        if ((await produce(ask, 't', 0, value)) === 'NONE') acknowledged.push(value.slice(0, 8));
+        if ((await produce(send, 't', 0, value)) === 'NONE') acknowledged.push(value.slice(0, 8));
       };
       for (let count = 0; count < 4; count++) await write(`${count}`.padEnd(400_000, 'x'));
       disk.powerFailsAt = disk.acts + random.below(80);
-      const moving = moveTo(ask, '/data/b', 't', [0]).catch(() => []);
+      const moving = moveTo(send, '/data/b', 't', [0]).catch(() => []);
       let isOver = false;
       const writing = (async () => {
         for (let count = 0; !isOver; count++) await write(`new ${count}`).catch(() => (isOver = true));
@@ -39,11 +39,11 @@ describe('a power cut while a replica moves', () => {
       found.add(await marksOf(disk));
       await Promise.all([moving, broker.stop().catch(() => {}), writing]);
       broker = await startTestBroker({ disk: disk.process(), dataDir: '/data/a', config });
-      const { a = '', b = '' } = await heldBy(ask);
-      const kept = (await valuesOf(ask, 't', 0)).map((value) => value.slice(0, 8));
+      const { a = '', b = '' } = await heldBy(send);
+      const kept = (await valuesOf(send, 't', 0)).map((value) => value.slice(0, 8));
       expect([seed, kept.slice(0, acknowledged.length)]).toEqual([seed, acknowledged]);
-      if (a !== '' && b !== '') await until('the move completes', async () => (await heldBy(ask))['a'] === '');
-      expect((await valuesOf(ask, 't', 0)).length).toBe(kept.length);
+      if (a !== '' && b !== '') await until('the move completes', async () => (await heldBy(send))['a'] === '');
+      expect((await valuesOf(send, 't', 0)).length).toBe(kept.length);
       await broker.stop();
     }
     expect(found.size).toBeGreaterThan(2); // Proves that the crashes hit different steps.

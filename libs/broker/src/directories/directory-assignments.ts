@@ -3,7 +3,7 @@ import type { LogIdentity } from '@trunkline/log';
 import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from '@trunkline/metadata';
 import { AssignReplicasToDirs } from '@trunkline/protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
-import type { Asked } from '../peers/peers.js';
+import type { PeerRequest } from '../peers/peers.js';
 
 export interface DirectoryAssignmentsOptions {
   readonly nodeId: NodeId;
@@ -24,9 +24,9 @@ export interface Assignment {
 
 /** Slightly below Kafka's limit for one request. */
 export const ASSIGNMENTS_MAX = 2000;
-const ANSWER_MS_MAX = 5000;
+const REQUEST_TIMEOUT_MS = 5000;
 /** The delay before a failed request is retried. */
-const REST_MS = 100;
+const RETRY_MS = 100;
 
 /**
  * Reports to the controller which directory holds each replica of this node, retrying until it succeeds (KIP-858). The
@@ -36,16 +36,16 @@ const REST_MS = 100;
  */
 export class DirectoryAssignments {
   readonly #waiting = new Map<string, Assignment>();
-  #isAsking = false;
-  #begun = false;
-  #resting: Timer | undefined;
+  #isInFlight = false;
+  #started = false;
+  #retryTimer: Timer | undefined;
   #closed = false;
 
   constructor(private readonly options: DirectoryAssignmentsOptions) {}
 
   /** Starts reporting. Call it once the broker is registered. */
-  begin(): void {
-    this.#begun = true;
+  start(): void {
+    this.#started = true;
     this.#next();
   }
 
@@ -72,50 +72,50 @@ export class DirectoryAssignments {
 
   close(): void {
     this.#closed = true;
-    this.#resting?.cancel();
+    this.#retryTimer?.cancel();
   }
 
   #compare({ name: topic, id: topicId }: TopicImage, partitions: readonly PartitionImage[]): void {
     for (const { index, replicas, directories } of partitions) {
       const identity = { topic, topicId, partition: index };
-      const place = replicas.indexOf(this.options.nodeId);
-      const directory = place === -1 ? undefined : this.options.directoryOf(identity);
-      if (directory === undefined || directory === directories[place]) this.#waiting.delete(`${topicId} ${index}`);
+      const position = replicas.indexOf(this.options.nodeId);
+      const directory = position === -1 ? undefined : this.options.directoryOf(identity);
+      if (directory === undefined || directory === directories[position]) this.#waiting.delete(`${topicId} ${index}`);
       else this.placed(identity, directory);
     }
   }
 
   /** Assignments from the same tick are sent in one request. */
   #next(): void {
-    if (this.#isAsking || this.#resting !== undefined || this.#closed || !this.#begun || this.#waiting.size === 0)
+    if (this.#isInFlight || this.#retryTimer !== undefined || this.#closed || !this.#started || this.#waiting.size === 0)
       return;
-    this.#isAsking = true;
-    queueMicrotask(() => void this.#ask());
+    this.#isInFlight = true;
+    queueMicrotask(() => void this.#send());
   }
 
-  async #ask(): Promise<void> {
+  async #send(): Promise<void> {
     const sent = [...this.#waiting].slice(0, ASSIGNMENTS_MAX);
     const { controller, nodeId: brokerId, brokerEpoch, clock } = this.options;
-    const request = { brokerId, brokerEpoch: brokerEpoch(), directories: directoriesOf(sent.map(([, told]) => told)) };
-    let isHeard = sent.length === 0;
+    const request = { brokerId, brokerEpoch: brokerEpoch(), directories: directoriesOf(sent.map(([, assignment]) => assignment)) };
+    let isAccepted = sent.length === 0;
     try {
-      if (!isHeard) isHeard = (await controller.ask(AssignReplicasToDirs, request, ANSWER_MS_MAX)).errorCode === 0;
+      if (!isAccepted) isAccepted = (await controller.ask(AssignReplicasToDirs, request, REQUEST_TIMEOUT_MS)).errorCode === 0;
     } catch {
       // The request may or may not have been applied. Repeating it is harmless.
     }
     // A per-replica error (topic deleted, replica reassigned) is permanent, so it is not retried.
-    if (isHeard) for (const [key, told] of sent) if (this.#waiting.get(key) === told) this.#waiting.delete(key);
-    this.#isAsking = false;
-    if (isHeard || this.#closed) return this.#next();
-    this.#resting = clock.after(REST_MS, () => {
-      this.#resting = undefined;
+    if (isAccepted) for (const [key, assignment] of sent) if (this.#waiting.get(key) === assignment) this.#waiting.delete(key);
+    this.#isInFlight = false;
+    if (isAccepted || this.#closed) return this.#next();
+    this.#retryTimer = clock.after(RETRY_MS, () => {
+      this.#retryTimer = undefined;
       this.#next();
     });
   }
 }
 
 /** Groups assignments as AssignReplicasToDirs lists them. */
-export function directoriesOf(assignments: readonly Assignment[]): Asked<typeof AssignReplicasToDirs>['directories'] {
+export function directoriesOf(assignments: readonly Assignment[]): PeerRequest<typeof AssignReplicasToDirs>['directories'] {
   const directories = new Map<Uuid, Map<Uuid, { partitionIndex: number }[]>>();
   for (const { directory, topicId, partitionIndex } of assignments) {
     const topics = directories.get(directory) ?? new Map<Uuid, { partitionIndex: number }[]>();

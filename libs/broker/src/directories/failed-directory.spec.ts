@@ -5,7 +5,7 @@ import { asError, type Disk, type DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
 import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
 import { type TestCluster, startTestBroker, startTestCluster, until } from '@trunkline/testing';
-import { type Asking, createTopic, directories, heldBy, moveTo, produce, valuesOf } from '../../test/log-dirs-world.js';
+import { type SendRequest, createTopic, directories, heldBy, moveTo, produce, valuesOf } from '../../test/requests.js';
 
 /** A disk on which writes below the path `broken` fail with EIO. */
 class BreakableDisk extends NodeDisk implements Disk {
@@ -45,7 +45,7 @@ afterEach(async () => {
 
 const PARTITIONS = 6;
 const at =
-  (node: number): Asking =>
+  (node: number): SendRequest =>
   (api, version, body) =>
     cluster!.send(node, api, version, body);
 
@@ -53,7 +53,7 @@ const at =
 const leaders = (): readonly number[] =>
   cluster!
     .node(1)
-    .broker.parts.metadata.image.topics.byName('t')!
+    .broker.components.metadata.image.topics.byName('t')!
     .partitions.map(({ leader }) => leader);
 
 describe('a data directory that fails', () => {
@@ -68,21 +68,21 @@ describe('a data directory that fails', () => {
       configOf: (node) => (node === 3 ? { 'metadata.log.dir': first!, 'log.dirs': `${first!},${second!}` } : {}),
     });
     await createTopic(at(1), 't', PARTITIONS, 3);
-    const { parts } = cluster.node(3).broker;
+    const { components } = cluster.node(3).broker;
     await until('the controller knows where replicas are', () =>
-      parts.metadata.image.topics.byName('t')!.partitions.every(({ index, replicas, directories: told }) => {
+      components.metadata.image.topics.byName('t')!.partitions.every(({ index, replicas, directories: reported }) => {
         return (
-          told[replicas.indexOf(parts.config.nodeId)] ===
-          parts.directories.placed({ topic: 't', partition: index })?.at.id
+          reported[replicas.indexOf(components.config.nodeId)] ===
+          components.directories.placed({ topic: 't', partition: index })?.at.id
         );
       }),
     );
-    const there = new Set(
+    const existing = new Set(
       Array.from({ length: PARTITIONS }, (_, index) => index).filter(
-        (partition) => parts.directories.placed({ topic: 't', partition })?.at.path === second,
+        (partition) => components.directories.placed({ topic: 't', partition })?.at.path === second,
       ),
     );
-    expect(there.size).toBe(PARTITIONS / 2);
+    expect(existing.size).toBe(PARTITIONS / 2);
     const acknowledged = Array.from({ length: PARTITIONS }, (): string[] => []);
     let isOver = false;
     const writers = acknowledged.map(async (values, index) => {
@@ -99,7 +99,7 @@ describe('a data directory that fails', () => {
     const before = leaders();
     disk.broken = second;
     await until('other brokers lead its partitions', () =>
-      leaders().every((leader, index) => leader !== 3 || !there.has(index)),
+      leaders().every((leader, index) => leader !== 3 || !existing.has(index)),
     );
     const counts = acknowledged.map(({ length }) => length);
     await until('every partition accepts writes again', () =>
@@ -108,7 +108,7 @@ describe('a data directory that fails', () => {
     isOver = true;
     await Promise.all(writers);
     const now = leaders();
-    for (const [index, leader] of before.entries()) if (!there.has(index)) expect(now[index]).toBe(leader);
+    for (const [index, leader] of before.entries()) if (!existing.has(index)) expect(now[index]).toBe(leader);
     for (const [index, values] of acknowledged.entries()) {
       const kept = new Set(await valuesOf(at(now[index]!), 't', index));
       expect(values.filter((value) => !kept.has(value))).toEqual([]);
@@ -120,7 +120,7 @@ describe('a data directory that fails', () => {
     await until('all are in sync again', () =>
       cluster!
         .node(1)
-        .broker.parts.metadata.image.topics.byName('t')!
+        .broker.components.metadata.image.topics.byName('t')!
         .partitions.every(({ isr }) => isr.length === 3),
     );
   });
@@ -150,11 +150,11 @@ describe('a data directory that fails', () => {
     for (const broken of [dirs[0]!, root]) {
       const disk = new BreakableDisk();
       const broker = await startTestBroker({ dataDir: dirs[0]!, disk, config: { 'log.dirs': dirs.join(',') } });
-      const ask: Asking = (api, version, body) => broker.send(api, version, body);
+      const send: SendRequest = (api, version, body) => broker.send(api, version, body);
       const topic = broken === root ? 'all' : 'one';
-      await createTopic(ask, topic, 2);
+      await createTopic(send, topic, 2);
       disk.broken = `${broken}/`;
-      const writes = [0, 1].map((index) => produce(ask, topic, index, 'x').catch(() => 'ended'));
+      const writes = [0, 1].map((index) => produce(send, topic, index, 'x').catch(() => 'ended'));
       await until('the broker stops', () => !broker.broker.ready);
       await Promise.all(writes);
       await broker.stop().catch(() => {});

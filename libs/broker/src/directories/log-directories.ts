@@ -18,14 +18,14 @@ import { RESERVED_DIRECTORIES } from '@trunkline/metadata';
 import type { LogStore } from '../replica/replica-manager.js';
 import {
   type FoundDirectory,
-  isOfDisk,
+  isDiskFailure,
   isOnline,
   isUnusableAtStart,
   type LogDirectory,
   type OnlineDirectory,
 } from './log-directory.js';
 import { type PlacedReplica, ReplicaMoves } from './replica-moves.js';
-import { type FoundReplica, settleReplica } from './settle-replica.js';
+import { type FoundReplica, resolveReplicaLocation } from './replica-location.js';
 
 export interface LogDirectoriesOptions extends LogWorld {
   readonly found: readonly FoundDirectory[];
@@ -66,13 +66,13 @@ export class LogDirectories implements LogStore {
     const { found } = options;
     const later: { store?: LogDirectories } = {};
     const all: LogDirectory[] = [];
-    const isLone = found.length === 1;
+    const isSingle = found.length === 1;
     const tailBudgetBytes = Math.floor(DEFAULT_LOG_MANAGER_CONFIG.tailBudgetBytes / found.length);
     const config = { tailBudgetBytes, ...options.config };
     for (const { path, id } of found) {
       const onLogFailed = (reason: Error): void => later.store?.failed(directory, reason);
-      const world = { ...options, config, dir: path, onLogFailed, ...(!isLone && { onVolumeLost: onLogFailed }) };
-      const logs = id === undefined ? undefined : await openLogs(world, isLone);
+      const managerOptions = { ...options, config, dir: path, onLogFailed, ...(!isSingle && { onVolumeLost: onLogFailed }) };
+      const logs = id === undefined ? undefined : await openLogs(managerOptions, isSingle);
       const directory: LogDirectory = { path, id, logs, failure: undefined };
       all.push(directory);
     }
@@ -86,7 +86,7 @@ export class LogDirectories implements LogStore {
 
   /** The directories to report to the controller as failed. */
   get offlineIds(): readonly Uuid[] {
-    if (this.#lone !== undefined) return this.#lone.logs.hasFailed ? [this.#lone.id] : [];
+    if (this.#single !== undefined) return this.#single.logs.hasFailed ? [this.#single.id] : [];
     return this.all.flatMap((directory) => (isOnline(directory) || directory.id === undefined ? [] : [directory.id]));
   }
 
@@ -111,12 +111,12 @@ export class LogDirectories implements LogStore {
   }
 
   async openLog(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<Log> {
-    if (this.#lone !== undefined) return this.#lone.logs.openLog(identity, config);
+    if (this.#single !== undefined) return this.#single.logs.openLog(identity, config);
     const key = keyOf(identity);
     const known = this.#placed.get(key);
     if (known !== undefined && known.identity.topicId === identity.topicId && isOnline(known.at)) {
       if (logFaultOf(known.log.current.failed) === undefined) return known.log;
-      await this.moves.inTurn(() => this.moves.cancel(known)); // The copy may have records that the log could not write.
+      await this.moves.exclusively(() => this.moves.cancel(known)); // The copy may have records that the log could not write.
     }
     const { at, log, future } = await this.#open(identity, config, assigned);
     const replica: PlacedReplica = { identity, at, log: new MovableLog(log) };
@@ -127,7 +127,7 @@ export class LogDirectories implements LogStore {
   }
 
   async deleteLog(identity: LogIdentity): Promise<void> {
-    if (this.#lone !== undefined) return this.#lone.logs.deleteLog(identity);
+    if (this.#single !== undefined) return this.#single.logs.deleteLog(identity);
     await this.#forget(identity);
     for (const { at } of await this.#find(identity)) await at.logs.deleteLog(identity);
   }
@@ -142,7 +142,7 @@ export class LogDirectories implements LogStore {
 
   /** The logs of the directory that holds a replica; undefined if it has no directory yet. */
   logsOf(identity: LogIdentity): LogManager | undefined {
-    return (this.#lone ?? this.placed(identity)?.at)?.logs;
+    return (this.#single ?? this.placed(identity)?.at)?.logs;
   }
 
   knownWatermark(identity: LogIdentity): Offset | undefined {
@@ -156,7 +156,7 @@ export class LogDirectories implements LogStore {
   }
 
   async writeWatermarks(known: readonly KnownWatermark[]): Promise<void> {
-    if (this.#lone !== undefined) return this.#lone.logs.writeWatermarks(known);
+    if (this.#single !== undefined) return this.#single.logs.writeWatermarks(known);
     for (const directory of this.online) {
       const own = known.filter(({ identity }) => this.placed(identity)?.at === directory);
       await directory.logs.writeWatermarks(own);
@@ -185,9 +185,9 @@ export class LogDirectories implements LogStore {
   /** Takes a directory out of service, and all replicas in it, unless the reason is a shortage or one damaged log. */
   failed(directory: LogDirectory, reason: Error): void {
     if (logFaultOf(reason) !== undefined) return;
-    if (this.#lone !== undefined) return this.onFailed?.(directory, reason);
+    if (this.#single !== undefined) return this.onFailed?.(directory, reason);
     if (!isOnline(directory)) return;
-    this.moves.leave(directory);
+    this.moves.stopAllIn(directory);
     directory.failure = reason;
     this.options.logger.error(`the data directory ${directory.path} has failed and is offline until the next start`, {
       why: reason.message,
@@ -202,7 +202,7 @@ export class LogDirectories implements LogStore {
     await Promise.all(this.all.map(async ({ logs }) => logs?.close(brokerEpoch)));
   }
 
-  get #lone(): OnlineDirectory | undefined {
+  get #single(): OnlineDirectory | undefined {
     const [first] = this.all;
     return this.all.length === 1 && first !== undefined && isOnline(first) ? first : undefined;
   }
@@ -213,23 +213,23 @@ export class LogDirectories implements LogStore {
     const replica = this.#placed.get(key);
     if (replica?.identity.topicId !== identity.topicId) return;
     this.#placed.delete(key);
-    await this.moves.inTurn(() => this.moves.cancel(replica));
+    await this.moves.exclusively(() => this.moves.cancel(replica));
   }
 
-  async #open(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<Opened> {
+  async #open(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<OpenedReplica> {
     const found = await this.#find(identity);
     const isOneOffline = this.online.length < this.all.length;
-    const { whole, future, over, rest, isAway } = settleReplica(found, assigned, isOneOffline);
-    if (isAway) throw away(identity);
-    for (const { logs } of rest) await logs.leaveAside(identity);
-    if (whole.length === 0) return this.#make(identity, config, assigned, isOneOffline);
-    const opened: Opened[] = [];
-    for (const at of whole) {
+    const { complete, future, obsolete, orphaned, isUnavailable } = resolveReplicaLocation(found, assigned, isOneOffline);
+    if (isUnavailable) throw offlineError(identity);
+    for (const { logs } of orphaned) await logs.leaveAside(identity);
+    if (complete.length === 0) return this.#create(identity, config, assigned, isOneOffline);
+    const opened: OpenedReplica[] = [];
+    for (const at of complete) {
       const marks = found.filter((each) => each.at === at && each.mark !== 'whole');
       for (const { mark } of marks) if (mark !== 'whole') await at.logs.mark(identity, mark, false);
       opened.push({ at, future, log: await this.#guarded(at, () => at.logs.openLog(identity, config)) });
     }
-    for (const { logs } of over) await logs.deleteLog(identity); // Safe only now that the other copy is marked as the replica.
+    for (const { logs } of obsolete) await logs.deleteLog(identity); // Safe only now that the other copy is marked as the replica.
     const [newest, ...older] = opened.toSorted(byNewest);
     for (const { at } of older) {
       const dir = await at.logs.leaveAside(identity);
@@ -239,9 +239,9 @@ export class LogDirectories implements LogStore {
   }
 
   /** Creates a replica in the requested directory, or else in the emptiest. Tries the next one if that disk fails. */
-  async #make(identity: LogIdentity, config: LogConfig, assigned: Uuid, isOneOffline: boolean): Promise<Opened> {
-    const isTold = !NOWHERE.has(assigned);
-    if (isTold && isOneOffline && !this.online.some(({ id }) => id === assigned)) throw away(identity);
+  async #create(identity: LogIdentity, config: LogConfig, assigned: Uuid, isOneOffline: boolean): Promise<OpenedReplica> {
+    const isAssigned = !RESERVED_IDS.has(assigned);
+    if (isAssigned && isOneOffline && !this.online.some(({ id }) => id === assigned)) throw offlineError(identity);
     const key = keyOf(identity);
     const preferred = this.#preferred.get(key);
     this.#preferred.delete(key);
@@ -275,24 +275,24 @@ export class LogDirectories implements LogStore {
     try {
       return await act();
     } catch (reason) {
-      if (isOfDisk(reason)) this.failed(at, asError(reason));
+      if (isDiskFailure(reason)) this.failed(at, asError(reason));
       throw reason;
     }
   }
 }
 
 /** Returns undefined if the directory's disk is unusable and there are other directories. */
-async function openLogs(options: LogManagerOptions, isLone: boolean): Promise<LogManager | undefined> {
+async function openLogs(options: LogManagerOptions, isSingle: boolean): Promise<LogManager | undefined> {
   try {
     return await LogManager.open(options);
   } catch (reason) {
-    if (isLone || !isUnusableAtStart(reason)) throw reason;
+    if (isSingle || !isUnusableAtStart(reason)) throw reason;
     options.logger.error(`the data directory ${options.dir} is offline: ${asError(reason).message}`);
     return undefined;
   }
 }
 
-interface Opened {
+interface OpenedReplica {
   readonly at: OnlineDirectory;
   readonly log: PartitionLog;
   readonly future: OnlineDirectory | undefined;
@@ -300,18 +300,18 @@ interface Opened {
 
 /** More than the number of partitions on any node. */
 const PREFERRED_MAX = 100_000;
-const NOWHERE: ReadonlySet<Uuid> = new Set(Object.values(RESERVED_DIRECTORIES));
+const RESERVED_IDS: ReadonlySet<Uuid> = new Set(Object.values(RESERVED_DIRECTORIES));
 
 function keyOf({ topic, partition }: LogIdentity): string {
   return `${topic}-${partition}`;
 }
 
-function away(identity: LogIdentity): ApiError {
+function offlineError(identity: LogIdentity): ApiError {
   return new ApiError('KAFKA_STORAGE_ERROR', `the directory of ${keyOf(identity)} is offline`);
 }
 
 /** Orders by the latest leader epoch, then by end offset, newest first. */
-function byNewest({ log: one }: Opened, { log: other }: Opened): number {
-  const [reign, otherReign] = [one, other].map((log) => log.epochForOffset(log.endOffset) ?? -1);
-  return otherReign! - reign! || other.endOffset - one.endOffset;
+function byNewest({ log: one }: OpenedReplica, { log: other }: OpenedReplica): number {
+  const [oneEpoch, otherEpoch] = [one, other].map((log) => log.epochForOffset(log.endOffset) ?? -1);
+  return otherEpoch! - oneEpoch! || other.endOffset - one.endOffset;
 }

@@ -27,12 +27,12 @@ export function isOnline(directory: LogDirectory): directory is OnlineDirectory 
 }
 
 /** Whether an error means that the directory's disk is unusable, rather than a single log on it. */
-export function isOfDisk(reason: unknown): boolean {
+export function isDiskFailure(reason: unknown): boolean {
   const code = reason instanceof ApiError ? undefined : systemCode(reason);
   return code !== undefined && /^E[A-Z0-9]+$/.test(code) && code !== 'ELOCKED' && logFaultOf(reason) === undefined;
 }
 
 /** Whether a start continues without the directory. A full one counts too, because it has no logs yet that could reopen. */
 export function isUnusableAtStart(reason: unknown): boolean {
-  return isOfDisk(reason) || ['ENOSPC', 'EDQUOT'].includes(systemCode(reason) ?? '');
+  return isDiskFailure(reason) || ['ENOSPC', 'EDQUOT'].includes(systemCode(reason) ?? '');
 }

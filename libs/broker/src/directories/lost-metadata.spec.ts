@@ -11,7 +11,7 @@ import {
   type TestBroker,
   type TestCluster,
 } from '@trunkline/testing';
-import { type Asking, createTopic, produce, valuesOf } from '../../test/log-dirs-world.js';
+import { type SendRequest, createTopic, produce, valuesOf } from '../../test/requests.js';
 
 const METADATA = '__cluster_metadata-0';
 
@@ -19,8 +19,8 @@ let root: string;
 let dataDir: string;
 let broker: TestBroker;
 let cluster: TestCluster | undefined;
-const ask: Asking = (...request) => broker.send(...request);
-const deleteOrders = () => ask(DeleteTopics, 6, { topics: [{ name: 'orders', topicId: ZERO_UUID }], timeoutMs: 5000 });
+const send: SendRequest = (...request) => broker.send(...request);
+const deleteOrders = () => send(DeleteTopics, 6, { topics: [{ name: 'orders', topicId: ZERO_UUID }], timeoutMs: 5000 });
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'trunkline-metadata-'));
@@ -43,8 +43,8 @@ async function whileStopped(change: () => void): Promise<void> {
 describe('a single node', () => {
   beforeEach(async () => {
     broker = await startTestBroker({ dataDir });
-    await createTopic(ask, 'orders', 1);
-    await produce(ask, 'orders', 0, 'a');
+    await createTopic(send, 'orders', 1);
+    await produce(send, 'orders', 0, 'a');
   });
 
   it('does not start without its metadata directory, and changes nothing', async () => {
@@ -52,16 +52,16 @@ describe('a single node', () => {
     await expect(whileStopped(lose)).rejects.toThrow(/__cluster_metadata-0 has no record of 1 partition.*orders-0/);
     expect(readdirSync(dataDir)).not.toContain(METADATA);
     await whileStopped(() => renameSync(join(root, 'saved'), join(dataDir, METADATA)));
-    expect(await valuesOf(ask, 'orders', 0)).toEqual(['a']);
+    expect(await valuesOf(send, 'orders', 0)).toEqual(['a']);
   });
 
   it.each([
-    { what: 'a topic', unknown: 'mails-0', change: () => createTopic(ask, 'mails', 1) },
+    { what: 'a topic', unknown: 'mails-0', change: () => createTopic(send, 'mails', 1) },
     {
       what: 'a partition',
       unknown: 'orders-1',
       change: () =>
-        ask(CreatePartitions, 3, {
+        send(CreatePartitions, 3, {
           topics: [{ name: 'orders', count: 2, assignments: null }],
           timeoutMs: 5000,
           validateOnly: false,
@@ -70,7 +70,7 @@ describe('a single node', () => {
     {
       what: 'a re-created topic',
       unknown: 'orders-0',
-      change: () => deleteOrders().then(() => createTopic(ask, 'orders', 1)),
+      change: () => deleteOrders().then(() => createTopic(send, 'orders', 1)),
     },
   ])('does not start with a copy of its metadata that is older than $what', async ({ unknown, change }) => {
     await whileStopped(() => cpSync(join(dataDir, METADATA), join(root, 'backup'), { recursive: true }));
@@ -111,9 +111,9 @@ describe('a single node', () => {
 });
 
 describe('a cluster', () => {
-  async function stoppedWithoutMetadata(node: number): Promise<{ dir: string; at: Asking }> {
+  async function stoppedWithoutMetadata(node: number): Promise<{ dir: string; at: SendRequest }> {
     cluster = await startTestCluster({ nodes: 2 });
-    const at: Asking = (...request) => cluster!.send(node, ...request);
+    const at: SendRequest = (...request) => cluster!.send(node, ...request);
     await createTopic(at, 'orders', 1, 2);
     const dir = cluster.node(node).dataDir;
     await cluster.stopNode(2);
@@ -139,15 +139,15 @@ describe('a cluster', () => {
 describe('topic names that differ only in case', () => {
   it('are rejected on a case-insensitive file system', async () => {
     broker = await startTestBroker({ dataDir, disk: new CaseInsensitiveDisk(dataDir) });
-    await createTopic(ask, 'orders', 1);
-    await produce(ask, 'orders', 0, 'a');
+    await createTopic(send, 'orders', 1);
+    await produce(send, 'orders', 0, 'a');
     for (const name of ['Orders', '__CLUSTER_METADATA', '__Consumer_Offsets']) {
-      await expect(createTopic(ask, name, 1)).rejects.toThrow('INVALID_TOPIC_EXCEPTION');
+      await expect(createTopic(send, name, 1)).rejects.toThrow('INVALID_TOPIC_EXCEPTION');
     }
     await broker.restart();
-    expect(await valuesOf(ask, 'orders', 0)).toEqual(['a']);
+    expect(await valuesOf(send, 'orders', 0)).toEqual(['a']);
     await deleteOrders();
-    await createTopic(ask, 'Orders', 1);
-    expect(await produce(ask, 'Orders', 0, 'b')).toBe('NONE');
+    await createTopic(send, 'Orders', 1);
+    expect(await produce(send, 'Orders', 0, 'b')).toBe('NONE');
   });
 });

@@ -16,32 +16,32 @@ async function open(sim: SimDisk): Promise<LogDirectories> {
   ];
   for (const { path } of found) await disk.makeDir(path);
   await disk.syncDir('/');
-  const world = { disk, clock: nodeClock, crc32c, compression, logger: silentLogger };
-  return LogDirectories.open({ ...world, found, config: {}, pace: async () => {} });
+  const context = { disk, clock: nodeClock, crc32c, compression, logger: silentLogger };
+  return LogDirectories.open({ ...context, found, config: {}, pace: async () => {} });
 }
 
 describe('a move between directories', () => {
   it('keeps the complete replica after a power cut at any step, whichever directory the controller knows', async () => {
     const places = new Set<string>();
-    for (let step = 0, isWhole = false; !isWhole; step++) {
+    for (let step = 0, isComplete = false; !isComplete; step++) {
       const disk = new SimDisk({ seed: step });
       const before = await open(disk);
       const log = await before.openLog(orders, DEFAULT_LOG_CONFIG, ONE);
       for (const text of ['a', 'b', 'c']) log.appendAsLeader(batchOf([text]), 0 as Epoch);
       await log.flush();
-      const heard = new Set([ONE]);
-      before.onPlaced = (_identity, directory) => void heard.add(directory);
+      const reported = new Set([ONE]);
+      before.onPlaced = (_identity, directory) => void reported.add(directory);
       disk.powerFailsAt = disk.acts + step;
       const replica = before.placed(orders)!;
       await before.moves.begin(replica, before.all[1] as (typeof before.online)[number]).catch(() => {});
       await until('it has moved, or the power has failed', async () => {
         if (disk.acts > disk.powerFailsAt) return true;
-        isWhole =
+        isComplete =
           before.moves.of(replica) === undefined && !(await disk.list('/one')).some((name) => name === 'orders-0');
-        return isWhole;
+        return isComplete;
       });
       disk.crash();
-      for (const assigned of heard) {
+      for (const assigned of reported) {
         const after = await open(disk);
         const kept = await after.openLog(orders, DEFAULT_LOG_CONFIG, assigned);
         expect([step, assigned, kept.endOffset]).toEqual([step, assigned, 3]);

@@ -1,18 +1,18 @@
 import { ApiError, asError, type Disk, type Logger, type Random, systemCode, type Uuid } from '@trunkline/kernel';
 import { type MetaProperties, metaProperties } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
-import { METADATA_DIR } from '../node/metadata-log-of.js';
-import type { Opened } from '../opened.js';
-import { directoryFault, StartFault } from '../start-fault.js';
+import { METADATA_DIR } from '../node/create-metadata-log.js';
+import type { CloseStack } from '../close-stack.js';
+import { directoryError, StartFault } from '../start-fault.js';
 import { type FoundDirectory, isUnusableAtStart } from './log-directory.js';
 
 const LOCK_NAME = '.lock';
 
 /** Creates a directory if it is missing, and locks it against other processes until shutdown. */
-export async function holdDirectory(disk: Disk, path: string, opened: Opened): Promise<void> {
+export async function lockDirectory(disk: Disk, path: string, closeStack: CloseStack): Promise<void> {
   await disk.makeDir(path);
   const lock = await disk.lock(`${path}/${LOCK_NAME}`);
-  opened.add(() => lock.release());
+  closeStack.add(() => lock.release());
 }
 
 export interface OpenDirectoriesOptions {
@@ -22,7 +22,7 @@ export interface OpenDirectoriesOptions {
   readonly logger: Logger;
   /** The identity in the metadata directory, which is already locked. */
   readonly identity: MetaProperties;
-  readonly opened: Opened;
+  readonly closeStack: CloseStack;
 }
 
 /**
@@ -41,12 +41,12 @@ export async function openDirectories(options: OpenDirectoriesOptions): Promise<
     }
     const id = await openOne(options, path).catch((reason: unknown) => {
       if (reason instanceof StartFault) throw reason;
-      if (!isUnusableAtStart(reason)) throw directoryFault(path, reason);
+      if (!isUnusableAtStart(reason)) throw directoryError(path, reason);
       logger.error(`the data directory ${path} is offline: ${asError(reason).message}`, { code: systemCode(reason) });
       return undefined;
     });
-    const twin = id && pathOf.get(id);
-    if (twin !== undefined) throw copied(path, twin, id);
+    const duplicate = id && pathOf.get(id);
+    if (duplicate !== undefined) throw copiedDirectoryError(path, duplicate, id);
     if (id !== undefined) pathOf.set(id, path);
     found.push({ path, id });
   }
@@ -63,17 +63,17 @@ export async function ignoresCase(disk: Disk, directories: readonly FoundDirecto
   return false;
 }
 
-async function openOne({ config, disk, random, identity, opened }: OpenDirectoriesOptions, path: string) {
-  await holdDirectory(disk, path, opened);
+async function openOne({ config, disk, random, identity, closeStack }: OpenDirectoriesOptions, path: string) {
+  await lockDirectory(disk, path, closeStack);
   if ((await disk.list(path)).includes(METADATA_DIR)) {
     const why = `it holds a metadata log, and this node keeps its own in ${config.dataDir}`;
-    throw directoryFault(path, new ApiError('KAFKA_STORAGE_ERROR', `${why}; list it first in log.dirs, or set it as metadata.log.dir`));
+    throw directoryError(path, new ApiError('KAFKA_STORAGE_ERROR', `${why}; list it first in log.dirs, or set it as metadata.log.dir`));
   }
   const { directoryId } = await metaProperties(disk, path, identity.nodeId, random, identity.clusterId);
   return directoryId;
 }
 
-function copied(path: string, twin: string, id: Uuid | undefined): StartFault {
-  const why = `${path} and ${twin} both say directory.id=${id}: one is a copy of the other`;
+function copiedDirectoryError(path: string, duplicate: string, id: Uuid | undefined): StartFault {
+  const why = `${path} and ${duplicate} both say directory.id=${id}: one is a copy of the other`;
   return new StartFault(`the data directories ${why}; remove one of them from log.dirs`);
 }

@@ -2,7 +2,7 @@ import type { Disk, Logger } from '@trunkline/kernel';
 import { type LogIdentity, readOwnIdentity } from '@trunkline/log';
 import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
-import { METADATA_DIR, metadataDirOf } from '../node/metadata-log-of.js';
+import { METADATA_DIR, metadataDirOf } from '../node/create-metadata-log.js';
 import { StartFault } from '../start-fault.js';
 
 const CONCURRENT_READS = 16;

@@ -15,10 +15,10 @@ interface Move {
   readonly replica: PlacedReplica;
   readonly to: OnlineDirectory;
   readonly copy: PartitionLog;
-  isEnded: boolean;
+  isStopped: boolean;
   /** Settles when the move no longer touches any log. */
   done: Promise<void>;
-  hasBegun: boolean;
+  hasStarted: boolean;
 }
 
 export interface ReplicaMovesOptions {
@@ -36,15 +36,15 @@ const ATTEMPTS_MAX = 5;
 /** Moves replicas between the directories of this node, one at a time into each (KIP-113). */
 export class ReplicaMoves {
   readonly #moves = new Map<PlacedReplica, Move>();
-  readonly #lanes = new Map<OnlineDirectory, SerialQueue>();
+  readonly #queues = new Map<OnlineDirectory, SerialQueue>();
 
-  readonly #deciding = new SerialQueue('replica move decisions', WAITING_MAX);
+  readonly #decisions = new SerialQueue('replica move decisions', WAITING_MAX);
 
   constructor(private readonly options: ReplicaMovesOptions) {}
 
   /** Serializes the operations that start or cancel moves. */
-  inTurn<T>(decide: () => Promise<T>): Promise<T> {
-    return this.#deciding.run(decide);
+  exclusively<T>(decide: () => Promise<T>): Promise<T> {
+    return this.#decisions.run(decide);
   }
 
   /** The target directory and the copy of a replica that is being moved; undefined if it is not being moved. */
@@ -59,13 +59,13 @@ export class ReplicaMoves {
   async begin(replica: PlacedReplica, to: OnlineDirectory): Promise<void> {
     await this.#moves.get(replica)?.done;
     const copy = await to.logs.openFuture(replica.identity, replica.log.current.config);
-    const move: Move = { replica, to, copy, isEnded: false, hasBegun: false, done: Promise.resolve() };
+    const move: Move = { replica, to, copy, isStopped: false, hasStarted: false, done: Promise.resolve() };
     this.#moves.set(replica, move);
-    const lane = this.#lanes.get(to) ?? new SerialQueue(`moves to ${to.path}`, WAITING_MAX);
-    this.#lanes.set(to, lane);
-    void lane.run(async () => {
-      if (move.isEnded) return;
-      move.hasBegun = true;
+    const queue = this.#queues.get(to) ?? new SerialQueue(`moves to ${to.path}`, WAITING_MAX);
+    this.#queues.set(to, queue);
+    void queue.run(async () => {
+      if (move.isStopped) return;
+      move.hasStarted = true;
       move.done = this.#run(move);
       await move.done;
     });
@@ -75,26 +75,26 @@ export class ReplicaMoves {
   async cancel(replica: PlacedReplica): Promise<void> {
     const move = this.#moves.get(replica);
     if (move === undefined) return;
-    await this.#end(move);
+    await this.#stop(move);
     if (replica.at !== move.to && isOnline(move.to)) await move.to.logs.deleteLog(replica.identity);
   }
 
   /** Stops all moves from or to a failed directory. */
-  leave(directory: OnlineDirectory): void {
+  stopAllIn(directory: OnlineDirectory): void {
     for (const move of this.#moves.values()) {
-      if (move.to === directory || move.replica.at === directory) void this.#end(move);
+      if (move.to === directory || move.replica.at === directory) void this.#stop(move);
     }
   }
 
   /** Stops all moves. The next start resumes them. */
   async close(): Promise<void> {
-    await Promise.all([...this.#moves.values()].map((move) => this.#end(move)));
+    await Promise.all([...this.#moves.values()].map((move) => this.#stop(move)));
   }
 
-  async #end(move: Move): Promise<void> {
-    move.isEnded = true;
+  async #stop(move: Move): Promise<void> {
+    move.isStopped = true;
     this.#moves.delete(move.replica);
-    if (move.hasBegun) move.replica.log.endMove();
+    if (move.hasStarted) move.replica.log.endMove();
     await move.done;
   }
 
@@ -103,7 +103,7 @@ export class ReplicaMoves {
     const { logger } = this.options;
     const { replica, to } = move;
     const name = `${replica.identity.topic}-${replica.identity.partition}`;
-    for (let attempt = 1; attempt <= ATTEMPTS_MAX && !move.isEnded; attempt++) {
+    for (let attempt = 1; attempt <= ATTEMPTS_MAX && !move.isStopped; attempt++) {
       try {
         await this.#move(move);
         break;

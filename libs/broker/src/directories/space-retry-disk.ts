@@ -1,6 +1,6 @@
 import { type Clock, type Disk, type DiskFile, type Logger, sleep, systemCode } from '@trunkline/kernel';
-import { METADATA_DIR } from '../node/metadata-log-of.js';
-import type { Parts } from '../parts.js';
+import { METADATA_DIR } from '../node/create-metadata-log.js';
+import type { BrokerComponents } from '../components.js';
 
 const FULL_CODES: ReadonlySet<string | undefined> = new Set(['ENOSPC', 'EDQUOT']);
 const RETRY_MS = 250;
@@ -11,7 +11,7 @@ const CLUSTER_WAIT_MS_MAX = 60_000;
  * controller of a cluster must not hold up the others, and any other node must not stay in service long with outdated
  * metadata.
  */
-export function spaceWaitLimitMs({ quorum }: Pick<Parts, 'quorum'>): number {
+export function spaceWaitLimitMs({ quorum }: Pick<BrokerComponents, 'quorum'>): number {
   if (quorum === undefined) return Number.POSITIVE_INFINITY;
   const { role, voters } = quorum.status;
   return role === 'leader' && voters.length > 1 ? 0 : CLUSTER_WAIT_MS_MAX;

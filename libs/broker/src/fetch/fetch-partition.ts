@@ -2,7 +2,7 @@ import { type Offset, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { clampedOffset } from '../replica/clamped-offset.js';
 
 /** The fetch parameters of one partition. */
-export interface PartitionWish {
+export interface PartitionFetchRequest {
   readonly currentLeaderEpoch: number;
   readonly fetchOffset: bigint;
   readonly lastFetchedEpoch: number;
@@ -14,7 +14,7 @@ export interface PartitionWish {
 }
 
 /** The fields that decide whether an incremental response includes a partition (KIP-227). */
-export interface Tellable {
+export interface PartitionFetchResult {
   readonly errorCode: number;
   readonly highWatermark: number;
   readonly logStartOffset: number;
@@ -26,12 +26,12 @@ export interface Tellable {
    * Whether a follower must be sent the partition even if nothing changed, because the last response may have been
    * lost.
    */
-  readonly isWord: boolean;
+  readonly isUrgent: boolean;
 }
 
-const UNTOLD = -1;
-const NOT_SAID = -1n;
-const INDIFFERENT = 0x7fff_ffff_ffff_ffffn;
+const NOT_SENT = -1;
+const UNSPECIFIED = -1n;
+const NO_KNOWN_WATERMARK = 0x7fff_ffff_ffff_ffffn;
 
 /**
  * A partition of a fetch request or of a fetch session.
@@ -48,62 +48,62 @@ export class FetchPartition {
   logStartOffset!: Offset;
   /** A follower gets a response as soon as the high watermark is above this. */
   knownWatermark!: Offset;
-  #toldHighWatermark = UNTOLD;
-  #toldLogStartOffset = UNTOLD;
-  #toldErrorCode = 0;
+  #sentHighWatermark = NOT_SENT;
+  #sentLogStartOffset = NOT_SENT;
+  #sentErrorCode = 0;
 
   constructor(
     public topic: string | undefined,
     readonly topicId: Uuid,
     readonly index: number,
-    wish: PartitionWish,
+    params: PartitionFetchRequest,
   ) {
     this.key = keyOf(topic ?? '', topicId, index);
-    this.ask(wish);
+    this.update(params);
   }
 
   /** Applies new fetch parameters from the client. */
-  ask(wish: PartitionWish): void {
-    this.fetchOffset = clampedOffset(wish.fetchOffset);
-    this.bytesMax = wish.partitionMaxBytes;
-    this.currentLeaderEpoch = wish.currentLeaderEpoch;
-    this.lastFetchedEpoch = wish.lastFetchedEpoch;
-    this.logStartOffset = clampedOffset(wish.logStartOffset ?? NOT_SAID);
-    this.knownWatermark = clampedOffset(wish.highWatermark ?? INDIFFERENT);
-    this.#toldErrorCode = 0;
+  update(params: PartitionFetchRequest): void {
+    this.fetchOffset = clampedOffset(params.fetchOffset);
+    this.bytesMax = params.partitionMaxBytes;
+    this.currentLeaderEpoch = params.currentLeaderEpoch;
+    this.lastFetchedEpoch = params.lastFetchedEpoch;
+    this.logStartOffset = clampedOffset(params.logStartOffset ?? UNSPECIFIED);
+    this.knownWatermark = clampedOffset(params.highWatermark ?? NO_KNOWN_WATERMARK);
+    this.#sentErrorCode = 0;
   }
 
   /** Whether no successful result has been sent for this partition in this session. */
-  get isUntold(): boolean {
-    return this.#toldHighWatermark === UNTOLD;
+  get isUnsent(): boolean {
+    return this.#sentHighWatermark === NOT_SENT;
   }
 
   /** Whether this error was sent in this session, and the client has not updated the partition since. */
   knowsError(errorCode: number): boolean {
-    return this.#toldErrorCode === errorCode;
+    return this.#sentErrorCode === errorCode;
   }
 
   /**
    * Whether an incremental response must include the result: data, an error, a new watermark or log start, or a
    * divergence.
    */
-  isNews(answer: Tellable): boolean {
+  mustSend(response: PartitionFetchResult): boolean {
     return (
-      answer.sizeBytes > 0 ||
-      answer.highWatermark !== this.#toldHighWatermark ||
-      answer.logStartOffset !== this.#toldLogStartOffset ||
-      answer.errorCode !== 0 ||
-      answer.preferredReadReplica >= 0 ||
-      answer.isWord ||
-      answer.diverges
+      response.sizeBytes > 0 ||
+      response.highWatermark !== this.#sentHighWatermark ||
+      response.logStartOffset !== this.#sentLogStartOffset ||
+      response.errorCode !== 0 ||
+      response.preferredReadReplica >= 0 ||
+      response.isUrgent ||
+      response.diverges
     );
   }
 
   /** Remembers what was sent. After an error, the next successful result is always sent. */
-  told(answer: Tellable): void {
-    this.#toldErrorCode = answer.errorCode;
-    this.#toldHighWatermark = answer.errorCode === 0 ? answer.highWatermark : UNTOLD;
-    this.#toldLogStartOffset = answer.logStartOffset;
+  markSent(response: PartitionFetchResult): void {
+    this.#sentErrorCode = response.errorCode;
+    this.#sentHighWatermark = response.errorCode === 0 ? response.highWatermark : NOT_SENT;
+    this.#sentLogStartOffset = response.logStartOffset;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
-import { FetchPartition, type PartitionWish, type Tellable, keyOf } from './fetch-partition.js';
+import { FetchPartition, type PartitionFetchRequest, type PartitionFetchResult, keyOf } from './fetch-partition.js';
 
 /** Session epochs start at 1 and wrap around to 1. */
 const LAST_EPOCH = 0x7fff_ffff;
@@ -16,7 +16,7 @@ export interface SessionChanges {
   readonly topics: readonly {
     readonly topic: string;
     readonly topicId: Uuid;
-    readonly partitions: readonly (PartitionWish & { readonly partition: number })[];
+    readonly partitions: readonly (PartitionFetchRequest & { readonly partition: number })[];
   }[];
   readonly forgottenTopicsData: readonly {
     readonly topic: string;
@@ -62,7 +62,7 @@ export class FetchSession {
 
   change({ topics, forgottenTopicsData }: SessionChanges): void {
     for (const { topic, topicId, partitions } of topics) {
-      for (const wish of partitions) this.#ask(topic, topicId, wish.partition, wish);
+      for (const params of partitions) this.#update(topic, topicId, params.partition, params);
     }
     for (const { topic, topicId, partitions } of forgottenTopicsData) {
       for (const index of partitions) this.#forget(keyOf(topic, topicId, index));
@@ -70,20 +70,20 @@ export class FetchSession {
   }
 
   /** Selects the results that an incremental response must include, and marks them as sent. */
-  tell<Answer extends Tellable & { readonly of: FetchPartition }>(answers: readonly Answer[]): readonly Answer[] {
-    const news = answers.filter((answer) => answer.of.isNews(answer));
-    for (const answer of news) {
-      answer.of.told(answer);
-      if (answer.sizeBytes > 0) this.#toEnd(answer.of);
+  selectChanged<Result extends PartitionFetchResult & { readonly of: FetchPartition }>(results: readonly Result[]): readonly Result[] {
+    const changed = results.filter((response) => response.of.mustSend(response));
+    for (const response of changed) {
+      response.of.markSent(response);
+      if (response.sizeBytes > 0) this.#toEnd(response.of);
     }
-    return news;
+    return changed;
   }
 
-  #ask(topic: string, topicId: Uuid, index: number, wish: PartitionWish): void {
+  #update(topic: string, topicId: Uuid, index: number, params: PartitionFetchRequest): void {
     const at = keyOf(topic, topicId, index);
     const known = this.#partitions.get(at);
-    if (known === undefined) this.#add(new FetchPartition(nameOf(topic), topicId, index, wish));
-    else known.ask(wish);
+    if (known === undefined) this.#add(new FetchPartition(nameOf(topic), topicId, index, params));
+    else known.update(params);
   }
 
   #add(partition: FetchPartition): void {
@@ -107,14 +107,14 @@ export class FetchSession {
  * Kafka, a duplicated partition keeps its first position and its last parameters.
  */
 export function partitionsOf(topics: SessionChanges['topics']): FetchPartition[] {
-  const asked = new Map<string, FetchPartition>();
+  const request = new Map<string, FetchPartition>();
   for (const { topic, topicId, partitions } of topics) {
-    for (const wish of partitions) {
-      const partition = new FetchPartition(nameOf(topic), topicId, wish.partition, wish);
-      asked.set(partition.key, partition);
+    for (const params of partitions) {
+      const partition = new FetchPartition(nameOf(topic), topicId, params.partition, params);
+      request.set(partition.key, partition);
     }
   }
-  return [...asked.values()];
+  return [...request.values()];
 }
 
 /** A partition holds its topic's name twice: as the name and in its key. */

@@ -16,7 +16,7 @@ function sessions(limits: Partial<FetchSessionLimits> = {}) {
   return { clock, cache: new FetchSessions(clock, random, { ...FETCH_SESSION_LIMITS, ...limits }) };
 }
 
-const wish = (partition: number, fetchOffset = 0n) => ({
+const params = (partition: number, fetchOffset = 0n) => ({
   partition,
   fetchOffset,
   currentLeaderEpoch: -1,
@@ -26,13 +26,13 @@ const wish = (partition: number, fetchOffset = 0n) => ({
 
 function request(
   session: { sessionId: number; sessionEpoch: number },
-  asked: Record<string, readonly (number | ReturnType<typeof wish>)[]>,
+  requested: Record<string, readonly (number | ReturnType<typeof params>)[]>,
   forgotten: Record<string, readonly number[]> = {},
 ): SessionRequest {
-  const topics = Object.entries(asked).map(([topic, partitions]) => ({
+  const topics = Object.entries(requested).map(([topic, partitions]) => ({
     topic,
     topicId: ZERO_UUID,
-    partitions: partitions.map((partition) => (typeof partition === 'number' ? wish(partition) : partition)),
+    partitions: partitions.map((partition) => (typeof partition === 'number' ? params(partition) : partition)),
   }));
   const forgottenTopicsData = Object.entries(forgotten).map(([topic, partitions]) => ({
     topic,
@@ -42,7 +42,7 @@ function request(
   return { ...session, topics, forgottenTopicsData };
 }
 
-interface Said {
+interface Overrides {
   errorCode?: number;
   highWatermark?: number;
   logStartOffset?: number;
@@ -50,7 +50,7 @@ interface Said {
   diverges?: boolean;
 }
 
-const answer = (of: FetchPartition, said: Said = {}) => ({
+const response = (of: FetchPartition, given: Overrides = {}) => ({
   of,
   errorCode: 0,
   highWatermark: 0,
@@ -58,8 +58,8 @@ const answer = (of: FetchPartition, said: Said = {}) => ({
   sizeBytes: 0,
   diverges: false,
   preferredReadReplica: -1,
-  isWord: false,
-  ...said,
+  isUrgent: false,
+  ...given,
 });
 
 const names = (partitions: readonly FetchPartition[]) => partitions.map(({ topic, index }) => `${topic}-${index}`);
@@ -68,27 +68,27 @@ const names = (partitions: readonly FetchPartition[]) => partitions.map(({ topic
  * Finishes a fetch with the given results, and empty ones for other partitions. Returns the names of those that are
  * sent.
  */
-function finish(context: FetchContext, said: Record<string, Said> = {}) {
-  const answers = context.partitions.map((of) => answer(of, said[`${of.topic}-${of.index}`]));
-  const { error, sessionId, tell } = context.finish(answers);
-  return { error, sessionId, told: names(tell.map(({ of }) => of)) };
+function finish(context: FetchContext, given: Record<string, Overrides> = {}) {
+  const results = context.partitions.map((of) => response(of, given[`${of.topic}-${of.index}`]));
+  const { error, sessionId, included } = context.finish(results);
+  return { error, sessionId, sent: names(included.map(({ of }) => of)) };
 }
 
 describe('fetch sessions', () => {
   it('start with a full response, and are looked up by id and epoch', () => {
     const { cache } = sessions();
     const first = finish(cache.begin(request(NEW, { t: [0, 1] }), false));
-    expect(first).toEqual({ error: 'NONE', sessionId: 1, told: ['t-0', 't-1'] });
+    expect(first).toEqual({ error: 'NONE', sessionId: 1, sent: ['t-0', 't-1'] });
     const second = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false);
     expect(names(second.partitions)).toEqual(['t-0', 't-1']);
-    expect(finish(second)).toEqual({ error: 'NONE', sessionId: 1, told: [] });
+    expect(finish(second)).toEqual({ error: 'NONE', sessionId: 1, sent: [] });
     expect(finish(cache.begin(request({ sessionId: 1, sessionEpoch: 2 }, {}), false)).error).toBe('NONE');
   });
 
   it('are not created for a fetch with epoch -1', () => {
     const { cache } = sessions();
     const context = cache.begin(request({ sessionId: 0, sessionEpoch: -1 }, { t: [0] }), false);
-    expect(finish(context)).toEqual({ error: 'NONE', sessionId: 0, told: ['t-0'] });
+    expect(finish(context)).toEqual({ error: 'NONE', sessionId: 0, sent: ['t-0'] });
     expect(cache.size).toBe(0);
   });
 
@@ -96,26 +96,26 @@ describe('fetch sessions', () => {
     const { cache } = sessions();
     expect(finish(cache.begin(request(NEW, {}), false)).sessionId).toBe(1);
     const next = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, { t: [0] }), false);
-    expect(finish(next)).toEqual({ error: 'NONE', sessionId: 1, told: ['t-0'] });
+    expect(finish(next)).toEqual({ error: 'NONE', sessionId: 1, sent: ['t-0'] });
   });
 
   it('send only data, new watermarks and log starts, errors, and recovery from an error', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0, 1, 2, 3, 4, 5] }), false), { 't-5': { errorCode: 6, highWatermark: -1 } });
     let epoch = 1;
-    const next = (said: Record<string, Said>) =>
-      finish(cache.begin(request({ sessionId: 1, sessionEpoch: epoch++ }, {}), false), said).told;
-    const said = {
+    const next = (given: Record<string, Overrides>) =>
+      finish(cache.begin(request({ sessionId: 1, sessionEpoch: epoch++ }, {}), false), given).sent;
+    const given = {
       't-0': { sizeBytes: 70, highWatermark: 1 },
       't-1': { highWatermark: 2 },
       't-2': { logStartOffset: 1 },
       't-3': { errorCode: 6, highWatermark: -1, logStartOffset: -1 },
       't-5': { highWatermark: 0 },
     };
-    expect(next(said)).toEqual(['t-0', 't-1', 't-2', 't-3', 't-5']);
-    expect(next({ ...said, 't-0': { highWatermark: 1 } })).toEqual(['t-3']);
-    expect(next({ ...said, 't-0': { highWatermark: 1 }, 't-3': {} })).toEqual(['t-3']);
-    expect(next({ ...said, 't-0': { highWatermark: 1, diverges: true }, 't-3': {} })).toEqual(['t-0']);
+    expect(next(given)).toEqual(['t-0', 't-1', 't-2', 't-3', 't-5']);
+    expect(next({ ...given, 't-0': { highWatermark: 1 } })).toEqual(['t-3']);
+    expect(next({ ...given, 't-0': { highWatermark: 1 }, 't-3': {} })).toEqual(['t-3']);
+    expect(next({ ...given, 't-0': { highWatermark: 1, diverges: true }, 't-3': {} })).toEqual(['t-0']);
   });
 
   it('remember a sent error until the partition is requested again', () => {
@@ -123,15 +123,15 @@ describe('fetch sessions', () => {
     finish(cache.begin(request(NEW, { t: [0] }), false), { 't-0': { errorCode: 6 } });
     const [known] = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false).partitions;
     expect([known!.knowsError(6), known!.knowsError(3)]).toEqual([true, false]);
-    const [anew] = cache.begin(request({ sessionId: 1, sessionEpoch: 2 }, { t: [0] }), false).partitions;
-    expect(anew!.knowsError(6)).toBe(false);
+    const [updated] = cache.begin(request({ sessionId: 1, sessionEpoch: 2 }, { t: [0] }), false).partitions;
+    expect(updated!.knowsError(6)).toBe(false);
   });
 
   it('add, change and forget partitions', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0, 1] }), false));
     const context = cache.begin(
-      request({ sessionId: 1, sessionEpoch: 1 }, { t: [wish(0, 9n)], u: [0] }, { t: [1], none: [7] }),
+      request({ sessionId: 1, sessionEpoch: 1 }, { t: [params(0, 9n)], u: [0] }, { t: [1], none: [7] }),
       false,
     );
     expect(names(context.partitions)).toEqual(['t-0', 'u-0']);
@@ -151,7 +151,7 @@ describe('fetch sessions', () => {
     const { cache } = sessions();
     finish(cache.begin(request(NEW, { t: [0] }), false));
     const last = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}, { t: [0] }), false);
-    expect(finish(last)).toEqual({ error: 'NONE', sessionId: 0, told: [] });
+    expect(finish(last)).toEqual({ error: 'NONE', sessionId: 0, sent: [] });
     expect([cache.size, cache.partitionCount]).toEqual([0, 0]);
   });
 
@@ -179,12 +179,12 @@ describe('fetch sessions', () => {
     const slow = cache.begin(request({ sessionId: 1, sessionEpoch: 1 }, {}), false);
     const quick = cache.begin(request({ sessionId: 1, sessionEpoch: 2 }, {}), false);
     expect(finish(quick).error).toBe('NONE');
-    expect(finish(slow)).toEqual({ error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: 1, told: [] });
+    expect(finish(slow)).toEqual({ error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: 1, sent: [] });
   });
 
   it('identify topics by id from version 13 on', () => {
     const { cache } = sessions();
-    const topics = [{ topic: '', topicId: ID_A, partitions: [wish(0)] }];
+    const topics = [{ topic: '', topicId: ID_A, partitions: [params(0)] }];
     finish(cache.begin({ ...NEW, topics, forgottenTopicsData: [] }, true));
     const again = cache.begin({ sessionId: 1, sessionEpoch: 1, topics, forgottenTopicsData: [] }, true);
     expect(again.partitions.map(({ topicId, index }) => [topicId, index])).toEqual([[ID_A, 0]]);

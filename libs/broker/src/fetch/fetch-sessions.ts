@@ -1,5 +1,5 @@
 import type { Clock, Random } from '@trunkline/kernel';
-import type { FetchPartition, Tellable } from './fetch-partition.js';
+import type { FetchPartition, PartitionFetchResult } from './fetch-partition.js';
 import { epochAfter, FetchSession, partitionsOf, type SessionChanges } from './fetch-session.js';
 
 export type SessionErrorName =
@@ -11,10 +11,10 @@ export interface SessionRequest extends SessionChanges {
   readonly sessionEpoch: number;
 }
 
-type Answers<Answer> = {
+type SessionResponse<Result> = {
   readonly error: SessionErrorName;
   readonly sessionId: number;
-  readonly tell: readonly Answer[];
+  readonly included: readonly Result[];
 };
 
 /** The partitions of one fetch, and how to reduce its response to what the client does not know yet. */
@@ -22,7 +22,7 @@ export interface FetchContext {
   readonly error: SessionErrorName;
   readonly partitions: readonly FetchPartition[];
   /** Call it once, with the results in the order of `partitions`. */
-  finish<Answer extends Tellable & { readonly of: FetchPartition }>(answers: readonly Answer[]): Answers<Answer>;
+  finish<Result extends PartitionFetchResult & { readonly of: FetchPartition }>(results: readonly Result[]): SessionResponse<Result>;
 }
 
 export interface FetchSessionLimits {
@@ -93,10 +93,10 @@ export class FetchSessions {
     return {
       error: 'NONE',
       partitions,
-      finish: (answers) => {
+      finish: (results) => {
         const session = wantsSession ? this.#create(partitions, usesTopicIds) : undefined;
-        if (session !== undefined) for (const answer of answers) answer.of.told(answer);
-        return { error: 'NONE', sessionId: session?.id ?? NO_SESSION, tell: answers };
+        if (session !== undefined) for (const response of results) response.of.markSent(response);
+        return { error: 'NONE', sessionId: session?.id ?? NO_SESSION, included: results };
       },
     };
   }
@@ -117,9 +117,9 @@ export class FetchSessions {
     return {
       error: 'NONE',
       partitions: session.partitions,
-      finish: (answers) => {
-        if (session.epoch !== epoch) return { error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: session.id, tell: [] };
-        return { error: 'NONE', sessionId: session.id, tell: session.tell(answers) };
+      finish: (results) => {
+        if (session.epoch !== epoch) return { error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: session.id, included: [] };
+        return { error: 'NONE', sessionId: session.id, included: session.selectChanged(results) };
       },
     };
   }
@@ -169,5 +169,5 @@ export class FetchSessions {
 }
 
 function failed(error: SessionErrorName, sessionId: number): FetchContext {
-  return { error, partitions: [], finish: () => ({ error, sessionId, tell: [] }) };
+  return { error, partitions: [], finish: () => ({ error, sessionId, included: [] }) };
 }

@@ -1,18 +1,18 @@
 import { type Clock, type NodeId, type Offset, type Random, ZERO_UUID } from '@trunkline/kernel';
-import type { Delayed, WaitingConnection } from '../replica/delayed.js';
+import type { Purgatory, WaitingConnection } from '../replica/purgatory.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import type { MemoryBudget } from '../server/memory-budget.js';
-import { FetchRun } from './fetch-run.js';
+import { DelayedFetch } from './delayed-fetch.js';
 import { type FetchContext, FETCH_SESSION_LIMITS, FetchSessions, type SessionRequest } from './fetch-sessions.js';
 import { ParkedFetches } from './parked-fetches.js';
-import type { FetchingReplica, FindPartition, Reading } from './reading.js';
+import type { FetchingReplica, FindPartition, PartitionRead } from './partition-read.js';
 
 export interface FetchesOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly replicas: ReplicaManager;
-  readonly delayed: Delayed;
+  readonly delayed: Purgatory;
   /** fetch.max.bytes: the limit on the records of a response. A single larger batch is still returned. */
   readonly bytesMax: number;
   /** The budget of unsent responses. Connections charge what they write, and fetches what they read from disk. */
@@ -31,7 +31,7 @@ type Wanted = [partition: Partition, fetchOffset: Offset];
 const HERE = (): undefined => undefined;
 
 /** The parameters of a fetch request, apart from its session. */
-export interface FetchAsked {
+export interface FetchParameters {
   readonly maxWaitMs: number;
   readonly minBytes: number;
   readonly maxBytes: number;
@@ -70,25 +70,25 @@ export class Fetches {
   /** Reads, or parks until there is something to read. */
   run(
     { partitions }: FetchContext,
-    asked: FetchAsked,
+    requested: FetchParameters,
     connection: WaitingConnection,
-  ): readonly Reading[] | Promise<readonly Reading[]> {
-    const bytesMax = Math.max(0, Math.min(asked.maxBytes, this.options.bytesMax));
-    const wishes = {
-      maxWaitMs: asked.maxWaitMs,
-      minBytes: asked.minBytes,
+  ): readonly PartitionRead[] | Promise<readonly PartitionRead[]> {
+    const bytesMax = Math.max(0, Math.min(requested.maxBytes, this.options.bytesMax));
+    const params = {
+      maxWaitMs: requested.maxWaitMs,
+      minBytes: requested.minBytes,
       bytesMax,
       reader: {
-        readCommitted: asked.readCommitted,
-        leaderOnly: asked.leaderOnly,
-        replica: asked.replica,
-        nearest: asked.rack === '' ? HERE : (...of: Wanted) => this.options.nearest(asked.rack, ...of),
+        readCommitted: requested.readCommitted,
+        leaderOnly: requested.leaderOnly,
+        replica: requested.replica,
+        nearest: requested.rack === '' ? HERE : (...of: Wanted) => this.options.nearest(requested.rack, ...of),
       },
     };
     const { delayed, memory } = this.options;
-    return new FetchRun(
+    return new DelayedFetch(
       partitions,
-      wishes,
+      params,
       { find: this.#find, delayed, memory, parked: this.#parked },
       connection,
     ).run();

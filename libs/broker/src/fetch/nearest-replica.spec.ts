@@ -28,10 +28,10 @@ const brokers = (fenced: readonly number[] = []): Map<BrokerImage['id'], BrokerI
 /** Followers that have fetched up to these offsets; the last one is not in sync. */
 function partition(ends: readonly number[]) {
   const isr = IDS.slice(0, -1);
-  const world = { nodeId: LEADER, lagMaxMs: 1000, brokerEpoch: () => 1n, eligibleEpoch: () => undefined };
+  const context = { nodeId: LEADER, lagMaxMs: 1000, brokerEpoch: () => 1n, eligibleEpoch: () => undefined };
   const state = { leaderEpoch: 1, partitionEpoch: 0, replicas: IDS, isr };
   const start = { epochStart: offset(0), highWatermark: offset(0), ownEnd: offset(10), minIsr: 1, nowMs: 0 };
-  const replication = new LeaderReplication(world, state, start);
+  const replication = new LeaderReplication(context, state, start);
   for (const [at, end] of ends.entries()) {
     const position = { replica: nodeId(at + 2), endOffset: offset(end), startOffset: offset(2), brokerEpoch: 1n };
     replication.fetched(position, 0, offset(0));
@@ -41,12 +41,12 @@ function partition(ends: readonly number[]) {
 
 it('picks the most advanced replica in the rack that is in sync, unfenced and has the offset (KIP-392)', () => {
   const of = partition([6, 8, 4, 10]);
-  const ask = (at: number, rack = 'near', fenced: readonly number[] = []) =>
+  const pick = (at: number, rack = 'near', fenced: readonly number[] = []) =>
     nearestReplica({ brokers: brokers(fenced) }, rack, of, offset(at));
-  expect(ask(3)).toBe(3); // Not 5, which has more and is not in sync.
-  expect(ask(3, 'near', [3])).toBe(2);
-  expect(ask(7, 'near', [3])).toBeUndefined(); // The others do not have the offset yet.
-  expect(ask(1)).toBeUndefined(); // They have already deleted this offset.
-  expect(ask(3, 'far')).toBeUndefined();
-  expect(ask(3, 'elsewhere')).toBeUndefined();
+  expect(pick(3)).toBe(3); // Not 5, which has more and is not in sync.
+  expect(pick(3, 'near', [3])).toBe(2);
+  expect(pick(7, 'near', [3])).toBeUndefined(); // The others do not have the offset yet.
+  expect(pick(1)).toBeUndefined(); // They have already deleted this offset.
+  expect(pick(3, 'far')).toBeUndefined();
+  expect(pick(3, 'elsewhere')).toBeUndefined();
 });

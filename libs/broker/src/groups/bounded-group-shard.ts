@@ -107,14 +107,14 @@ export class BoundedGroupShard extends GroupShard {
     const { groupId, memberId } = request;
     const bytes = joiningMemberBytes(request);
     if (!this.#admitsJoin(request, bytes)) {
-      const answer = { ...NO_PROTOCOL, generation: -1, leader: '', skipAssignment: false, memberId, members: [] };
-      return this.#reject(groupId, () => input.reply(answer));
+      const response = { ...NO_PROTOCOL, generation: -1, leader: '', skipAssignment: false, memberId, members: [] };
+      return this.#reject(groupId, () => input.reply(response));
     }
-    const reply = (answer: JoinAnswer): void => {
-      if (answer.error === 'MEMBER_ID_REQUIRED') {
-        this.#setMember(groupId, answer.memberId, bytes, now.monotonicMs + request.sessionTimeoutMs);
+    const reply = (response: JoinAnswer): void => {
+      if (response.error === 'MEMBER_ID_REQUIRED') {
+        this.#setMember(groupId, response.memberId, bytes, now.monotonicMs + request.sessionTimeoutMs);
       }
-      input.reply(answer);
+      input.reply(response);
     };
     const step = super.decide({ ...input, reply }, now);
     const joined = this.#recountMembers(groupId, now).find((id) => id === memberId || id.endsWith(request.freshId));

@@ -169,12 +169,12 @@ export class GroupCoordinator {
     const isTouched =
       delta.createdTopics.some(({ name }) => name === OFFSETS_TOPIC) ||
       delta.changedTopics.some(({ after }) => after.name === OFFSETS_TOPIC);
-    if (isTouched) await this.#place(image);
-    if (deleted.size > 0) await this.#forget(deleted);
+    if (isTouched) await this.#updateShards(image);
+    if (deleted.size > 0) await this.#deleteOffsets(deleted);
   }
 
   /** Runs a shard for each partition that this node leads, and stops the others. Each leader epoch gets a new shard. */
-  async #place(image: MetadataImage): Promise<void> {
+  async #updateShards(image: MetadataImage): Promise<void> {
     const loading: Promise<void>[] = [];
     for (const { index, leader, leaderEpoch } of image.topics.byName(OFFSETS_TOPIC)?.partitions ?? []) {
       const leads = leader === this.#options.config.nodeId;
@@ -232,7 +232,7 @@ export class GroupCoordinator {
   }
 
   /** Deletes the offsets of deleted topics. In a shard that is loading or times out, they are left to expire. */
-  async #forget(topics: ReadonlySet<string>): Promise<void> {
+  async #deleteOffsets(topics: ReadonlySet<string>): Promise<void> {
     const forgetting: Promise<void>[] = [];
     for (const { runtime } of this.#shards.values()) {
       if (!runtime.isLoaded) continue;

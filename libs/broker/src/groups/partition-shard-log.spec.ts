@@ -37,9 +37,9 @@ async function openLog(disk: Disk): Promise<PartitionShardLog> {
   await disk.makeDir('/data/__consumer_offsets-0');
   for (const dir of ['/data', '/']) await disk.syncDir(dir); // As the log manager does.
   const identity = { topic: '__consumer_offsets', topicId: TOPIC_ID, partition: 0 };
-  const world = { disk, clock: new ManualClock(), crc32c, compression, logger: silentLogger };
+  const context = { disk, clock: new ManualClock(), crc32c, compression, logger: silentLogger };
   const log = await PartitionLog.open({
-    ...world,
+    ...context,
     dir: '/data/__consumer_offsets-0',
     identity,
     config: CONFIG,
@@ -56,7 +56,7 @@ async function openLog(disk: Disk): Promise<PartitionShardLog> {
     hasProposal: () => {},
   };
   const partition = await Partition.open(
-    { topic: identity.topic, topicId: TOPIC_ID, index: 0, log, config: CONFIG, world: replication },
+    { topic: identity.topic, topicId: TOPIC_ID, index: 0, log, config: CONFIG, context: replication },
     state,
   );
   return new PartitionShardLog(partition, crc32c, compression);
@@ -97,35 +97,35 @@ describe('a shard over a partition’s log', () => {
     let acknowledgedInAll = 0;
     for (let seed = 1; seed <= SEEDS; seed++) {
       const disk = new SimDisk({ seed, jitter: 3 });
-      const dice = new SimRandom(seed * 7_919);
+      const random = new SimRandom(seed * 7_919);
       const acknowledged = new Map<number, number>();
       const sent = new Map<number, number>();
-      for (let life = 0; life < 4; life++) {
+      for (let lifecycle = 0; lifecycle < 4; lifecycle++) {
         const log = await openLog(disk.process());
         const runtime = await openShard(log);
         for (let key = 0; key < KEYS; key++) {
           const stored = committed(runtime, key);
-          const told = `seed ${seed} life ${life} key ${key}: stored ${stored}, acknowledged ${acknowledged.get(key)}`;
-          expect([told, stored >= (acknowledged.get(key) ?? -1)]).toEqual([told, true]);
-          expect([told, stored <= (sent.get(key) ?? -1)]).toEqual([told, true]);
+          const response = `seed ${seed} life ${lifecycle} key ${key}: stored ${stored}, acknowledged ${acknowledged.get(key)}`;
+          expect([response, stored >= (acknowledged.get(key) ?? -1)]).toEqual([response, true]);
+          expect([response, stored <= (sent.get(key) ?? -1)]).toEqual([response, true]);
         }
         if (log.partition.log.startOffset > 0) snapshots += 1;
         expect(log.partition.log.sizeBytes).toBeLessThan(5 * CONFIG.segmentBytesMax);
-        disk.powerFailsAt = disk.acts + dice.below(400);
+        disk.powerFailsAt = disk.acts + random.below(400);
         for (let round = 0; round < 60; round++) {
-          const answers = Array.from({ length: 1 + dice.below(3) }, async () => {
-            const key = dice.below(KEYS);
+          const responses = Array.from({ length: 1 + random.below(3) }, async () => {
+            const key = random.below(KEYS);
             const offset = (sent.get(key) ?? 0) + 1;
             sent.set(key, offset);
             await commit(runtime, key, offset);
             acknowledged.set(key, Math.max(offset, acknowledged.get(key) ?? -1));
             acknowledgedInAll += 1;
           });
-          const results = await Promise.allSettled(answers);
+          const results = await Promise.allSettled(responses);
           if (results.some(({ status }) => status === 'rejected')) break;
         }
         runtime.close();
-        if (dice.below(3) === 0) disk.kill();
+        if (random.below(3) === 0) disk.kill();
         else disk.crash();
       }
     }

@@ -7,7 +7,7 @@ import {
   type MetadataManager,
 } from '@trunkline/metadata';
 import type { RequestContext } from '../server/request-context.js';
-import { AppliedEverywhere } from './applied-everywhere.js';
+import { MetadataPropagation } from './metadata-propagation.js';
 import { HeartbeatConnections } from './heartbeat-connections.js';
 
 /** Checks whether an address accepts connections, without sending a request. */
@@ -45,7 +45,7 @@ const APPLIED_MS_MAX = 1_000;
 export class ActiveController {
   readonly #options: ActiveControllerOptions;
   readonly #connections: HeartbeatConnections;
-  readonly #applied: AppliedEverywhere;
+  readonly #propagation: MetadataPropagation;
   #liveness: BrokerLiveness | undefined;
   #timer: { readonly atMs: number; readonly timer: Timer } | undefined;
   #closed = false;
@@ -54,7 +54,7 @@ export class ActiveController {
     this.#options = options;
     const { nodeId, clock, metadata } = options;
     this.#connections = new HeartbeatConnections((id) => this.#lost(id));
-    this.#applied = new AppliedEverywhere(nodeId, clock, () => metadata.image);
+    this.#propagation = new MetadataPropagation(nodeId, clock, () => metadata.image);
     metadata.watchRole(() => this.#roleChanged());
     this.#roleChanged();
   }
@@ -76,30 +76,30 @@ export class ActiveController {
     const { metadata, clock } = this.#options;
     const liveness = this.#active();
     const nowMs = clock.monotonicMs();
-    const answer = await metadata.submit((controller) => {
+    const response = await metadata.submit((controller) => {
       const decision = controller.brokerHeartbeat(beat, liveness, nowMs);
       // Reached only if the broker epoch is current.
-      if (connection.connectionId >= 0) this.#connections.carried(beat.brokerId, connection);
+      if (connection.connectionId >= 0) this.#connections.record(beat.brokerId, connection);
       return decision;
     });
     if (liveness === this.#liveness) {
-      this.#applied.look(liveness);
+      this.#propagation.recheck(liveness);
       this.#arm();
     }
-    return answer;
+    return response;
   }
 
   /** Resolves when live brokers have applied everything that is committed now, or after a time limit. Never rejects. */
-  async appliedEverywhere(): Promise<void> {
+  async waitForPropagation(): Promise<void> {
     const { metadata, isAlone } = this.#options;
     if (isAlone || this.#liveness === undefined) return;
-    await this.#applied.wait(metadata.image.endOffset, this.#liveness, APPLIED_MS_MAX);
+    await this.#propagation.wait(metadata.image.endOffset, this.#liveness, APPLIED_MS_MAX);
   }
 
   close(): void {
     this.#closed = true;
     this.#timer?.timer.cancel();
-    this.#applied.giveUp();
+    this.#propagation.releaseAll();
   }
 
   #active(): BrokerLiveness {
@@ -115,7 +115,7 @@ export class ActiveController {
     this.#timer = undefined;
     if (!metadata.role.isActive) {
       this.#liveness = undefined;
-      this.#applied.giveUp();
+      this.#propagation.releaseAll();
       return;
     }
     const nowMs = clock.monotonicMs();
@@ -137,14 +137,14 @@ export class ActiveController {
     const liveness = this.#liveness;
     if (liveness === undefined || this.#closed) return;
     liveness.lost(id, this.#options.clock.monotonicMs());
-    this.#applied.look(liveness);
+    this.#propagation.recheck(liveness);
     this.#probe(id, liveness);
     this.#arm();
   }
 
   /** Probes a suspect until it sends a heartbeat or is known to be dead. */
-  #probe(id: NodeId, liveness: BrokerLiveness, turn = 0): void {
-    const waitMs = PROBE_AFTER_MS[turn];
+  #probe(id: NodeId, liveness: BrokerLiveness, attempt = 0): void {
+    const waitMs = PROBE_AFTER_MS[attempt];
     if (waitMs === undefined) return;
     this.#options.clock.after(waitMs, () => {
       if (this.#closed || liveness !== this.#liveness || !liveness.suspects.includes(id)) return;
@@ -153,7 +153,7 @@ export class ActiveController {
       this.#options.probe(address).then(
         (found) => {
           if (this.#closed || liveness !== this.#liveness) return;
-          if (found !== 'refused') return this.#probe(id, liveness, turn + 1);
+          if (found !== 'refused') return this.#probe(id, liveness, attempt + 1);
           liveness.refused(id, this.#options.clock.monotonicMs());
           this.#arm();
         },
@@ -191,7 +191,7 @@ export class ActiveController {
       await sleep(clock, RETRY_MS);
     }
     if (liveness !== this.#liveness) return;
-    this.#applied.look(liveness);
+    this.#propagation.recheck(liveness);
     this.#arm();
   }
 }

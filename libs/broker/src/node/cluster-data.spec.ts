@@ -15,12 +15,12 @@ afterEach(async () => {
 
 const ascending = (left: number, right: number): number => left - right;
 
-interface Told {
+interface Leadership {
   readonly leader: number;
   readonly isr: readonly number[];
 }
 
-async function describeAt(node: number): Promise<Told> {
+async function describeAt(node: number): Promise<Leadership> {
   const request = { topics: [{ name: 't' }], allowAutoTopicCreation: false };
   const { topics } = await cluster!.send(node, Metadata, 12, request);
   const partition = topics[0]?.partitions[0];
@@ -40,13 +40,13 @@ async function createTopic(leader: number): Promise<void> {
 async function produce(node: number, value: string): Promise<string> {
   const records = buildBatch([{ value: utf8(value), timestampMs: 1_000 }], { crc32c, codecs: compression });
   const topicData = [{ name: 't', partitionData: [{ index: 0, records }] }];
-  const answer = await cluster!.send(node, Produce, 9, {
+  const response = await cluster!.send(node, Produce, 9, {
     transactionalId: null,
     acks: -1,
     timeoutMs: 5_000,
     topicData,
   });
-  return errorName(answer.responses[0]!.partitionResponses[0]!.errorCode);
+  return errorName(response.responses[0]!.partitionResponses[0]!.errorCode);
 }
 
 async function valuesAt(node: number): Promise<readonly string[]> {
@@ -69,8 +69,8 @@ describe('records on three brokers', () => {
     for (const value of ['a', 'b', 'c']) expect(await produce(3, value)).toBe('NONE');
     await cluster.crash(3);
     const leader = await until('another broker leads', async () => {
-      const told = await describeAt(1);
-      return told.leader !== 3 && told.leader !== -1 && told.leader;
+      const reported = await describeAt(1);
+      return reported.leader !== 3 && reported.leader !== -1 && reported.leader;
     });
     await until('it accepts records', async () => (await produce(leader, 'd')) === 'NONE');
     expect(await valuesAt(leader)).toEqual(['a', 'b', 'c', 'd']);
@@ -91,8 +91,8 @@ describe('records on three brokers', () => {
       damage: (log: string) => rm(log),
     },
   ])('are replicated again by a broker when $what', async ({ end, damage }) => {
-    const told: string[] = [];
-    const note = (message: string): void => void told.push(message);
+    const reported: string[] = [];
+    const note = (message: string): void => void reported.push(message);
     const logger = { ...silentLogger, warn: note, error: note };
     cluster = await startTestCluster({ nodes: 3, logger: () => logger });
     await createTopic(1);
@@ -102,16 +102,16 @@ describe('records on three brokers', () => {
     await damage(log);
     await cluster.restart(3);
     await until('3 is in sync again', async () => (await describeAt(1)).isr.join() === '1,2,3');
-    expect(told).toContainEqual(expect.stringMatching(/^t-0 is being replicated again from node 1: .*t-0.* is damaged/));
-    expect(told).not.toContainEqual(expect.stringMatching(/replicated again.*Restore the file/)); // No manual restore is needed.
+    expect(reported).toContainEqual(expect.stringMatching(/^t-0 is being replicated again from node 1: .*t-0.* is damaged/));
+    expect(reported).not.toContainEqual(expect.stringMatching(/replicated again.*Restore the file/)); // No manual restore is needed.
     await cluster.crash(1);
     await cluster.crash(2);
     expect(await valuesAt(3)).toEqual(['a', 'b', 'c']);
   });
 
   it('of a topic that was deleted while a broker was down are set aside there, and later deleted', async () => {
-    const told: string[] = [];
-    const logger = { ...silentLogger, warn: (message: string) => void told.push(message) };
+    const reported: string[] = [];
+    const logger = { ...silentLogger, warn: (message: string) => void reported.push(message) };
     const config = { 'trunkline.stray.retention.ms': '1', 'log.retention.check.interval.ms': '100' };
     cluster = await startTestCluster({ nodes: 3, logger: () => logger, config });
     await createTopic(1);
@@ -121,7 +121,7 @@ describe('records on three brokers', () => {
     await cluster.stopNode(3);
     await cluster.send(1, DeleteTopics, 6, { topics: [{ name: 't', topicId: ZERO_UUID }], timeoutMs: 10_000 });
     await cluster.restart(3);
-    expect(told).toContain('set aside a stray partition that is no longer assigned to this broker');
+    expect(reported).toContain('set aside a stray partition that is no longer assigned to this broker');
     await until('nothing is left', async () => (await left()).length === 0);
   });
 

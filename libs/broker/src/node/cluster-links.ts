@@ -4,15 +4,15 @@ import { DescribeCluster } from '@trunkline/protocol';
 import type { Voter } from '@trunkline/raft';
 import type { ClusterConfig } from '../config/cluster.js';
 import { NodePeers } from '../peers/node-peers.js';
-import { endpointOf } from '../quorum/wire/wire-form.js';
+import { endpointOf } from '../quorum/wire/raft-codec.js';
 import { StartFault } from '../start-fault.js';
 import type { Probe } from './active-controller.js';
 
 /** The connections that use a node's controller address. All others use its broker address. */
-const QUORUM_LANE = /^(controller|metadata|quorum)/;
+const QUORUM_CONNECTION = /^(controller|metadata|quorum)/;
 
 const PROBE_MS_MAX = 500;
-const ASK_MS = 1_000;
+const REQUEST_TIMEOUT_MS = 1_000;
 const RETRY_MS = 100;
 const ANY = { includeClusterAuthorizedOperations: false };
 
@@ -62,10 +62,10 @@ export class ClusterLinks {
   async clusterId(limitMs: number): Promise<string> {
     const { cluster, clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + limitMs;
-    for (let turn = 0; ; turn += 1) {
-      const voter = cluster.voters[turn % cluster.voters.length]!;
+    for (let attempt = 0; ; attempt += 1) {
+      const voter = cluster.voters[attempt % cluster.voters.length]!;
       try {
-        const timing = { timeoutMs: ASK_MS, lane: 'controller' };
+        const timing = { timeoutMs: REQUEST_TIMEOUT_MS, lane: 'controller' };
         return (await this.peers.ask(voter.nodeId, DescribeCluster, ANY, timing)).clusterId;
       } catch (reason) {
         if (clock.monotonicMs() >= deadlineMs) {
@@ -87,6 +87,6 @@ export class ClusterLinks {
   #addressOf(id: NodeId, lane: string): Address | undefined {
     const voter = this.#options.cluster.voters.find(({ nodeId }) => nodeId === id) ?? this.#voterAddress(id);
     const broker = this.brokerAddress(id);
-    return QUORUM_LANE.test(lane) ? (voter ?? broker) : (broker ?? voter);
+    return QUORUM_CONNECTION.test(lane) ? (voter ?? broker) : (broker ?? voter);
   }
 }

@@ -67,10 +67,10 @@ describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
   it('fences a killed broker well before its session expires, and unfences it after a restart', async () => {
     cluster = await startTestCluster({ nodes: 3, voters, config: { 'broker.session.timeout.ms': '20000' } });
     await create(1, 't');
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     await cluster.crash(3);
     await until('3 is fenced', async () => (await brokersAt(1)).join() === '1,2');
-    expect(performance.now() - beganMs).toBeLessThan(3_000);
+    expect(performance.now() - startedMs).toBeLessThan(3_000);
     await cluster.restart(3);
     await until('3 is back', async () => (await brokersAt(2)).join() === '1,2,3');
   });
@@ -96,7 +96,7 @@ describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
   it('keeps working after its controller restarts', async () => {
     cluster = await startTestCluster({ nodes: 3, voters });
     await create(2, 'before');
-    const controller = cluster.node(1).broker.parts.metadata.role.leaderId;
+    const controller = cluster.node(1).broker.components.metadata.role.leaderId;
     await cluster.crash(controller);
     await cluster.restart(controller);
     expect(await create(3, 'after')).toBe(0);
@@ -132,8 +132,8 @@ describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
     const change = { name: 'retention.ms', configOperation: 0, value: '12345' };
     const altered = { resourceType: 2, resourceName: 't', configs: [change] };
     await cluster.send(2, IncrementalAlterConfigs, 1, { resources: [altered], validateOnly: false });
-    const asked = { resourceType: 2, resourceName: 't', configurationKeys: ['retention.ms'] };
-    const { results } = await cluster.send(3, DescribeConfigs, 4, { resources: [asked] });
+    const requested = { resourceType: 2, resourceName: 't', configurationKeys: ['retention.ms'] };
+    const { results } = await cluster.send(3, DescribeConfigs, 4, { resources: [requested] });
     expect(results[0]?.configs[0]).toMatchObject({ value: '12345' });
     await cluster.send(3, DeleteTopics, 6, { topics: [{ name: 't', topicId: ZERO_UUID }], timeoutMs: 5_000 });
     for (const node of [1, 2, 3]) expect(await partitionsAt(node, 't')).toBe(3);
@@ -144,8 +144,8 @@ describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
     await create(1, 't');
     for (const node of [1, 2]) expect(await create(node, 't')).toBe(36);
     const features = [{ feature: 'metadata.version', maxVersionLevel: 29, upgradeType: 1 }];
-    const told = await cluster.send(2, UpdateFeatures, 2, { featureUpdates: features });
-    expect(errorName(told.errorCode)).toBe('INVALID_UPDATE_VERSION');
+    const response = await cluster.send(2, UpdateFeatures, 2, { featureUpdates: features });
+    expect(errorName(response.errorCode)).toBe('INVALID_UPDATE_VERSION');
   });
 
   it('elects and reassigns through any broker', async () => {
@@ -165,11 +165,11 @@ describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
     cluster = await startTestCluster({ nodes: 3, voters });
     const request = { includeClusterAuthorizedOperations: false, endpointType: 2 };
     const all = voters === 1 ? [1] : [1, 2, 3];
-    await until('all have registered', () => cluster!.node(1).broker.parts.metadata.image.controllers.size === all.length); // prettier-ignore
-    const told = await cluster.send(1, DescribeCluster, 1, request);
-    expect(told.endpointType).toBe(2);
-    expect(told.controllerId).toBe(cluster.node(1).broker.parts.metadata.role.leaderId);
-    expect(told.brokers.map(({ brokerId }) => brokerId)).toEqual(all);
+    await until('all have registered', () => cluster!.node(1).broker.components.metadata.image.controllers.size === all.length); // prettier-ignore
+    const response = await cluster.send(1, DescribeCluster, 1, request);
+    expect(response.endpointType).toBe(2);
+    expect(response.controllerId).toBe(cluster.node(1).broker.components.metadata.role.leaderId);
+    expect(response.brokers.map(({ brokerId }) => brokerId)).toEqual(all);
     const { errorCode } = await cluster.send(3, DescribeCluster, 1, request);
     expect(errorName(errorCode)).toBe(voters === 1 ? 'MISMATCHED_ENDPOINT_TYPE' : 'NONE');
   });
@@ -199,8 +199,8 @@ describe('a node that cannot join', () => {
     expect(metrics.clockSkewMs).toBeLessThanOrEqual(20_000);
     await cluster.stopNode(2);
     aheadMs = -3_600_000;
-    const late = cluster.restart(2);
-    await expect(late).rejects.toThrow(
+    const timeout = cluster.restart(2);
+    await expect(timeout).rejects.toThrow(
       /clock of node 2 is 3\d{3}(\.\d+)? s behind that of node 1, the active controller/,
     );
     expect(await brokersAt(1)).toEqual([1]);

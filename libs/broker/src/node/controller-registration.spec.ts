@@ -3,15 +3,15 @@ import { type NodeId, nodeId, silentLogger } from '@trunkline/kernel';
 import { SUPPORTED_FEATURES } from '@trunkline/metadata';
 import { type AnyApi, DescribeCluster } from '@trunkline/protocol';
 import { SimRandom, type TestCluster, startTestCluster, until } from '@trunkline/testing';
-import { ControllerWorld } from '../../test/controller-world.js';
+import { ControllerFixture } from '../../test/controller-fixture.js';
 import { registerController } from './controller-registration.js';
 
 const SELF = nodeId(3);
-const NOBODY = -1 as NodeId;
+const NO_LEADER = -1 as NodeId;
 
 /** Controller 3 registers with an active controller in the same process. */
-class World {
-  readonly asked: string[] = [];
+class Fixture {
+  readonly requests: string[] = [];
   readonly ended: string[] = [];
   readonly incarnationId = new SimRandom(1).uuid();
   /** The leader that controller 3 follows. */
@@ -19,7 +19,7 @@ class World {
   /** The cluster id that the active controller reports. */
   clusterId = 'c';
 
-  constructor(readonly controller: ControllerWorld) {}
+  constructor(readonly controller: ControllerFixture) {}
 
   register(): Promise<void> {
     const { metadata, clock } = this.controller;
@@ -32,7 +32,7 @@ class World {
         role: { leaderId: this.leaderId, epoch: 1, isActive: false },
         watchImage: (watcher) => metadata.watchImage(watcher),
       },
-      channel: { ask: async (api: AnyApi) => (await this.#answer(api)) as never },
+      channel: { ask: async (api: AnyApi) => (await this.#respond(api)) as never },
       clock,
       logger: silentLogger,
       isClosing: () => false,
@@ -50,8 +50,8 @@ class World {
     return this.controller.metadata.image.controllers.get(SELF)?.incarnationId;
   }
 
-  async #answer(api: AnyApi) {
-    this.asked.push(api.name);
+  async #respond(api: AnyApi) {
+    this.requests.push(api.name);
     if (api.key === DescribeCluster.key) {
       return { errorCode: 0, controllerId: 1, clusterId: this.clusterId, brokers: [] };
     }
@@ -62,35 +62,35 @@ class World {
 
 describe('registerController', () => {
   it('replaces its previous run, and sends no other request if it follows a leader', async () => {
-    const world = new World(await ControllerWorld.open());
-    await world.take();
-    await world.register();
-    expect(world.asked).toEqual(['ControllerRegistration']);
-    expect(world.known).toBe(world.incarnationId);
-    expect(world.ended).toEqual([]);
+    const fixture = new Fixture(await ControllerFixture.open());
+    await fixture.take();
+    await fixture.register();
+    expect(fixture.requests).toEqual(['ControllerRegistration']);
+    expect(fixture.known).toBe(fixture.incarnationId);
+    expect(fixture.ended).toEqual([]);
   });
 
   it('stops this process when another one registers under its id', async () => {
-    const world = new World(await ControllerWorld.open());
-    await world.register();
-    await world.take();
-    await world.take(new SimRandom(3).uuid());
-    expect(world.ended).toEqual(['another process has registered as controller 3; give each its own node.id']);
+    const fixture = new Fixture(await ControllerFixture.open());
+    await fixture.register();
+    await fixture.take();
+    await fixture.take(new SimRandom(3).uuid());
+    expect(fixture.ended).toEqual(['another process has registered as controller 3; give each its own node.id']);
   });
 
   it('checks the cluster id while it follows no leader, and then registers', async () => {
-    const world = new World(await ControllerWorld.open());
-    world.leaderId = NOBODY;
-    await world.register();
-    expect(world.asked).toEqual(['DescribeCluster', 'ControllerRegistration']);
+    const fixture = new Fixture(await ControllerFixture.open());
+    fixture.leaderId = NO_LEADER;
+    await fixture.register();
+    expect(fixture.requests).toEqual(['DescribeCluster', 'ControllerRegistration']);
   });
 
   it('does not register in another cluster', async () => {
-    const world = new World(await ControllerWorld.open());
-    world.leaderId = NOBODY;
-    world.clusterId = 'another';
-    await expect(world.register()).rejects.toThrow(/its data directory belongs to cluster c, but the voters belong to another cluster/);
-    expect(world.known).toBeUndefined();
+    const fixture = new Fixture(await ControllerFixture.open());
+    fixture.leaderId = NO_LEADER;
+    fixture.clusterId = 'another';
+    await expect(fixture.register()).rejects.toThrow(/its data directory belongs to cluster c, but the voters belong to another cluster/);
+    expect(fixture.known).toBeUndefined();
   });
 });
 
@@ -109,21 +109,21 @@ describe('a controller-only node', () => {
       id > 3 ? {} : { 'process.roles': 'controller' };
     cluster = await startTestCluster({ nodes: 4, voters: 3, configOf });
     const leader = await until('a controller is active', () =>
-      cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive),
+      cluster!.running.find(({ broker }) => broker.components.metadata.role.isActive),
     );
-    const { metadata } = leader.broker.parts;
+    const { metadata } = leader.broker.components;
     const known = (): readonly string[] => [...metadata.image.controllers].map(([, one]) => one.incarnationId);
     await until('all have registered', () => known().length === 3);
-    const stranger = leader.id === 3 ? 2 : 3;
-    await cluster.stopNode(stranger);
+    const foreignNode = leader.id === 3 ? 2 : 3;
+    await cluster.stopNode(foreignNode);
     const before = known();
-    const sentence = /belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/;
-    const started = cluster.restart(stranger, { formattedFor: 'AnotherAnotherAnotherA', ...options });
+    const expected = /belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/;
+    const started = cluster.restart(foreignNode, { formattedFor: 'AnotherAnotherAnotherA', ...options });
     const refused = started.then(
       () => until('it stops', () => cluster!.ended[0]),
       (reason: unknown) => String(reason),
     );
-    expect(await refused).toMatch(sentence);
+    expect(await refused).toMatch(expected);
     expect(known()).toEqual(before);
   });
 });

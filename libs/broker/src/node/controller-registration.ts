@@ -3,8 +3,8 @@ import { type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkl
 import { ControllerRegistration, DescribeCluster, errorName } from '@trunkline/protocol';
 import { NO_LEADER } from '@trunkline/raft';
 import type { ControllerChannel } from '../peers/controller-channel.js';
-import { CONTROLLERS } from '../quorum/first-disk.js';
-import { StartFault, clusterFault } from '../start-fault.js';
+import { CONTROLLERS } from '../quorum/wiped-disk.js';
+import { StartFault, clusterMismatchError } from '../start-fault.js';
 
 export interface RegisterControllerOptions {
   readonly nodeId: NodeId;
@@ -21,9 +21,9 @@ export interface RegisterControllerOptions {
   readonly onReplaced: (reason: StartFault) => void;
 }
 
-const ASK_MS = 5_000;
-const REST_MS = 100;
-const REFUSED = new Set(['UNSUPPORTED_VERSION', 'INVALID_REGISTRATION']);
+const REQUEST_TIMEOUT_MS = 5_000;
+const RETRY_MS = 100;
+const FATAL_ERRORS = new Set(['UNSUPPORTED_VERSION', 'INVALID_REGISTRATION']);
 
 /**
  * Registers this controller's endpoints and features with the active controller, which may be this node (KIP-919).
@@ -36,18 +36,18 @@ export async function registerController(options: RegisterControllerOptions): Pr
   watchSuccessor(options);
   while (!isClosing()) {
     try {
-      if (await isAtHome(options)) {
-        const { errorCode, errorMessage } = await channel.ask(ControllerRegistration, request, ASK_MS);
+      if (await isSameCluster(options)) {
+        const { errorCode, errorMessage } = await channel.ask(ControllerRegistration, request, REQUEST_TIMEOUT_MS);
         if (errorCode === 0) return;
         const code = errorName(errorCode);
-        if (REFUSED.has(code))
+        if (FATAL_ERRORS.has(code))
           throw new StartFault(`the cluster rejected controller ${controllerId}: ${errorMessage ?? code}`);
       }
     } catch (reason) {
       if (reason instanceof StartFault) throw reason;
       logger.debug(`controller ${controllerId} could not register yet: ${asError(reason).message}`);
     }
-    await sleep(clock, REST_MS);
+    await sleep(clock, RETRY_MS);
   }
 }
 
@@ -56,12 +56,12 @@ export async function registerController(options: RegisterControllerOptions): Pr
  * leader that the local replica follows does, because Raft checks the id. Rejects with a {@link StartFault} if the
  * voters belong to another cluster.
  */
-async function isAtHome({ nodeId, metadata, channel }: RegisterControllerOptions): Promise<boolean> {
+async function isSameCluster({ nodeId, metadata, channel }: RegisterControllerOptions): Promise<boolean> {
   if (metadata.role.leaderId !== NO_LEADER) return true;
-  const { errorCode, controllerId, clusterId } = await channel.ask(DescribeCluster, CONTROLLERS, ASK_MS);
+  const { errorCode, controllerId, clusterId } = await channel.ask(DescribeCluster, CONTROLLERS, REQUEST_TIMEOUT_MS);
   if (errorCode !== 0 || controllerId === NO_LEADER) return false;
   const own = metadata.image.clusterId;
-  if (clusterId !== own) throw clusterFault(nodeId, own);
+  if (clusterId !== own) throw clusterMismatchError(nodeId, own);
   return true;
 }
 

@@ -9,7 +9,7 @@ import {
   encodeRequest,
   errorName,
 } from '@trunkline/protocol';
-import type { Forwarding } from '../handlers/forwarding.js';
+import type { Forwarding } from '../handlers/controller/forwarding.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { RequestContext } from '../server/request-context.js';
 
@@ -32,12 +32,12 @@ export class EnvelopeForwarding implements Forwarding {
   async forward(api: AnyApi, request: unknown, context: RequestContext): Promise<unknown> {
     const { apiVersion, correlationId, clientId, clientHost } = context;
     const frame = encodeRequest(api, apiVersion, { correlationId, clientId }, request as never);
-    const asked = {
+    const envelope = {
       requestData: concatBytes(frame).subarray(FRAME_SIZE_BYTES),
       requestPrincipal: ANONYMOUS,
       clientHostAddress: addressBytes(clientHost),
     };
-    const { errorCode, responseData } = await this.channel.ask(Envelope, asked, limitOf(request));
+    const { errorCode, responseData } = await this.channel.ask(Envelope, envelope, limitOf(request));
     if (errorCode !== 0) throw new ApiError(errorName(errorCode), 'the active controller rejected the forwarded request');
     if (responseData === null) throw new ApiError('UNKNOWN_SERVER_ERROR', 'the active controller returned no response');
     return decodeResponse(api, apiVersion, responseData).body;
@@ -53,7 +53,7 @@ function limitOf(request: unknown): number {
 
 /** Encodes `/127.0.0.1` as four bytes. Any host that is not IPv4 becomes 0.0.0.0. */
 function addressBytes(clientHost: string): Uint8Array {
-  const parts = clientHost.replace(/^\//, '').split('.').map(Number);
-  const isFour = parts.length === 4 && parts.every((part) => part >= 0 && part <= 255);
-  return isFour ? Uint8Array.from(parts) : new Uint8Array(4);
+  const octets = clientHost.replace(/^\//, '').split('.').map(Number);
+  const isFour = octets.length === 4 && octets.every((part) => part >= 0 && part <= 255);
+  return isFour ? Uint8Array.from(octets) : new Uint8Array(4);
 }

@@ -38,7 +38,7 @@ it('a follower without disk space waits for it, and then catches up by itself', 
   const assignments = [{ partitionIndex: 0, brokerIds: [1, 2, 3] }];
   const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
   await cluster.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
-  const replica = (node: number) => cluster!.node(node).broker.parts.replicas.partition('t', 0)!;
+  const replica = (node: number) => cluster!.node(node).broker.components.replicas.partition('t', 0)!;
   expect(await produce()).toBe('NONE'); // Succeeds once the ISR has shrunk.
   expect(replica(1).isr).not.toContain(nodeId(3));
   expect(replica(3).log.endOffset).toBe(0);

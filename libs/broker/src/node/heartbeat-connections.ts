@@ -11,15 +11,15 @@ export class HeartbeatConnections {
   constructor(private readonly ended: (brokerId: NodeId) => void) {}
 
   /** Records the connection of a heartbeat. Only the latest connection counts. */
-  carried(brokerId: NodeId, { connectionId, closed }: Pick<RequestContext, 'connectionId' | 'closed'>): void {
+  record(brokerId: NodeId, { connectionId, closed }: Pick<RequestContext, 'connectionId' | 'closed'>): void {
     if (this.#connections.get(brokerId) === connectionId) return;
     this.#connections.set(brokerId, connectionId);
-    const gone = (): void => {
+    const onClosed = (): void => {
       if (this.#connections.get(brokerId) !== connectionId) return;
       this.#connections.delete(brokerId);
       this.ended(brokerId);
     };
-    if (closed.aborted) gone();
-    else closed.addEventListener('abort', gone, { once: true });
+    if (closed.aborted) onClosed();
+    else closed.addEventListener('abort', onClosed, { once: true });
   }
 }

@@ -10,7 +10,7 @@ export interface IdentityOptions {
   /** The cluster id that the directory must have. */
   readonly clusterId: string | undefined;
   /** Fetches the cluster id from the voters. */
-  readonly askVoters: () => Promise<string>;
+  readonly fetchClusterId: () => Promise<string>;
 }
 
 /**
@@ -19,13 +19,13 @@ export interface IdentityOptions {
  * the operator knows whether it is an initial voter or one that lost its disk.
  */
 export async function identityOf(options: IdentityOptions): Promise<MetaProperties> {
-  const { config, disk, random, clusterId, askVoters } = options;
+  const { config, disk, random, clusterId, fetchClusterId } = options;
   const { dataDir, nodeId, cluster } = config;
   if (cluster.isAlone) return metaProperties(disk, dataDir, nodeId, random, clusterId);
   const isFormatted = (await readMetaProperties(disk, dataDir)) !== undefined;
   if (isFormatted) return metaProperties(disk, dataDir, nodeId, random, clusterId);
   if (cluster.isController) throw unformatted(config, clusterId);
-  return metaProperties(disk, dataDir, nodeId, random, clusterId ?? (await askVoters()));
+  return metaProperties(disk, dataDir, nodeId, random, clusterId ?? (await fetchClusterId()));
 }
 
 function unformatted({ dataDir, nodeId }: BrokerConfig, clusterId = 'ID'): StartFault {

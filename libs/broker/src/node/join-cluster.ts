@@ -3,21 +3,21 @@ import type { Endpoint, MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
 import type { DataPath } from '../data-path.js';
 import { checkPartitions } from '../directories/partition-check.js';
-import type { Opened } from '../opened.js';
-import type { Parts } from '../parts.js';
+import type { CloseStack } from '../close-stack.js';
+import type { BrokerComponents } from '../components.js';
 import { StartFault } from '../start-fault.js';
-import { BrokerLife } from './broker-life.js';
-import { ClockWatch } from './clock-watch.js';
+import { BrokerLifecycle } from './broker-lifecycle.js';
+import { ClockSkewMonitor } from './clock-skew-monitor.js';
 import type { ClusterLinks } from './cluster-links.js';
 import { registerController } from './controller-registration.js';
-import { ControllerRounds } from './controller-rounds.js';
+import { PeriodicElections } from './periodic-elections.js';
 
 export interface JoinClusterOptions {
-  readonly parts: Parts;
+  readonly components: BrokerComponents;
   readonly disk: Disk;
   readonly dataPath: DataPath;
   readonly links: ClusterLinks;
-  readonly opened: Opened;
+  readonly closeStack: CloseStack;
   /** The addresses at which nodes and clients reach this broker. */
   readonly endPoints: readonly Endpoint[];
   /** Called if the cluster rejects or replaces this node. */
@@ -26,25 +26,25 @@ export interface JoinClusterOptions {
 
 /** Joins the cluster as a broker, a controller or both, according to `process.roles`. */
 export async function joinCluster(options: JoinClusterOptions): Promise<void> {
-  const { parts, opened } = options;
-  const { config, clock, logger, metrics, controllerChannel: channel } = parts;
+  const { components, closeStack } = options;
+  const { config, clock, logger, metrics, controllerChannel: channel } = components;
   const { nodeId, cluster } = config;
   const skewMsMax = config.integer('trunkline.clock.skew.max.ms');
-  const watch = new ClockWatch({ nodeId, channel, clock, logger, metrics, skewMsMax, joinMsMax: joinMsMax(config) });
-  opened.add(async () => watch.close());
+  const monitor = new ClockSkewMonitor({ nodeId, channel, clock, logger, metrics, skewMsMax, joinMsMax: joinMsMax(config) });
+  closeStack.add(async () => monitor.close());
   if (!cluster.isBroker) {
     // A controller-only node does not wait for a leader, because the election may be waiting for this node.
-    Promise.all([watch.start(), joinControllers(options)]).catch((reason: unknown) => endWith(options, reason));
+    Promise.all([monitor.start(), joinControllers(options)]).catch((reason: unknown) => shutDownWith(options, reason));
     return;
   }
-  await watch.start();
+  await monitor.start();
   await joinBrokers(options);
 }
 
 /** Registers as a controller if the node has that role. */
 async function joinControllers(options: JoinClusterOptions): Promise<void> {
-  const { parts, endPoints, opened } = options;
-  const { config, metadata, random, clock, logger, controllerChannel: channel } = parts;
+  const { components, endPoints, closeStack } = options;
+  const { config, metadata, random, clock, logger, controllerChannel: channel } = components;
   const { isController, controllerListener } = config.cluster;
   if (!isController) return;
   await registerController({
@@ -55,30 +55,30 @@ async function joinControllers(options: JoinClusterOptions): Promise<void> {
     channel,
     clock,
     logger,
-    isClosing: () => opened.isClosing,
-    onReplaced: (reason) => endWith(options, reason),
+    isClosing: () => closeStack.isClosing,
+    onReplaced: (reason) => shutDownWith(options, reason),
   });
 }
 
-function endWith(options: JoinClusterOptions, reason: unknown): void {
-  const fault = reason instanceof StartFault ? reason : new StartFault(asError(reason).message, { cause: reason });
-  options.parts.logger.error(`${fault.message}; shutting down`);
-  end(options, fault);
+function shutDownWith(options: JoinClusterOptions, reason: unknown): void {
+  const problem = reason instanceof StartFault ? reason : new StartFault(asError(reason).message, { cause: reason });
+  options.components.logger.error(`${problem.message}; shutting down`);
+  shutDown(options, problem);
 }
 
 /** Shuts down only once, although a node may be replaced both as a broker and as a controller. */
-function end({ parts: { logger }, opened, onEnded }: JoinClusterOptions, reason: StartFault): void {
-  if (opened.isClosing) return;
+function shutDown({ components: { logger }, closeStack, onEnded }: JoinClusterOptions, reason: StartFault): void {
+  if (closeStack.isClosing) return;
   onEnded?.(reason);
-  opened.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
+  closeStack.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
 }
 
 async function joinBrokers(options: JoinClusterOptions): Promise<void> {
-  const { parts, dataPath, links, endPoints, opened } = options;
-  const { config, metadata, random, clock, logger, controllerChannel } = parts;
+  const { components, dataPath, links, endPoints, closeStack } = options;
+  const { config, metadata, random, clock, logger, controllerChannel } = components;
   const retries = config.integer('controlled.shutdown.max.retries');
   const leaveMsMax = retries * config.integer('controlled.shutdown.retry.backoff.ms');
-  const life = new BrokerLife({
+  const lifecycle = new BrokerLifecycle({
     nodeId: config.nodeId,
     clusterId: metadata.image.clusterId,
     incarnationId: random.uuid(),
@@ -94,22 +94,22 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
     joinMsMax: joinMsMax(config),
     leaveMsMax: config.flag('controlled.shutdown.enable') ? leaveMsMax : 0,
     offlineLogDirs: () => dataPath.offlineDirs(),
-    onEnded: (reason) => end(options, reason),
+    onEnded: (reason) => shutDown(options, reason),
   });
   // Reconnect with a heartbeat immediately, because the controller suspects brokers whose connection has closed.
   links.peers.onLost((id) => {
-    if (id === metadata.role.leaderId) life.beatNow();
+    if (id === metadata.role.leaderId) lifecycle.heartbeatNow();
   });
-  dataPath.onDirectoryFailed = () => life.beatNow();
-  opened.add(() => life.leave());
-  await life.register(endPoints);
+  dataPath.onDirectoryFailed = () => lifecycle.heartbeatNow();
+  closeStack.add(() => lifecycle.shutDown());
+  await lifecycle.register(endPoints);
   // Only after the broker registration: a duplicate process must not replace the live node's controller registration.
-  await Promise.all([joinControllers(options), life.caughtUp()]);
+  await Promise.all([joinControllers(options), lifecycle.waitUntilCaughtUp()]);
   await checkPartitions({ config, disk: options.disk, logger }, metadata);
   await metadata.release();
-  await dataPath.replicate({ brokerEpoch: () => life.epoch, peers: links.peers, controller: controllerChannel });
-  dataPath.tellDirectories();
-  await life.letIn();
+  await dataPath.replicate({ brokerEpoch: () => lifecycle.epoch, peers: links.peers, controller: controllerChannel });
+  dataPath.startDirectoryReports();
+  await lifecycle.waitUntilUnfenced();
 }
 
 /** How long this node may take from startup until it is unfenced. */
@@ -118,19 +118,19 @@ export function joinMsMax(config: BrokerConfig): number {
 }
 
 /** Starts the periodic leader elections. A single node does not need them. */
-export function openRounds(
+export function startPeriodicElections(
   config: BrokerConfig,
   metadata: MetadataManager,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-  opened: Opened,
+  closeStack: CloseStack,
 ): void {
   const balances = config.flag('auto.leader.rebalance.enable');
-  const rounds = new ControllerRounds({
+  const rounds = new PeriodicElections({
     metadata,
     clock,
     logger,
     balanceMs: balances ? config.integer('leader.imbalance.check.interval.seconds') * 1000 : Infinity,
     uncleanMs: config.integer('unclean.leader.election.interval.ms'),
   });
-  opened.add(async () => rounds.close());
+  closeStack.add(async () => rounds.close());
 }

@@ -17,15 +17,15 @@ async function commit(node: number, offset: bigint): Promise<string> {
   const partition = { partitionIndex: 0, committedOffset: offset, committedLeaderEpoch: -1, committedMetadata: '' };
   const member = { groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null };
   const topics = [{ name: 't', partitions: [partition] }];
-  const answer = await cluster!.send(node, OffsetCommit, 7, { ...member, topics });
-  return errorName(answer.topics[0]!.partitions[0]!.errorCode);
+  const response = await cluster!.send(node, OffsetCommit, 7, { ...member, topics });
+  return errorName(response.topics[0]!.partitions[0]!.errorCode);
 }
 
 /** The group's offset according to a node, or the name of the error. */
 async function shown(node: number): Promise<bigint | string> {
   const topics = [{ name: 't', partitionIndexes: [0] }];
-  const answer = await cluster!.send(node, OffsetFetch, 7, { groupId: 'g', topics, requireStable: false });
-  return answer.errorCode === 0 ? answer.topics[0]!.partitions[0]!.committedOffset : errorName(answer.errorCode);
+  const response = await cluster!.send(node, OffsetFetch, 7, { groupId: 'g', topics, requireStable: false });
+  return response.errorCode === 0 ? response.topics[0]!.partitions[0]!.committedOffset : errorName(response.errorCode);
 }
 
 it('returns no offset before it is committed, and does not block metadata updates meanwhile', async () => {
@@ -40,8 +40,8 @@ it('returns no offset before it is committed, and does not block metadata update
     configOf: (node): Readonly<Record<string, string>> => (node === 1 ? controllerOnly : {}),
   });
   const offsets = () =>
-    cluster!.node(1).broker.parts.metadata.image.topics.byName('__consumer_offsets')!.partitions[0]!;
-  const replica = (node: number, topic: string) => cluster!.node(node).broker.parts.replicas.partition(topic, 0);
+    cluster!.node(1).broker.components.metadata.image.topics.byName('__consumer_offsets')!.partitions[0]!;
+  const replica = (node: number, topic: string) => cluster!.node(node).broker.components.replicas.partition(topic, 0);
   await createTopic('t');
   await cluster.send(2, FindCoordinator, 4, { keyType: 0, coordinatorKeys: ['g'] });
   const [old, next, third] = offsets().replicas as readonly number[] as [number, number, number];
@@ -49,17 +49,17 @@ it('returns no offset before it is committed, and does not block metadata update
 
   cluster.partition(third, old);
   cluster.partition(third, next);
-  const late = commit(old, 10n).catch(() => 'its node died');
+  const timeout = commit(old, 10n).catch(() => 'its node died');
   await until('one of two followers has it', () => replica(next, '__consumer_offsets')!.log.endOffset === 2);
   await cluster.crash(old);
-  expect(await late).not.toBe('NONE');
+  expect(await timeout).not.toBe('NONE');
   await until('the next replica leads', () => offsets().leader === next);
   await createTopic('later');
   await until('it has applied the later metadata', () => replica(next, 'later') !== undefined);
   expect(await shown(next)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
 
   cluster.heal();
-  expect(await until('all have it', async () => [await shown(next)].find((told) => typeof told === 'bigint'))).toBe(
+  expect(await until('all have it', async () => [await shown(next)].find((reported) => typeof reported === 'bigint'))).toBe(
     10n,
   );
 });

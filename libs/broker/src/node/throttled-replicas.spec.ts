@@ -55,7 +55,7 @@ async function move(name: string, replicas: readonly number[]): Promise<void> {
 }
 
 const isrOf = (name: string): readonly number[] =>
-  cluster!.node(1).broker.parts.metadata.image.topics.byName(name)?.partitions[0]?.isr ?? [];
+  cluster!.node(1).broker.components.metadata.image.topics.byName(name)?.partitions[0]?.isr ?? [];
 const hasJoined = (name: string) => (): boolean => isrOf(name).includes(3);
 
 describe.each([
@@ -68,12 +68,12 @@ describe.each([
     await fill('slow');
     for (const id of ['1', '3']) await set(BROKER, id, `${side}.replication.throttled.rate`, `${RATE}`);
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, replicas);
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     await move('slow', [1, 2, 3]);
     await until('the replica is in sync', hasJoined('slow'));
     // One second's worth is sent immediately, and the last fetch is not delayed.
     const leastMs = (1000 * (BATCHES - 2) * BATCH_BYTES) / RATE - 1000;
-    expect(performance.now() - beganMs).toBeGreaterThan(leastMs);
+    expect(performance.now() - startedMs).toBeGreaterThan(leastMs);
   });
 
   it('does not delay other partitions', async () => {
@@ -100,7 +100,7 @@ describe.each([
     for (const id of ['1', '3']) await set(BROKER, id, `${side}.replication.throttled.rate`, '1000');
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, '*');
     await move('slow', [1, 2, 3]);
-    const copied = (): number => cluster!.node(3).broker.parts.flows.follower.bytes;
+    const copied = (): number => cluster!.node(3).broker.components.flows.follower.bytes;
     await until('replication has started', () => copied() > 0);
     await set(TOPIC, 'slow', `${side}.replication.throttled.replicas`, null);
     await until('the replica is in sync', hasJoined('slow'));

@@ -1,5 +1,5 @@
 import type { AnyApi } from '@trunkline/protocol';
-import type { Asked, Told } from './peers.js';
+import type { PeerRequest, PeerResponse } from './peers.js';
 
 /**
  * Sends requests to the active controller, and follows it when it moves. If this node is the controller, no socket is
@@ -13,5 +13,5 @@ export interface ControllerChannel {
    * Sends a request to the active controller. NOT_CONTROLLER is retried and never returned. Rejects with ApiError
    * REQUEST_TIMED_OUT if no controller responds within `timeoutMs`.
    */
-  ask<A extends AnyApi>(api: A, request: Asked<A>, timeoutMs: number): Promise<Told<A>>;
+  ask<A extends AnyApi>(api: A, request: PeerRequest<A>, timeoutMs: number): Promise<PeerResponse<A>>;
 }

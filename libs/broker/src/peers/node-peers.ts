@@ -1,8 +1,8 @@
 import type { Address, Clock, Network, NodeId, Random } from '@trunkline/kernel';
 import type { AnyApi } from '@trunkline/protocol';
-import { PEER_LIMITS, PeerLane, type PeerLimits } from './peer-lane.js';
-import { type AskPeer, type Asked, PeerGone, type Peers, type Told } from './peers.js';
-import { Question } from './question.js';
+import { PEER_LIMITS, PeerConnection, type PeerLimits } from './peer-connection.js';
+import { type PeerRequestOptions, type PeerRequest, PeerGone, type Peers, type PeerResponse } from './peers.js';
+import { PendingRequest } from './pending-request.js';
 
 export interface NodePeersOptions {
   /** This node's id, which other nodes see in the client id. */
@@ -20,7 +20,7 @@ export interface NodePeersOptions {
 /** The connections of this node to all others, over the Network port. */
 export class NodePeers implements Peers {
   readonly #options: NodePeersOptions;
-  readonly #lanes = new Map<string, PeerLane>();
+  readonly #connections = new Map<string, PeerConnection>();
   readonly #listeners: ((nodeId: NodeId, refused: boolean) => void)[] = [];
   #closed = false;
 
@@ -28,16 +28,16 @@ export class NodePeers implements Peers {
     this.#options = options;
   }
 
-  ask<A extends AnyApi>(nodeId: NodeId, api: A, request: Asked<A>, options: AskPeer): Promise<Told<A>> {
+  ask<A extends AnyApi>(nodeId: NodeId, api: A, request: PeerRequest<A>, options: PeerRequestOptions): Promise<PeerResponse<A>> {
     const { timeoutMs, lane, signal, into } = options;
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) return reject(aborted(nodeId));
       const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
-      const answered = (told: unknown): void => resolve(told as Told<A>);
-      const question = new Question(api, request, deadlineMs, timeoutMs, answered, reject);
-      question.into = into;
-      if (signal !== undefined) watch(question, signal, nodeId);
-      this.#lane(nodeId, lane).ask(question);
+      const onResponse = (response: unknown): void => resolve(response as PeerResponse<A>);
+      const pending = new PendingRequest(api, request, deadlineMs, timeoutMs, onResponse, reject);
+      pending.into = into;
+      if (signal !== undefined) watch(pending, signal, nodeId);
+      this.#connection(nodeId, lane).send(pending);
     });
   }
 
@@ -48,15 +48,15 @@ export class NodePeers implements Peers {
   /** Closes every connection. Pending and later requests are rejected with PeerGone. */
   close(): void {
     this.#closed = true;
-    for (const lane of this.#lanes.values()) lane.close();
+    for (const lane of this.#connections.values()) lane.close();
   }
 
-  #lane(nodeId: NodeId, name: string): PeerLane {
+  #connection(nodeId: NodeId, name: string): PeerConnection {
     const key = `${nodeId}/${name}`;
-    const found = this.#lanes.get(key);
+    const found = this.#connections.get(key);
     if (found !== undefined) return found;
     const { network, clock, random, addressOf, limits } = this.#options;
-    const lane = new PeerLane({
+    const lane = new PeerConnection({
       nodeId,
       address: () => addressOf(nodeId, name),
       clientId: `node-${this.#options.nodeId}`,
@@ -69,15 +69,15 @@ export class NodePeers implements Peers {
       },
     });
     if (this.#closed) lane.close();
-    this.#lanes.set(key, lane);
+    this.#connections.set(key, lane);
     return lane;
   }
 }
 
-function watch(question: Question, signal: AbortSignal, nodeId: NodeId): void {
-  const give = (): void => question.reject(aborted(nodeId));
-  signal.addEventListener('abort', give, { once: true });
-  question.unwatch = () => signal.removeEventListener('abort', give);
+function watch(pending: PendingRequest, signal: AbortSignal, nodeId: NodeId): void {
+  const abort = (): void => pending.reject(aborted(nodeId));
+  signal.addEventListener('abort', abort, { once: true });
+  pending.unwatch = () => signal.removeEventListener('abort', abort);
 }
 
 function aborted(nodeId: NodeId): PeerGone {

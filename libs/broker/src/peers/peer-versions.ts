@@ -2,7 +2,7 @@ import { ApiError, type NodeId } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions, type Decoded, type Encodable } from '@trunkline/protocol';
 
 /** The ApiVersions version that every release in a mixed cluster supports. */
-export const VERSIONS_ASKED = 3;
+export const API_VERSIONS_VERSION = 3;
 
 /** The software name by which a broker recognizes another node, and advertises the inter-node APIs to it. */
 export const NODE_SOFTWARE_NAME = 'trunkline-node';
@@ -18,9 +18,9 @@ export class PeerVersions {
 
   constructor(
     private readonly nodeId: NodeId,
-    told: Decoded<(typeof ApiVersions)['response']>,
+    response: Decoded<(typeof ApiVersions)['response']>,
   ) {
-    for (const { apiKey, minVersion, maxVersion } of told.apiKeys) this.#ranges.set(apiKey, [minVersion, maxVersion]);
+    for (const { apiKey, minVersion, maxVersion } of response.apiKeys) this.#ranges.set(apiKey, [minVersion, maxVersion]);
   }
 
   /** The highest version of an API that both nodes support. Throws ApiError UNSUPPORTED_VERSION if there is none. */

@@ -2,12 +2,12 @@ import { ApiError, type NodeId } from '@trunkline/kernel';
 import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
 
 /** A request to a peer. Fields with a default may be omitted. */
-export type Asked<A extends AnyApi> = Encodable<A['request']>;
+export type PeerRequest<A extends AnyApi> = Encodable<A['request']>;
 /** A decoded response from a peer, with every field present. Byte fields are views on memory that the caller owns. */
-export type Told<A extends AnyApi> = Decoded<A['response']>;
+export type PeerResponse<A extends AnyApi> = Decoded<A['response']>;
 
 /** The options of one request to a peer. */
-export interface AskPeer {
+export interface PeerRequestOptions {
   /** The time from the call to the response, including connecting. */
   readonly timeoutMs: number;
   /** The name of the connection to use. Each node has one per name, so that a parked fetch cannot block a heartbeat. */
@@ -35,7 +35,7 @@ export interface Peers {
    * common, and THROTTLING_QUOTA_EXCEEDED if too many requests are pending. `request` must not change until the call
    * settles.
    */
-  ask<A extends AnyApi>(nodeId: NodeId, api: A, request: Asked<A>, options: AskPeer): Promise<Told<A>>;
+  ask<A extends AnyApi>(nodeId: NodeId, api: A, request: PeerRequest<A>, options: PeerRequestOptions): Promise<PeerResponse<A>>;
   /**
    * Registers a listener for connections that close or cannot be established. `refused` means that the port was closed.
    */

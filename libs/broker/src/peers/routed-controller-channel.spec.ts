@@ -10,7 +10,7 @@ import { RoutedControllerChannel } from './routed-controller-channel.js';
 const NOT_CONTROLLER = errorCode('NOT_CONTROLLER');
 
 /** Node 9 sends requests to voters 1 to 3. Each responds with its own id, and with NOT_CONTROLLER unless it leads. */
-class World {
+class Fixture {
   readonly clock = new ManualClock();
   readonly cluster = new ScriptedCluster(3);
   readonly leads = new Set<number>();
@@ -27,14 +27,14 @@ class World {
 
   constructor() {
     for (const node of this.cluster.brokers) {
-      node.on(UnregisterBroker, () => this.answer(node.nodeId));
+      node.on(UnregisterBroker, () => this.respond(node.nodeId));
     }
     this.channel = new RoutedControllerChannel({
       nodeId: nodeId(9),
       metadata: this,
       peers: this.peers,
       voters: () => [1, 2, 3, 9].map(nodeId),
-      here: async () => this.answer(9) as never,
+      local: async () => this.respond(9) as never,
       clock: this.clock,
       random: nodeRandom,
     });
@@ -49,85 +49,85 @@ class World {
     for (const listener of this.#listeners) listener(this.role);
   }
 
-  answer(id: number): { throttleTimeMs: number; errorCode: number; errorMessage: string } {
+  respond(id: number): { throttleTimeMs: number; errorCode: number; errorMessage: string } {
     return { throttleTimeMs: 0, errorCode: this.leads.has(id) ? 0 : NOT_CONTROLLER, errorMessage: `${id}` };
   }
 
   ask(timeoutMs = 5_000): Promise<string | null> {
-    const asked = this.channel.ask(UnregisterBroker, { brokerId: 4 }, timeoutMs);
-    return asked.then(({ errorMessage }) => errorMessage);
+    const request = this.channel.ask(UnregisterBroker, { brokerId: 4 }, timeoutMs);
+    return request.then(({ errorMessage }) => errorMessage);
   }
 
   /** Advances the clock until a request settles. */
-  async pass<T>(asked: Promise<T>): Promise<T> {
+  async pass<T>(request: Promise<T>): Promise<T> {
     let settled = false;
-    asked.finally(() => (settled = true)).catch(() => {});
+    request.finally(() => (settled = true)).catch(() => {});
     await until('the request settles', () => {
       if (!settled) this.clock.advance(10);
       return settled;
     });
-    return asked;
+    return request;
   }
 }
 
 describe('RoutedControllerChannel', () => {
   it('sends to the leader that this node knows', async () => {
-    const world = new World();
-    world.leads.add(2);
-    world.become(nodeId(2));
-    expect(await world.ask()).toBe('2');
-    expect(world.cluster.dialled).toEqual(['10.0.0.2:9092']);
+    const fixture = new Fixture();
+    fixture.leads.add(2);
+    fixture.become(nodeId(2));
+    expect(await fixture.ask()).toBe('2');
+    expect(fixture.cluster.dialled).toEqual(['10.0.0.2:9092']);
   });
 
   it('uses no socket if this node is the active controller', async () => {
-    const world = new World();
-    world.leads.add(9);
-    world.become(nodeId(9), true);
-    expect(await world.ask()).toBe('9');
-    expect(world.cluster.dialled).toEqual([]);
+    const fixture = new Fixture();
+    fixture.leads.add(9);
+    fixture.become(nodeId(9), true);
+    expect(await fixture.ask()).toBe('9');
+    expect(fixture.cluster.dialled).toEqual([]);
   });
 
   it('searches the voters while no leader is known, and remembers the controller', async () => {
-    const world = new World();
-    world.leads.add(3);
-    expect(await world.pass(world.ask())).toBe('3');
-    expect(await world.ask()).toBe('3');
-    expect(world.cluster.brokers.map((node) => node.count(UnregisterBroker))).toEqual([1, 1, 2]);
+    const fixture = new Fixture();
+    fixture.leads.add(3);
+    expect(await fixture.pass(fixture.ask())).toBe('3');
+    expect(await fixture.ask()).toBe('3');
+    expect(fixture.cluster.brokers.map((node) => node.count(UnregisterBroker))).toEqual([1, 1, 2]);
   });
 
   it('switches to a new leader immediately when the old one does not respond', async () => {
-    const world = new World();
-    world.cluster.brokers[0]!.on(UnregisterBroker, () => 'silence');
-    world.leads.add(2);
-    world.become(nodeId(1));
-    const asked = world.ask();
-    await until('the old leader has the request', () => world.cluster.brokers[0]!.count(UnregisterBroker) === 1);
-    world.become(nodeId(2));
-    expect(await world.pass(asked)).toBe('2');
+    const fixture = new Fixture();
+    fixture.cluster.brokers[0]!.on(UnregisterBroker, () => 'silence');
+    fixture.leads.add(2);
+    fixture.become(nodeId(1));
+    const request = fixture.ask();
+    await until('the old leader has the request', () => fixture.cluster.brokers[0]!.count(UnregisterBroker) === 1);
+    fixture.become(nodeId(2));
+    expect(await fixture.pass(request)).toBe('2');
   });
 
   it('waits for this node to be ready when it has just been elected', async () => {
-    const world = new World();
-    world.leads.add(9);
-    world.become(nodeId(9));
-    const asked = world.ask();
-    world.become(nodeId(9), true);
-    expect(await world.pass(asked)).toBe('9');
+    const fixture = new Fixture();
+    fixture.leads.add(9);
+    fixture.become(nodeId(9));
+    const request = fixture.ask();
+    fixture.become(nodeId(9), true);
+    expect(await fixture.pass(request)).toBe('9');
   });
 
   it('times out with the last error when no controller responds', async () => {
-    const world = new World();
-    for (const node of world.cluster.brokers) node.isDown = true;
-    const asked = world.pass(world.ask(500));
-    await expect(asked).rejects.toMatchObject({ code: 'REQUEST_TIMED_OUT', detail: /cannot be reached/ });
+    const fixture = new Fixture();
+    for (const node of fixture.cluster.brokers) node.isDown = true;
+    const request = fixture.pass(fixture.ask(500));
+    await expect(request).rejects.toMatchObject({ code: 'REQUEST_TIMED_OUT', detail: /cannot be reached/ });
   });
 
   it('does not retry an error that another controller would repeat', async () => {
-    const world = new World();
-    world.become(nodeId(1));
+    const fixture = new Fixture();
+    fixture.become(nodeId(1));
     const { apiKeys } = { apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 4 }] };
-    world.cluster.brokers[0]!.on(ApiVersions, () => ({ errorCode: 0, apiKeys }));
-    await expect(world.ask()).rejects.toBeInstanceOf(ApiError);
-    await expect(world.ask()).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' });
+    fixture.cluster.brokers[0]!.on(ApiVersions, () => ({ errorCode: 0, apiKeys }));
+    await expect(fixture.ask()).rejects.toBeInstanceOf(ApiError);
+    await expect(fixture.ask()).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' });
   });
 });

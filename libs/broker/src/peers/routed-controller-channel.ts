@@ -1,43 +1,43 @@
 import { ApiError, type Clock, type NodeId, type Random, ExponentialBackoff, type BackoffPolicy } from '@trunkline/kernel';
 import type { ControllerRole } from '@trunkline/metadata';
 import { AddRaftVoter, AlterPartition, type AnyApi, Envelope, RemoveRaftVoter, errorCode } from '@trunkline/protocol';
-import { inTime } from '../handlers/in-time.js';
+import { withTimeout } from '../handlers/with-timeout.js';
 import type { ControllerChannel } from './controller-channel.js';
-import type { Asked, Peers, Told } from './peers.js';
+import type { PeerRequest, Peers, PeerResponse } from './peers.js';
 
 /** This node's view of which controller is active. MetadataManager implements it. */
-export interface KnowsController {
+export interface ControllerRoleSource {
   readonly role: ControllerRole;
   watchRole(listener: (role: ControllerRole) => void): void;
 }
 
 /** Handles a request in this process, as a peer would. */
-export type AnswerHere = <A extends AnyApi>(api: A, request: Asked<A>) => Promise<Told<A>>;
+export type LocalHandler = <A extends AnyApi>(api: A, request: PeerRequest<A>) => Promise<PeerResponse<A>>;
 
 export interface RoutedControllerChannelOptions {
   readonly nodeId: NodeId;
-  readonly metadata: KnowsController;
+  readonly metadata: ControllerRoleSource;
   readonly peers: Peers;
   /** The nodes to try in round-robin order while no active controller is known. */
   readonly voters: () => readonly NodeId[];
-  readonly here: AnswerHere;
+  readonly local: LocalHandler;
   readonly clock: Clock;
   readonly random: Random;
 }
 
 /** The prefix of the names of connections to controllers. */
-export const CONTROLLER_LANE = 'controller';
+export const CONTROLLER_CONNECTION = 'controller';
 
 /** Slow requests use their own connections. A change waits for heartbeats, so it must not be queued ahead of them. */
-function laneOf({ key }: AnyApi): string {
-  if (key === Envelope.key) return `${CONTROLLER_LANE}-forward`;
-  if (key === AddRaftVoter.key || key === RemoveRaftVoter.key) return `${CONTROLLER_LANE}-voters`;
-  return key === AlterPartition.key ? `${CONTROLLER_LANE}-isr` : CONTROLLER_LANE;
+function connectionNameOf({ key }: AnyApi): string {
+  if (key === Envelope.key) return `${CONTROLLER_CONNECTION}-forward`;
+  if (key === AddRaftVoter.key || key === RemoveRaftVoter.key) return `${CONTROLLER_CONNECTION}-voters`;
+  return key === AlterPartition.key ? `${CONTROLLER_CONNECTION}-isr` : CONTROLLER_CONNECTION;
 }
 
 const RETRY_BACKOFF: BackoffPolicy = { initialMs: 10, maxMs: 200, jitter: 'proportional-ceil' };
 const NOT_CONTROLLER = errorCode('NOT_CONTROLLER');
-const NOBODY = -1 as NodeId;
+const NO_NODE = -1 as NodeId;
 
 /**
  * Sends a request to the known quorum leader or, if there is none, to the voters in round-robin order, and retries
@@ -46,19 +46,19 @@ const NOBODY = -1 as NodeId;
 export class RoutedControllerChannel implements ControllerChannel {
   readonly #options: RoutedControllerChannelOptions;
   readonly #waiting = new Set<() => void>();
-  #turn = 0;
+  #nextVoter = 0;
   /** A voter that responded while no leader was known. */
-  #found: NodeId = NOBODY;
+  #found: NodeId = NO_NODE;
 
   constructor(options: RoutedControllerChannelOptions) {
     this.#options = options;
     options.metadata.watchRole(() => {
-      this.#found = NOBODY;
+      this.#found = NO_NODE;
       for (const wake of this.#waiting) wake();
     });
   }
 
-  async ask<A extends AnyApi>(api: A, request: Asked<A>, timeoutMs: number): Promise<Told<A>> {
+  async ask<A extends AnyApi>(api: A, request: PeerRequest<A>, timeoutMs: number): Promise<PeerResponse<A>> {
     const { clock, random } = this.#options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const backoff = new ExponentialBackoff(RETRY_BACKOFF, random);
@@ -66,19 +66,19 @@ export class RoutedControllerChannel implements ControllerChannel {
     for (;;) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) throw new ApiError('REQUEST_TIMED_OUT', `${api.name} timed out: ${why}`);
-      const asked = this.#next();
+      const target = this.#next();
       try {
-        const told = await this.#askOne(asked, api, request, leftMs);
-        if (told === undefined) why = 'no active controller is known';
-        else if (!saysNotController(told)) {
-          this.#found = asked;
-          return told;
-        } else why = `node ${asked} is not the active controller`;
+        const response = await this.#sendTo(target, api, request, leftMs);
+        if (response === undefined) why = 'no active controller is known';
+        else if (!isNotController(response)) {
+          this.#found = target;
+          return response;
+        } else why = `node ${target} is not the active controller`;
       } catch (reason) {
-        if (!isPassing(reason)) throw reason;
+        if (!isRetriable(reason)) throw reason;
         why = reason.detail;
       }
-      if (this.#found === asked) this.#found = NOBODY;
+      if (this.#found === target) this.#found = NO_NODE;
       await this.#pause(Math.min(backoff.next(), Math.max(0, deadlineMs - clock.monotonicMs())));
     }
   }
@@ -89,29 +89,29 @@ export class RoutedControllerChannel implements ControllerChannel {
     const { isActive, leaderId } = metadata.role;
     if (isActive) return nodeId;
     // If this node leads but is not active yet, it soon will be, or another node will take over.
-    if (leaderId !== NOBODY) return leaderId === nodeId ? NOBODY : leaderId;
-    if (this.#found !== NOBODY) return this.#found;
+    if (leaderId !== NO_NODE) return leaderId === nodeId ? NO_NODE : leaderId;
+    if (this.#found !== NO_NODE) return this.#found;
     const others = voters().filter((id) => id !== nodeId);
-    return others.length === 0 ? NOBODY : others[this.#turn++ % others.length]!;
+    return others.length === 0 ? NO_NODE : others[this.#nextVoter++ % others.length]!;
   }
 
-  async #askOne<A extends AnyApi>(
+  async #sendTo<A extends AnyApi>(
     to: NodeId,
     api: A,
-    request: Asked<A>,
+    request: PeerRequest<A>,
     timeoutMs: number,
-  ): Promise<Told<A> | undefined> {
-    if (to === NOBODY) return undefined;
-    const { nodeId, metadata, peers, here, clock } = this.#options;
-    if (to === nodeId) return inTime(clock, timeoutMs, here(api, request));
+  ): Promise<PeerResponse<A> | undefined> {
+    if (to === NO_NODE) return undefined;
+    const { nodeId, metadata, peers, local, clock } = this.#options;
+    if (to === nodeId) return withTimeout(clock, timeoutMs, local(api, request));
     const moved = new AbortController();
     const wake = (): void => {
       const { leaderId, isActive } = metadata.role;
-      if (isActive || (leaderId !== NOBODY && leaderId !== to)) moved.abort();
+      if (isActive || (leaderId !== NO_NODE && leaderId !== to)) moved.abort();
     };
     this.#waiting.add(wake);
     try {
-      return await peers.ask(to, api, request, { timeoutMs, lane: laneOf(api), signal: moved.signal });
+      return await peers.ask(to, api, request, { timeoutMs, lane: connectionNameOf(api), signal: moved.signal });
     } finally {
       this.#waiting.delete(wake);
     }
@@ -132,12 +132,12 @@ export class RoutedControllerChannel implements ControllerChannel {
 }
 
 /** Every controller API has a top-level error code. */
-function saysNotController(told: unknown): boolean {
-  return typeof told === 'object' && told !== null && Reflect.get(told, 'errorCode') === NOT_CONTROLLER;
+function isNotController(response: unknown): boolean {
+  return typeof response === 'object' && response !== null && Reflect.get(response, 'errorCode') === NOT_CONTROLLER;
 }
 
 /** Whether a retry, possibly on another node, may succeed. */
-function isPassing(reason: unknown): reason is ApiError {
+function isRetriable(reason: unknown): reason is ApiError {
   const passing = ['NETWORK_EXCEPTION', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER'];
   return reason instanceof ApiError && passing.includes(reason.code);
 }

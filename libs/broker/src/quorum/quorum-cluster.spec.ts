@@ -24,8 +24,8 @@ async function topicsAt(node: number): Promise<readonly string[]> {
 
 async function quorumAt(node: number) {
   const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }];
-  const told = await cluster!.send(node, DescribeQuorum, 2, { topics });
-  return { ...told.topics[0]!.partitions[0]!, nodes: told.nodes };
+  const response = await cluster!.send(node, DescribeQuorum, 2, { topics });
+  return { ...response.topics[0]!.partitions[0]!, nodes: response.nodes };
 }
 
 const votersAt = async (node: number): Promise<ReadonlyMap<number, string>> =>
@@ -35,7 +35,7 @@ const others = (id: number): readonly number[] => [1, 2, 3].filter((each) => eac
 
 /** The id of the active controller. */
 function active(): Promise<number> {
-  return until('a controller is active', () => cluster!.running.find(({ broker }) => broker.parts.metadata.role.isActive)?.id);
+  return until('a controller is active', () => cluster!.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id);
 }
 
 describe('three voters', () => {
@@ -43,7 +43,7 @@ describe('three voters', () => {
     cluster = await start();
     const leader = await active();
     for (const { id, broker } of cluster.running) {
-      expect(broker.parts.metadata.role).toMatchObject({ leaderId: leader, isActive: id === leader });
+      expect(broker.components.metadata.role).toMatchObject({ leaderId: leader, isActive: id === leader });
       expect(await create(id, `from-${id}`)).toBe(0);
     }
     for (const { id } of cluster.running) expect(await topicsAt(id)).toEqual(['from-1', 'from-2', 'from-3']);
@@ -53,10 +53,10 @@ describe('three voters', () => {
     cluster = await start();
     const first = await active();
     expect(await create(first, 'before')).toBe(0);
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     await cluster.crash(first);
     const second = await active();
-    expect(performance.now() - beganMs).toBeLessThan(2_000);
+    expect(performance.now() - startedMs).toBeLessThan(2_000);
     expect(second).not.toBe(first);
     for (const node of others(first)) {
       expect(await create(node, `from-${node}`)).toBe(0);
@@ -78,27 +78,27 @@ describe('three voters', () => {
     cluster = await start();
     const first = await active();
     const { broker } = cluster.node(first);
-    const { epoch } = broker.parts.metadata.role;
+    const { epoch } = broker.components.metadata.role;
     await cluster.stopNode(first);
-    const second = cluster.node(await active()).broker.parts.metadata.role;
+    const second = cluster.node(await active()).broker.components.metadata.role;
     expect(second).toMatchObject({ isActive: true, epoch: epoch + 1 });
-    expect(broker.parts.metadata.role.leaderId).toBe(second.leaderId);
+    expect(broker.components.metadata.role.leaderId).toBe(second.leaderId);
   });
 
   it('describe the quorum through any node', async () => {
     cluster = await start(4, 3);
     const leader = await active();
     for (const { id } of cluster.running) {
-      const told = await quorumAt(id);
-      expect(told).toMatchObject({ errorCode: 0, leaderId: leader });
-      expect(told.currentVoters.map(({ replicaId }) => replicaId)).toEqual([1, 2, 3]);
-      expect(told.observers.map(({ replicaId }) => replicaId)).toEqual([4]);
-      expect(told.nodes.map(({ nodeId, listeners }) => `${nodeId} ${listeners[0]?.port}`)).toEqual([
+      const response = await quorumAt(id);
+      expect(response).toMatchObject({ errorCode: 0, leaderId: leader });
+      expect(response.currentVoters.map(({ replicaId }) => replicaId)).toEqual([1, 2, 3]);
+      expect(response.observers.map(({ replicaId }) => replicaId)).toEqual([4]);
+      expect(response.nodes.map(({ nodeId, listeners }) => `${nodeId} ${listeners[0]?.port}`)).toEqual([
         '1 9092',
         '2 9093',
         '3 9094',
       ]);
-      for (const { logEndOffset } of [...told.currentVoters, ...told.observers]) {
+      for (const { logEndOffset } of [...response.currentVoters, ...response.observers]) {
         expect(Number(logEndOffset)).toBeGreaterThan(0);
       }
     }
@@ -116,7 +116,7 @@ describe('three voters', () => {
     const before = await votersAt(leader);
     await cluster.crash(wiped);
     await cluster.restart(wiped, { wiped: true });
-    const now = cluster.node(wiped).broker.parts.directoryId;
+    const now = cluster.node(wiped).broker.components.directoryId;
     expect(now).not.toBe(before.get(wiped));
     await until('it votes', async () => (await votersAt(leader)).get(wiped) === now, 20_000);
     expect(await topicsAt(wiped)).toEqual(['kept']);
@@ -133,7 +133,7 @@ describe('three voters', () => {
     const before = await votersAt(leader);
     await cluster.crash(wiped);
     await cluster.restart(wiped, { wiped: true, asFirst: true });
-    const now = cluster.node(wiped).broker.parts.directoryId;
+    const now = cluster.node(wiped).broker.components.directoryId;
     expect(now).not.toBe(before.get(wiped));
     await until('it votes', async () => (await votersAt(leader)).get(wiped) === now, 20_000);
     expect(await topicsAt(wiped)).toEqual(['kept']);
@@ -146,7 +146,7 @@ describe('three voters', () => {
     cluster = await startTestCluster({ nodes: 5, voters: 3, configOf });
     const leader = await active();
     for (const voterId of [4, 5]) {
-      const { directoryId: voterDirectoryId } = cluster.node(voterId).broker.parts;
+      const { directoryId: voterDirectoryId } = cluster.node(voterId).broker.components;
       const listeners = [{ name: 'PLAINTEXT', host: '127.0.0.1', port: 9091 + voterId }];
       const request = { clusterId: null, timeoutMs: 10_000, voterId, voterDirectoryId, listeners };
       expect(await cluster.send(leader, AddRaftVoter, 1, request)).toMatchObject({ errorCode: 0 });
@@ -164,13 +164,13 @@ describe('three voters', () => {
     cluster = await start();
     const leader = await active();
     const removed = others(leader)[0]!;
-    const voterDirectoryId = cluster.node(removed).broker.parts.directoryId;
-    const told = await cluster.send(leader, RemoveRaftVoter, 0, {
+    const voterDirectoryId = cluster.node(removed).broker.components.directoryId;
+    const response = await cluster.send(leader, RemoveRaftVoter, 0, {
       clusterId: null,
       voterId: removed,
       voterDirectoryId,
     });
-    expect(told).toMatchObject({ errorCode: 0 });
+    expect(response).toMatchObject({ errorCode: 0 });
     await cluster.restart(removed);
     expect([...(await votersAt(leader)).keys()]).toEqual([1, 2, 3].filter((id) => id !== removed));
     expect(await create(removed, 'through-it')).toBe(0);
@@ -187,11 +187,11 @@ describe('a node that does not belong to the quorum', () => {
   it('is rejected if it was formatted for another cluster, and disturbs no other node', async () => {
     cluster = await start();
     const leader = await active();
-    const { epoch } = cluster.node(leader).broker.parts.metadata.role;
-    const stranger = others(leader)[0]!;
-    const odd = cluster.restart(stranger, { formattedFor: 'AnotherAnotherAnotherA' });
+    const { epoch } = cluster.node(leader).broker.components.metadata.role;
+    const foreignNode = others(leader)[0]!;
+    const odd = cluster.restart(foreignNode, { formattedFor: 'AnotherAnotherAnotherA' });
     await expect(odd).rejects.toThrow(/belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/);
     expect(await create(leader, 'undisturbed')).toBe(0);
-    expect(cluster.node(leader).broker.parts.metadata.role).toMatchObject({ isActive: true, epoch });
+    expect(cluster.node(leader).broker.components.metadata.role).toMatchObject({ isActive: true, epoch });
   });
 });

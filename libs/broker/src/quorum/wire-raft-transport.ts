@@ -11,14 +11,14 @@ import type { AnyApi } from '@trunkline/protocol';
 import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/raft';
 import { NodePeers } from '../peers/node-peers.js';
 import { PeerGone } from '../peers/peers.js';
-import { beginQuorumEpochForm, endQuorumEpochForm } from './wire/epochs.js';
-import { fetchSnapshotForm } from './wire/fetch-snapshot.js';
-import { fetchForm } from './wire/fetch.js';
-import { addRaftVoterForm, removeRaftVoterForm, updateRaftVoterForm } from './wire/voter-changes.js';
-import { voteForm } from './wire/vote.js';
-import { type WireForm, type WireWorld, endpointOf } from './wire/wire-form.js';
+import { beginQuorumEpochCodec, endQuorumEpochCodec } from './wire/epochs.js';
+import { fetchSnapshotCodec } from './wire/fetch-snapshot.js';
+import { fetchCodec } from './wire/fetch.js';
+import { addRaftVoterCodec, removeRaftVoterCodec, updateRaftVoterCodec } from './wire/voter-changes.js';
+import { voteCodec } from './wire/vote.js';
+import { type RaftCodec, type CodecContext, endpointOf } from './wire/raft-codec.js';
 
-export interface WireRaftTransportOptions extends WireWorld {
+export interface WireRaftTransportOptions extends CodecContext {
   readonly nodeId: NodeId;
   readonly network: Network;
   readonly clock: Clock;
@@ -41,7 +41,7 @@ export class WireRaftTransport implements RaftTransport {
   /** By connection name. The name includes the address, so a node that moves gets a new connection. */
   readonly #addresses = new Map<string, Address>();
   /** The nodes that have been logged as belonging to another cluster. */
-  readonly #strangers = new Set<NodeId>();
+  readonly #foreignNodes = new Set<NodeId>();
 
   constructor(options: WireRaftTransportOptions) {
     this.#options = options;
@@ -54,7 +54,7 @@ export class WireRaftTransport implements RaftTransport {
   async send(to: Peer, request: RaftRequest): Promise<RaftResponse | Unanswered> {
     try {
       const response = await this.#send(to, request);
-      if (response.errorCode === 'INCONSISTENT_CLUSTER_ID') this.#stranger(to);
+      if (response.errorCode === 'INCONSISTENT_CLUSTER_ID') this.#logForeignNode(to);
       return response;
     } catch (reason) {
       if (!(reason instanceof ApiError)) throw reason;
@@ -71,28 +71,28 @@ export class WireRaftTransport implements RaftTransport {
   #send(to: Peer, request: RaftRequest): Promise<RaftResponse> {
     switch (request.api) {
       case 'vote':
-        return this.#ask(to, 'votes', voteForm, request);
+        return this.#request(to, 'votes', voteCodec, request);
       case 'begin-quorum-epoch':
-        return this.#ask(to, 'votes', beginQuorumEpochForm, request);
+        return this.#request(to, 'votes', beginQuorumEpochCodec, request);
       case 'end-quorum-epoch':
-        return this.#ask(to, 'votes', endQuorumEpochForm, request);
+        return this.#request(to, 'votes', endQuorumEpochCodec, request);
       case 'fetch':
-        return this.#ask(to, 'fetches', fetchForm, request);
+        return this.#request(to, 'fetches', fetchCodec, request);
       case 'fetch-snapshot':
-        return this.#ask(to, 'fetches', fetchSnapshotForm, request);
+        return this.#request(to, 'fetches', fetchSnapshotCodec, request);
       case 'add-raft-voter':
-        return this.#ask(to, 'voters', addRaftVoterForm, request);
+        return this.#request(to, 'voters', addRaftVoterCodec, request);
       case 'remove-raft-voter':
-        return this.#ask(to, 'voters', removeRaftVoterForm, request);
+        return this.#request(to, 'voters', removeRaftVoterCodec, request);
       case 'update-raft-voter':
-        return this.#ask(to, 'voters', updateRaftVoterForm, request);
+        return this.#request(to, 'voters', updateRaftVoterCodec, request);
     }
   }
 
-  async #ask<A extends AnyApi, Request extends RaftRequest, Response extends RaftResponse>(
+  async #request<A extends AnyApi, Request extends RaftRequest, Response extends RaftResponse>(
     { id, endpoints }: Peer,
     name: string,
-    form: WireForm<A, Request, Response>,
+    codec: RaftCodec<A, Request, Response>,
     request: Request,
   ): Promise<Response> {
     const endpoint = endpointOf(endpoints, this.#options.listenerName);
@@ -101,13 +101,13 @@ export class WireRaftTransport implements RaftTransport {
     const lane = `quorum-${name} ${host}:${port}`;
     this.#addresses.set(lane, { host, port });
     const timing = { timeoutMs: this.#options.requestTimeoutMs, lane };
-    const told = await this.#peers.ask(id, form.api, form.writeRequest(request), timing);
-    return form.readResponse(told, this.#options);
+    const reported = await this.#peers.ask(id, codec.api, codec.writeRequest(request), timing);
+    return codec.readResponse(reported, this.#options);
   }
 
-  #stranger({ id }: Peer): void {
-    if (this.#strangers.has(id)) return;
-    this.#strangers.add(id);
+  #logForeignNode({ id }: Peer): void {
+    if (this.#foreignNodes.has(id)) return;
+    this.#foreignNodes.add(id);
     this.#options.logger.error(
       `node ${id} belongs to another cluster, or this node does: compare cluster.id in both meta.properties, and controller.quorum.voters`,
     );

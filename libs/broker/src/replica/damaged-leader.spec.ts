@@ -5,7 +5,7 @@ import { silentLogger } from '@trunkline/kernel';
 import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
 import { batchSizeAt } from '@trunkline/records';
 import { startTestCluster, type TestCluster, until } from '@trunkline/testing';
-import { type Asking, produce, valuesOf } from '../../test/log-dirs-world.js';
+import { type SendRequest, produce, valuesOf } from '../../test/requests.js';
 
 let cluster: TestCluster;
 afterEach(() => cluster.stop());
@@ -15,11 +15,11 @@ describe('a leader with a flipped bit in an old batch', () => {
     const lines: string[] = [];
     const note = (message: string, fields?: object): void => void lines.push(`${message} ${JSON.stringify(fields)}`);
     cluster = await startTestCluster({ nodes: 2, logger: () => ({ ...silentLogger, warn: note, error: note }) });
-    const ask: Asking = (...request) => cluster.send(2, ...request);
+    const send: SendRequest = (...request) => cluster.send(2, ...request);
     const assignments = [{ partitionIndex: 0, brokerIds: [2] }];
     const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
-    await ask(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
-    for (let count = 0; count < 8; count++) expect(await produce(ask, 't', 0, 'x'.repeat(5000))).toBe('NONE');
+    await send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
+    for (let count = 0; count < 8; count++) expect(await produce(send, 't', 0, 'x'.repeat(5000))).toBe('NONE');
     const path = join(cluster.node(2).dataDir, 't-0', '00000000000000000000.log');
     await cluster.stopNode(2);
     const bytes = await readFile(path);
@@ -32,9 +32,9 @@ describe('a leader with a flipped bit in an old batch', () => {
     await cluster.send(1, AlterPartitionReassignments, 0, { timeoutMs: 10_000, topics });
     await until('the follower logs the reason', () => lines.some((line) => line.includes('t-0 cannot be replicated')));
 
-    expect(cluster.node(1).broker.parts.replicas.partition('t', 0)?.log.endOffset).toBe(3);
-    await expect(valuesOf(ask, 't', 0)).rejects.toThrow('CORRUPT_MESSAGE');
+    expect(cluster.node(1).broker.components.replicas.partition('t', 0)?.log.endOffset).toBe(3);
+    await expect(valuesOf(send, 't', 0)).rejects.toThrow('CORRUPT_MESSAGE');
     expect(lines.filter((line) => line.includes(path))).toEqual([expect.stringContaining(`"position":${position}`)]);
-    expect([1, 2].map((id) => cluster.node(id).broker.figures().damagedReplicas)).toEqual([0, 1]);
+    expect([1, 2].map((id) => cluster.node(id).broker.stats().damagedReplicas)).toEqual([0, 1]);
   });
 });

@@ -86,8 +86,8 @@ const { key: bucket, atMs: due } = top;
 export abstract class Deadline {
   /** Its bucket and its neighbors there. Only the bucket changes these. */
   bucket: Bucket | undefined;
-  before: Deadline | undefined;
-  behind: Deadline | undefined;
+  previous: Deadline | undefined;
+  next: Deadline | undefined;
 
   /** Called when the deadline is reached. */
   abstract due(): void;
@@ -99,17 +99,17 @@ class Bucket {
 
   add(deadline: Deadline): void {
     deadline.bucket = this;
-    deadline.behind = this.first;
-    if (this.first !== undefined) this.first.before = deadline;
+    deadline.next = this.first;
+    if (this.first !== undefined) this.first.previous = deadline;
     this.first = deadline;
   }
 
   take(deadline: Deadline): void {
-    if (deadline.before === undefined) this.first = deadline.behind;
-    else deadline.before.behind = deadline.behind;
-    if (deadline.behind !== undefined) deadline.behind.before = deadline.before;
+    if (deadline.previous === undefined) this.first = deadline.next;
+    else deadline.previous.next = deadline.next;
+    if (deadline.next !== undefined) deadline.next.previous = deadline.previous;
     deadline.bucket = undefined;
-    deadline.before = undefined;
-    deadline.behind = undefined;
+    deadline.previous = undefined;
+    deadline.next = undefined;
   }
 }

@@ -1,7 +1,7 @@
 import { ApiError, type Offset } from '@trunkline/kernel';
 import type { TopicConfig } from '@trunkline/metadata';
-import { Waiting } from './delayed.js';
-import type { PartitionWatcher } from './partition-parts.js';
+import { DelayedRequest } from './purgatory.js';
+import type { PartitionWatcher } from './partition-types.js';
 
 /** The offset that stands for the high watermark in DeleteRecords. */
 const WATERMARK = -1;
@@ -45,7 +45,7 @@ interface Settle {
  * A deletion that is done on the leader and waits for the in-sync followers (Kafka's DelayedDeleteRecords). Each
  * follower reports its log start with its next fetch.
  */
-export class PendingDeletion extends Waiting implements PartitionWatcher {
+export class PendingDeletion extends DelayedRequest implements PartitionWatcher {
   #settle: Settle | undefined;
 
   constructor(

@@ -7,7 +7,7 @@ export interface FollowingPartition {
   readonly name: string;
   readonly log: Log;
   /** The leader's high watermark, as last seen. */
-  readonly heardWatermark: Offset;
+  readonly leaderWatermark: Offset;
   /** Whether consumers wait here for the watermark to move. */
   readonly isRead: boolean;
   /**
@@ -19,9 +19,9 @@ export interface FollowingPartition {
   /** Records that a batch from the leader is in the log. */
   appended(nextOffset: Offset, sizeBytes: number): void;
   /** Records the leader's high watermark. The local one follows it, up to the durable end of the log. */
-  heard(highWatermark: Offset): void;
+  updateLeaderWatermark(highWatermark: Offset): void;
   /** Records that the log was truncated to `end`. */
-  cut(end: Offset): void;
+  truncated(end: Offset): void;
 }
 
 /** The position from which a follower fetches. */
@@ -35,7 +35,7 @@ export interface FollowerPosition {
 }
 
 /** The fields of a leader's response other than the records. */
-export interface LeaderAnswer {
+export interface LeaderOffsets {
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
 }
@@ -65,9 +65,9 @@ export class FollowerRole {
   }
 
   get position(): FollowerPosition {
-    const { log, isRead, heardWatermark } = this.partition;
+    const { log, isRead, leaderWatermark } = this.partition;
     return {
-      awaitedAbove: isRead ? heardWatermark : undefined,
+      awaitedAbove: isRead ? leaderWatermark : undefined,
       fetchOffset: log.endOffset,
       lastFetchedEpoch: log.epochForOffset(log.endOffset) ?? NO_EPOCH,
       logStartOffset: log.startOffset,
@@ -76,7 +76,7 @@ export class FollowerRole {
 
   /** The offsets between the log end and the last seen leader watermark; 0 if it has caught up. */
   get lag(): number {
-    return Math.max(0, this.partition.heardWatermark - this.partition.log.endOffset);
+    return Math.max(0, this.partition.leaderWatermark - this.partition.log.endOffset);
   }
 
   /**
@@ -99,15 +99,15 @@ export class FollowerRole {
    * Appends what the leader sent. Synchronous unless the log start must move. Throws ApiError CORRUPT_MESSAGE and the
    * log's errors; the batches before the failing one stay appended.
    */
-  take(chunks: readonly Uint8Array[], answer: LeaderAnswer, crc32c: Crc32c): void | Promise<void> {
+  take(chunks: readonly Uint8Array[], response: LeaderOffsets, crc32c: Crc32c): void | Promise<void> {
     if (this.#ended) return undefined;
     const { log } = this.partition;
     const first = firstOf(chunks);
     if (first !== undefined && first.baseOffset < log.endOffset)
-      return this.#takeFromInside(first, chunks, answer, crc32c);
+      return this.#takeFromInside(first, chunks, response, crc32c);
     this.#append(chunks, crc32c);
-    if (answer.logStartOffset > log.startOffset) return this.#moveStart(answer);
-    this.partition.heard(answer.highWatermark);
+    if (response.logStartOffset > log.startOffset) return this.#moveStart(response);
+    this.partition.updateLeaderWatermark(response.highWatermark);
     return undefined;
   }
 
@@ -123,7 +123,7 @@ export class FollowerRole {
   truncate(to: Offset): Promise<void> {
     return this.#do(async ({ log }) => {
       await log.truncateTo(to);
-      this.partition.cut(log.endOffset);
+      this.partition.truncated(log.endOffset);
     });
   }
 
@@ -131,7 +131,7 @@ export class FollowerRole {
   restart(at: Offset): Promise<void> {
     return this.#do(async ({ log }) => {
       await log.restartAt(at);
-      this.partition.cut(at);
+      this.partition.truncated(at);
     });
   }
 
@@ -155,7 +155,7 @@ export class FollowerRole {
   #takeFromInside(
     first: RecordBatch,
     chunks: readonly Uint8Array[],
-    answer: LeaderAnswer,
+    response: LeaderOffsets,
     crc32c: Crc32c,
   ): Promise<void> {
     const { log } = this.partition;
@@ -163,10 +163,10 @@ export class FollowerRole {
     if (start !== log.endOffset || first.nextOffset <= start) throw outOfOrder(this.partition, first);
     return this.#do(async () => {
       await log.restartAt(first.baseOffset);
-      this.partition.cut(first.baseOffset);
+      this.partition.truncated(first.baseOffset);
       this.#append(chunks, crc32c);
-      await log.advanceStartOffset(offset(Math.min(Math.max(start, answer.logStartOffset), log.endOffset)));
-      this.partition.heard(answer.highWatermark);
+      await log.advanceStartOffset(offset(Math.min(Math.max(start, response.logStartOffset), log.endOffset)));
+      this.partition.updateLeaderWatermark(response.highWatermark);
     });
   }
 
@@ -174,10 +174,10 @@ export class FollowerRole {
    * Deletes what the leader has deleted, up to this log's end. This precedes the watermark update, because records that
    * the leader no longer has cannot be checked for divergence.
    */
-  #moveStart({ logStartOffset, highWatermark }: LeaderAnswer): Promise<void> {
+  #moveStart({ logStartOffset, highWatermark }: LeaderOffsets): Promise<void> {
     return this.#do(async ({ log }) => {
       await log.advanceStartOffset(offset(Math.min(logStartOffset, log.endOffset)));
-      this.partition.heard(highWatermark);
+      this.partition.updateLeaderWatermark(highWatermark);
     });
   }
 

@@ -1,9 +1,9 @@
 import { type Clock, type NodeId, nodeId, type Timer, type Uuid } from '@trunkline/kernel';
 import { AlterPartition, errorName } from '@trunkline/protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
-import type { Told } from '../peers/peers.js';
+import type { PeerResponse } from '../peers/peers.js';
 import type { IsrOutcome, IsrProposal } from './leader-replication.js';
-import type { Proposing } from './partition-parts.js';
+import type { IsrProposer } from './partition-types.js';
 
 export interface IsrProposalsOptions {
   readonly nodeId: NodeId;
@@ -16,52 +16,52 @@ export interface IsrProposalsOptions {
 /** The limit on proposals per request. The rest go into the next one. */
 const PROPOSALS_MAX = 1000;
 /** After this timeout, all proposals are sent again. */
-const ANSWER_MS_MAX = 5000;
+const REQUEST_TIMEOUT_MS = 5000;
 /** The delay after a request that left proposals unsettled. */
-const REST_MS = 50;
+const RETRY_MS = 50;
 
-type Answered = Told<typeof AlterPartition>;
+type AlterPartitionResponse = PeerResponse<typeof AlterPartition>;
 
 /**
  * Sends ISR proposals to the controller (AlterPartition, KIP-497), batched, with one request in flight. A proposal that
  * a response does not settle is sent again in its then current form.
  */
 export class IsrProposals {
-  readonly #waiting = new Set<Proposing>();
-  #isAsking = false;
-  #resting: Timer | undefined;
+  readonly #waiting = new Set<IsrProposer>();
+  #isInFlight = false;
+  #retryTimer: Timer | undefined;
   #closed = false;
 
   constructor(private readonly options: IsrProposalsOptions) {}
 
   /** Queues a partition's proposal. It may be queued already. */
-  add(partition: Proposing): void {
+  add(partition: IsrProposer): void {
     this.#waiting.add(partition);
-    if (!this.#isAsking && this.#resting === undefined && !this.#closed) this.#begin();
+    if (!this.#isInFlight && this.#retryTimer === undefined && !this.#closed) this.#begin();
   }
 
   close(): void {
     this.#closed = true;
-    this.#resting?.cancel();
+    this.#retryTimer?.cancel();
   }
 
   /** Proposals from the same tick are sent in one request. */
   #begin(): void {
-    this.#isAsking = true;
-    queueMicrotask(() => void this.#ask());
+    this.#isInFlight = true;
+    queueMicrotask(() => void this.#request());
   }
 
-  async #ask(): Promise<void> {
+  async #request(): Promise<void> {
     const sent = this.#take();
     const settled = sent.size === 0 || (await this.#send(sent));
-    this.#isAsking = false;
+    this.#isInFlight = false;
     if (this.#closed) return;
-    if (!settled) this.#rest();
+    if (!settled) this.#wait();
     else if (this.#waiting.size > 0) this.#begin();
   }
 
-  #take(): Map<Proposing, IsrProposal> {
-    const taken = new Map<Proposing, IsrProposal>();
+  #take(): Map<IsrProposer, IsrProposal> {
+    const taken = new Map<IsrProposer, IsrProposal>();
     for (const partition of this.#waiting) {
       if (taken.size === PROPOSALS_MAX) break;
       this.#waiting.delete(partition);
@@ -72,18 +72,18 @@ export class IsrProposals {
   }
 
   /** Returns whether the controller responded for every proposal. */
-  async #send(sent: ReadonlyMap<Proposing, IsrProposal>): Promise<boolean> {
+  async #send(sent: ReadonlyMap<IsrProposer, IsrProposal>): Promise<boolean> {
     const { controller, nodeId: brokerId, brokerEpoch } = this.options;
     const request = { brokerId, brokerEpoch: brokerEpoch(), topics: topicsOf(sent) };
-    let answer: Answered | undefined;
+    let response: AlterPartitionResponse | undefined;
     try {
-      answer = await controller.ask(AlterPartition, request, ANSWER_MS_MAX);
+      response = await controller.ask(AlterPartition, request, REQUEST_TIMEOUT_MS);
     } catch {
-      answer = undefined; // It may or may not have been applied. The epochs make a retry harmless.
+      response = undefined; // It may or may not have been applied. The epochs make a retry harmless.
     }
-    const whole = answer === undefined ? 'REQUEST_TIMED_OUT' : errorName(answer.errorCode);
-    const outcomes = whole === 'NONE' ? outcomesOf(answer!) : new Map<string, IsrOutcome>();
-    const left: IsrOutcome = { kind: 'refused', error: whole === 'NONE' ? 'UNKNOWN_SERVER_ERROR' : whole };
+    const topLevelError = response === undefined ? 'REQUEST_TIMED_OUT' : errorName(response.errorCode);
+    const outcomes = topLevelError === 'NONE' ? outcomesOf(response!) : new Map<string, IsrOutcome>();
+    const left: IsrOutcome = { kind: 'refused', error: topLevelError === 'NONE' ? 'UNKNOWN_SERVER_ERROR' : topLevelError };
     let isSettled = true;
     for (const [partition, proposal] of sent) {
       const outcome = outcomes.get(keyOf(partition.topicId, partition.index));
@@ -93,15 +93,15 @@ export class IsrProposals {
     return isSettled;
   }
 
-  #rest(): void {
-    this.#resting = this.options.clock.after(REST_MS, () => {
-      this.#resting = undefined;
+  #wait(): void {
+    this.#retryTimer = this.options.clock.after(RETRY_MS, () => {
+      this.#retryTimer = undefined;
       if (this.#waiting.size > 0 && !this.#closed) this.#begin();
     });
   }
 }
 
-function topicsOf(sent: ReadonlyMap<Proposing, IsrProposal>) {
+function topicsOf(sent: ReadonlyMap<IsrProposer, IsrProposal>) {
   const topics = new Map<Uuid, { topicId: Uuid; partitions: ReturnType<typeof partitionOf>[] }>();
   for (const [partition, proposal] of sent) {
     const { topicId } = partition;
@@ -116,7 +116,7 @@ function partitionOf(partitionIndex: number, { leaderEpoch, partitionEpoch, isr 
   return { partitionIndex, leaderEpoch, partitionEpoch, newIsrWithEpochs: isr };
 }
 
-function outcomesOf({ topics }: Answered): Map<string, IsrOutcome> {
+function outcomesOf({ topics }: AlterPartitionResponse): Map<string, IsrOutcome> {
   const outcomes = new Map<string, IsrOutcome>();
   for (const { topicId, partitions } of topics) {
     for (const { partitionIndex, errorCode: code, leaderEpoch, partitionEpoch, isr } of partitions) {

@@ -62,7 +62,7 @@ export class FollowerState implements ReplicaState {
     this.#fetchMs = nowMs;
   }
 
-  get heardMs(): number {
+  get lastFetchMs(): number {
     return this.#fetchMs;
   }
 

@@ -10,25 +10,25 @@ import { type IsrOutcome, type IsrProposal, LeaderReplication } from './leader-r
  * PARTITION-EPOCH isr 1 2 [replicas 1 2 3]`, `fence ID`, `unfence ID EPOCH`.
  */
 function play(script: string): string {
-  const story = new Story();
+  const scenario = new Scenario();
   const lines = script
     .trim()
     .split('\n')
     .flatMap((line) => {
-      const said = story.play(line.trim().split(/\s+/));
-      return [`> ${line.trim()}`, ...said.map((each) => `    ${each}`)];
+      const given = scenario.play(line.trim().split(/\s+/));
+      return [`> ${line.trim()}`, ...given.map((each) => `    ${each}`)];
     });
   return `\n${lines.join('\n')}\n`;
 }
 
-class Story {
+class Scenario {
   readonly #epochs = new Map([1, 2, 3].map((id) => [nodeId(id), BigInt(id * 10)]));
   #leader!: LeaderReplication;
   #nowMs = 0;
   #end = 0;
   #start = offset(0);
   #sent: IsrProposal | undefined;
-  #told = '';
+  #lastState = '';
 
   play([verb = '', ...words]: readonly string[]): string[] {
     const after = (word: string): string | undefined => {
@@ -41,7 +41,7 @@ class Story {
       return words.slice(from, until === -1 ? undefined : until).map(Number);
     };
     this.#do(verb, words, after, list);
-    return this.#look();
+    return this.#observe();
   }
 
   #do(
@@ -110,17 +110,17 @@ class Story {
     this.#leader.settle(this.#sent!, outcome, this.#nowMs);
   }
 
-  #look(): string[] {
+  #observe(): string[] {
     const leader = this.#leader;
-    const said: string[] = [];
+    const given: string[] = [];
     const state = `watermark ${leader.highWatermark}, isr ${leader.isr.join(' ')}${leader.isUnderMinIsr ? ' (too few)' : ''}`;
-    if (state !== this.#told) said.push(state);
-    this.#told = state;
+    if (state !== this.#lastState) given.push(state);
+    this.#lastState = state;
     const proposal = leader.takeProposal();
-    if (proposal === undefined) return said;
+    if (proposal === undefined) return given;
     this.#sent = proposal;
     const members = proposal.isr.map(({ brokerId, brokerEpoch }) => `${brokerId}@${brokerEpoch}`).join(' ');
-    return [...said, `proposes ${members} over partition epoch ${proposal.partitionEpoch}`];
+    return [...given, `proposes ${members} over partition epoch ${proposal.partitionEpoch}`];
   }
 }
 

@@ -28,7 +28,7 @@ export interface ReplicationRules {
 }
 
 /** The state at the start of a leader epoch: the log end, and the watermark that this replica knew. */
-export interface ReignStart {
+export interface EpochStart {
   readonly epochStart: Offset;
   readonly highWatermark: Offset;
   /** The leader's own durable end. */
@@ -58,7 +58,7 @@ export type IsrOutcome =
   | { readonly kind: 'refused'; readonly error: string };
 
 /** The controller definitely did not apply the proposal. It may be made again. */
-const TAKEN_BACK: ReadonlySet<string> = new Set(['OPERATION_NOT_ATTEMPTED', 'INELIGIBLE_REPLICA']);
+const NOT_APPLIED: ReadonlySet<string> = new Set(['OPERATION_NOT_ATTEMPTED', 'INELIGIBLE_REPLICA']);
 /** Newer metadata will decide. Until it arrives, the proposal may or may not have been applied. */
 const SUPERSEDED: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
@@ -71,7 +71,7 @@ const SUPERSEDED: ReadonlySet<string> = new Set([
 /**
  * After the controller rejects a replica, no addition is proposed for this long. Otherwise each fetch would propose it.
  */
-const REFUSED_PAUSE_MS = 250;
+const REJECTION_BACKOFF_MS = 250;
 
 interface Pending {
   readonly proposal: IsrProposal;
@@ -103,7 +103,7 @@ export class LeaderReplication {
   #pending: Pending | undefined;
   #expandsAgainMs = Number.NEGATIVE_INFINITY;
 
-  constructor(rules: ReplicationRules, state: LeaderState, start: ReignStart) {
+  constructor(rules: ReplicationRules, state: LeaderState, start: EpochStart) {
     this.#rules = rules;
     this.leaderEpoch = state.leaderEpoch;
     this.epochStart = start.epochStart;
@@ -158,7 +158,7 @@ export class LeaderReplication {
     for (const id of this.#isr) {
       const follower = this.#followers.get(id);
       if (follower === undefined) continue;
-      if (nowMs - follower.heardMs <= silentMs) return true;
+      if (nowMs - follower.lastFetchMs <= silentMs) return true;
       isAlone = false;
     }
     return isAlone;
@@ -239,7 +239,7 @@ export class LeaderReplication {
   settle(proposal: IsrProposal, outcome: IsrOutcome, nowMs: number): void {
     if (this.#pending?.proposal !== proposal) return;
     this.#nowMs = nowMs;
-    if (outcome.kind === 'refused') this.#refused(this.#pending, outcome.error);
+    if (outcome.kind === 'refused') this.#onRejected(this.#pending, outcome.error);
     else if (outcome.leaderEpoch === this.leaderEpoch && outcome.partitionEpoch >= this.#partitionEpoch) {
       this.#partitionEpoch = outcome.partitionEpoch;
       this.#pending = undefined;
@@ -248,10 +248,10 @@ export class LeaderReplication {
     this.#advance();
   }
 
-  #refused(pending: Pending, error: string): void {
-    if (TAKEN_BACK.has(error)) {
+  #onRejected(pending: Pending, error: string): void {
+    if (NOT_APPLIED.has(error)) {
       this.#pending = undefined;
-      this.#expandsAgainMs = this.#nowMs + REFUSED_PAUSE_MS;
+      this.#expandsAgainMs = this.#nowMs + REJECTION_BACKOFF_MS;
     } else if (!SUPERSEDED.has(error)) pending.sent = false;
   }
 

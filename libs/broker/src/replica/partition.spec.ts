@@ -6,7 +6,7 @@ import { compression, crc32c } from '@trunkline/platform';
 import { buildBatch, RecordBatch } from '@trunkline/records';
 import { GatedDisk, ManualClock, SimDisk } from '@trunkline/testing';
 import { Partition } from './partition.js';
-import type { PartitionState, ReplicationWorld } from './partition-parts.js';
+import type { PartitionState, ReplicationContext } from './partition-types.js';
 import type { CommitWaiter } from './uncommitted.js';
 
 const TOPIC_ID = 'aaaaaaaaaaaaaaaaaaaaaA' as Uuid;
@@ -19,7 +19,7 @@ const LEADER: PartitionState = {
   isr: [HERE],
 };
 const FOLLOWER: PartitionState = { ...LEADER, leaderEpoch: 5 as Epoch, leader: THERE, replicas: [HERE, THERE] };
-const WORLD: ReplicationWorld = {
+const CONTEXT: ReplicationContext = {
   nodeId: HERE,
   lagMaxMs: 1000,
   brokerEpoch: () => 1n,
@@ -52,7 +52,7 @@ async function openPartition(flush: FlushMode, disk: Disk = new SimDisk({ seed: 
     config,
     clean: false,
   });
-  return Partition.open({ topic: 't', topicId: TOPIC_ID, index: 0, log, config, world: WORLD }, LEADER);
+  return Partition.open({ topic: 't', topicId: TOPIC_ID, index: 0, log, config, context: CONTEXT }, LEADER);
 }
 
 const batch = (value: string, baseSequence?: number): RecordBatch =>
@@ -73,7 +73,7 @@ function recorder() {
 }
 
 /** Whether `done` becomes true through microtasks alone, before the next event-loop iteration. */
-async function inThisTurn(done: () => boolean): Promise<boolean> {
+async function inThisTick(done: () => boolean): Promise<boolean> {
   let turned = false;
   setImmediate(() => (turned = true));
   while (!done() && !turned) await Promise.resolve();
@@ -88,7 +88,7 @@ describe('a partition in flush mode os', () => {
     partition.append(batch('a'), waiter('a'));
     partition.append(batch('b'), waiter('b'));
     expect(seen).toEqual([]);
-    expect(await inThisTurn(() => seen.length === 3)).toBe(true);
+    expect(await inThisTick(() => seen.length === 3)).toBe(true);
     expect(seen).toEqual(['a committed', 'b committed', 'watermark 2']);
     expect(partition.committedBytes).toBe(2 * batch('a').sizeBytes);
   });
@@ -103,12 +103,12 @@ describe('a partition in flush mode group-commit', () => {
     partition.append(batch('a'), waiter('a'));
     partition.append(batch('b'), undefined);
     partition.append(batch('c'), waiter('c'));
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect([seen, partition.highWatermark, partition.committedBytes]).toEqual([[], 0, 0]);
     const read = await partition.read(0 as Offset, partition.highWatermark, 1000, true);
     expect(read.sizeBytes).toBe(0);
     disk.release();
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect(seen).toEqual(['a committed', 'c committed']);
     expect(partition.highWatermark).toBe(3);
   });
@@ -119,13 +119,13 @@ describe('a partition in flush mode group-commit', () => {
     const { seen, waiter } = recorder();
     disk.hold();
     partition.append(batch('a'), waiter('a'));
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     partition.append(batch('b'), waiter('b'));
     disk.step();
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect([seen, partition.highWatermark]).toEqual([['a committed'], 1]);
     disk.release();
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect([seen, partition.highWatermark]).toEqual([['a committed', 'b committed'], 2]);
   });
 
@@ -148,11 +148,11 @@ describe('a partition in flush mode group-commit', () => {
         startOffset: 0 as Offset,
       });
     has(1);
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect(partition.highWatermark).toBe(0);
     expect(seen).not.toContain('a committed');
     disk.release();
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect(partition.highWatermark).toBe(1);
     expect(seen).toContain('a committed');
   });
@@ -165,9 +165,9 @@ describe('a partition in flush mode group-commit', () => {
     partition.append(batch('a', 0), waiter('a'));
     partition.append(batch('b', 1), waiter('b'));
     expect(partition.append(batch('a', 0), waiter('a again'))).toMatchObject({ duplicate: true, baseOffset: 0 });
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     disk.release();
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect(seen).toEqual(['a committed', 'a again committed', 'b committed']);
     partition.append(batch('b', 1), waiter('b again'));
     expect(seen.at(-1)).toBe('b again committed');
@@ -181,7 +181,7 @@ describe('a partition in flush mode group-commit', () => {
     partition.watch({ moved: () => seen.push(`ended ${partition.ended?.code}`) });
     disk.fail('sync', /\.log$/, 'EIO');
     partition.append(batch('a'), waiter('a'));
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect(seen).toEqual(['a: KAFKA_STORAGE_ERROR', 'ended KAFKA_STORAGE_ERROR']);
     expect(() => partition.append(batch('b'), undefined)).toThrow('KAFKA_STORAGE_ERROR');
   });
@@ -211,17 +211,17 @@ describe('a partition', () => {
   it('keeps its leader epoch when only the ISR changes (KAFKA-13790), and fails waiters below the minimum ISR', async () => {
     const partition = await openPartition('os', undefined, configOf('os', { minInSyncReplicas: 2 }));
     partition.append(batch('a'), undefined);
-    const reign = { ...LEADER, leaderEpoch: 5 as Epoch, replicas: [HERE, THERE], isr: [HERE, THERE] };
-    await partition.become(reign);
+    const stateAt = { ...LEADER, leaderEpoch: 5 as Epoch, replicas: [HERE, THERE], isr: [HERE, THERE] };
+    await partition.become(stateAt);
     expect(partition.epochStartOffset).toBe(1);
     const { seen, waiter } = recorder();
     partition.append(batch('b'), waiter('b'));
-    await partition.become({ ...reign, partitionEpoch: 1, isr: [HERE] });
+    await partition.become({ ...stateAt, partitionEpoch: 1, isr: [HERE] });
     expect(seen).toEqual(['b: NOT_ENOUGH_REPLICAS_AFTER_APPEND']);
     expect([partition.epochStartOffset, partition.leaderEpoch]).toEqual([1, 5]);
     expect(partition.highWatermark).toBeLessThan(2);
     // It may still be committed; the producer retries it with the same sequence.
-    await partition.become({ ...reign, partitionEpoch: 2 });
+    await partition.become({ ...stateAt, partitionEpoch: 2 });
     partition.followerFetched({ replica: THERE, endOffset: 2 as Offset, startOffset: 0 as Offset, brokerEpoch: 1n });
     expect(partition.highWatermark).toBe(2);
   });
@@ -285,7 +285,7 @@ describe('a partition', () => {
     const partition = await openPartition('os');
     const seen: unknown[] = [];
     partition.appendInternal(batch('a').bytes, (error) => seen.push(error?.message ?? 'committed'));
-    expect(await inThisTurn(() => seen.length === 1)).toBe(true);
+    expect(await inThisTick(() => seen.length === 1)).toBe(true);
     expect(seen).toEqual(['committed']);
     partition.delete();
     expect(() => partition.appendInternal(batch('b').bytes, () => {})).toThrow('UNKNOWN_TOPIC_OR_PARTITION');
@@ -294,7 +294,7 @@ describe('a partition', () => {
   it('deletes records up to the watermark and no further', async () => {
     const partition = await openPartition('os');
     for (const value of ['a', 'b', 'c']) partition.append(batch(value), undefined);
-    await new Promise((turn) => setImmediate(turn));
+    await new Promise((attempt) => setImmediate(attempt));
     expect(await partition.deleteRecords(1 as Offset)).toBe(1);
     expect(await partition.deleteRecords(0 as Offset)).toBe(1);
     await expect(partition.deleteRecords(4 as Offset)).rejects.toThrow('OFFSET_OUT_OF_RANGE');

@@ -2,18 +2,18 @@ import { ApiError, type Epoch, type NodeId, type Offset, type Uuid } from '@trun
 import type { AppendInfo, Log, LogRead } from '@trunkline/log';
 import type { TopicConfig } from '@trunkline/metadata';
 import { type ProduceRules, RecordBatch } from '@trunkline/records';
-import { Commitment, type WaitsFor } from './commitment.js';
+import { CommitTracker, type WaitsFor } from './commit-tracker.js';
 import { deletionStart } from './deletion.js';
 import { FollowerRole } from './follower-role.js';
 import { effectiveMinIsr, type FollowerFetch, lastStableOffset } from './isr.js';
 import { type IsrOutcome, type IsrProposal, LeaderReplication } from './leader-replication.js';
 import type {
-  PartitionParts,
+  PartitionOptions,
   PartitionState,
   PartitionWatcher,
-  Proposing,
-  ReplicationWorld,
-} from './partition-parts.js';
+  IsrProposer,
+  ReplicationContext,
+} from './partition-types.js';
 import { produceRules } from './produce-rules.js';
 import type { CommitWaiter } from './uncommitted.js';
 
@@ -34,13 +34,13 @@ const NOTHING: LogRead = { chunks: [], sizeBytes: 0, nextOffset: 0 as Offset };
  *
  * There are no transactions, so the last stable offset equals the watermark.
  */
-export class Partition implements Proposing {
+export class Partition implements IsrProposer {
   readonly topic: string;
   readonly topicId: Uuid;
   readonly index: number;
   readonly log: Log;
-  readonly #world: ReplicationWorld;
-  readonly #commitment: Commitment;
+  readonly #context: ReplicationContext;
+  readonly #commits: CommitTracker;
   readonly #watchers = new Set<PartitionWatcher>();
   /** Followers' fetches, which read up to the log end. */
   readonly #followerWatchers = new Set<PartitionWatcher>();
@@ -54,33 +54,33 @@ export class Partition implements Proposing {
   #epochStart: Offset;
   #ended: ApiError | undefined;
 
-  private constructor(parts: PartitionParts, state: PartitionState) {
-    const { log } = parts;
-    this.topic = parts.topic;
-    this.topicId = parts.topicId;
-    this.index = parts.index;
+  private constructor(options: PartitionOptions, state: PartitionState) {
+    const { log } = options;
+    this.topic = options.topic;
+    this.topicId = options.topicId;
+    this.index = options.index;
     this.log = log;
-    this.#world = parts.world;
-    this.#config = parts.config;
-    this.#rules = produceRules(parts.config);
+    this.#context = options.context;
+    this.#config = options.config;
+    this.#rules = produceRules(options.config);
     this.#state = state;
     this.#epochStart = log.endOffset;
-    const known = state.replicas.length === 1 ? log.durableEnd : (parts.knownWatermark ?? log.startOffset);
-    this.#commitment = new Commitment(this.name, log, known, {
-      moved: () => this.#tell(),
+    const known = state.replicas.length === 1 ? log.durableEnd : (options.knownWatermark ?? log.startOffset);
+    this.#commits = new CommitTracker(this.name, log, known, {
+      moved: () => this.#notify(),
       isRead: () => this.#watchers.size > 0,
     });
     log.onDurable = (end) => this.#reached(end);
     log.replicatedEnd = () => this.highWatermark;
     log.onFailed = (reason) => {
       this.#end(new ApiError('KAFKA_STORAGE_ERROR', `the log of ${this.name} failed`, { cause: reason }));
-      this.#world.logFailed?.();
+      this.#context.logFailed?.();
     };
   }
 
   /** Puts a log into service. A leader's epoch is on disk before the promise resolves (KAFKA-7415). */
-  static async open(parts: PartitionParts, state: PartitionState): Promise<Partition> {
-    const partition = new Partition(parts, state);
+  static async open(options: PartitionOptions, state: PartitionState): Promise<Partition> {
+    const partition = new Partition(options, state);
     await partition.#begin();
     return partition;
   }
@@ -106,7 +106,7 @@ export class Partition implements Proposing {
     return this.#state.leader;
   }
   get isLeader(): boolean {
-    return this.#state.leader === this.#world.nodeId;
+    return this.#state.leader === this.#context.nodeId;
   }
   get isr(): readonly NodeId[] {
     return this.#replication?.isr ?? this.#state.isr;
@@ -121,7 +121,7 @@ export class Partition implements Proposing {
   }
   /** Every in-sync replica has everything below this offset. It bounds what consumers see. */
   get highWatermark(): Offset {
-    return Math.max(this.#commitment.highWatermark, this.log.startOffset) as Offset; // Deleted records were committed.
+    return Math.max(this.#commits.highWatermark, this.log.startOffset) as Offset; // Deleted records were committed.
   }
   /** No transaction is open below this offset. It bounds `read_committed`. */
   get lastStableOffset(): Offset {
@@ -133,7 +133,7 @@ export class Partition implements Proposing {
   }
   /** The bytes that have been committed since the log was opened. Never decreases. */
   get committedBytes(): number {
-    return this.#commitment.committedBytes;
+    return this.#commits.committedBytes;
   }
   /** Why the partition is out of service, for example because its log failed or it was deleted. */
   get ended(): ApiError | undefined {
@@ -178,9 +178,9 @@ export class Partition implements Proposing {
     const appended = this.log.appendAsLeader(batch, this.#state.leaderEpoch);
     const nextOffset = (appended.lastOffset + 1) as Offset;
     const until = this.#replication === undefined ? 'commit' : waitsFor;
-    if (!appended.duplicate) this.#commitment.appended(nextOffset, batch.sizeBytes, waiter, until);
-    else if (waiter !== undefined) this.#commitment.await(nextOffset, waiter, until);
-    if (!appended.duplicate) this.#tellAll(this.#followerWatchers);
+    if (!appended.duplicate) this.#commits.appended(nextOffset, batch.sizeBytes, waiter, until);
+    else if (waiter !== undefined) this.#commits.await(nextOffset, waiter, until);
+    if (!appended.duplicate) this.#notifyAll(this.#followerWatchers);
     return appended;
   }
 
@@ -189,7 +189,7 @@ export class Partition implements Proposing {
    * with one if this replica cannot commit it. Throws as {@link append} does.
    */
   appendInternal(bytes: Uint8Array, whenCommitted: (error?: Error) => void): AppendInfo {
-    const waiter = { committed: () => whenCommitted(), failed: whenCommitted, isPatient: true };
+    const waiter = { committed: () => whenCommitted(), failed: whenCommitted, ignoresMinIsr: true };
     return this.append(RecordBatch.parse(bytes), waiter);
   }
 
@@ -208,16 +208,16 @@ export class Partition implements Proposing {
       );
     }
     const { startOffset } = follower;
-    replication.fetched(position, this.#world.monotonicMs(), this.log.startOffset);
-    this.#recount(replication);
-    if (follower.startOffset !== startOffset) this.#tellAll(this.#followerWatchers);
+    replication.fetched(position, this.#context.monotonicMs(), this.log.startOffset);
+    this.#applyReplication(replication);
+    if (follower.startOffset !== startOffset) this.#notifyAll(this.#followerWatchers);
   }
 
   /** Checks for lagging followers. Call it periodically, and when brokers change. */
   tick(): void {
     if (this.#replication === undefined || !this.#serves || this.#ended !== undefined) return;
-    this.#replication.tick(this.#world.monotonicMs());
-    this.#recount(this.#replication);
+    this.#replication.tick(this.#context.monotonicMs());
+    this.#applyReplication(this.#replication);
   }
 
   /** Returns the ISR proposal for the controller. Report its outcome with {@link settleProposal}. */
@@ -228,8 +228,8 @@ export class Partition implements Proposing {
   settleProposal(proposal: IsrProposal, outcome: IsrOutcome): void {
     const replication = this.#replication;
     if (replication?.leaderEpoch !== proposal.leaderEpoch || this.#ended !== undefined) return;
-    replication.settle(proposal, outcome, this.#world.monotonicMs());
-    this.#recount(replication);
+    replication.settle(proposal, outcome, this.#context.monotonicMs());
+    this.#applyReplication(replication);
   }
 
   /**
@@ -257,7 +257,7 @@ export class Partition implements Proposing {
     this.mustLead();
     const start = deletionStart(this, before);
     if (start > this.log.startOffset) await this.log.advanceStartOffset(start);
-    this.#tellAll(this.#followerWatchers);
+    this.#notifyAll(this.#followerWatchers);
     return this.log.startOffset;
   }
 
@@ -291,11 +291,11 @@ export class Partition implements Proposing {
     this.#follower = undefined;
     this.#replication = undefined;
     if (!this.isLeader) {
-      this.#commitment.fail(new ApiError('NOT_LEADER_OR_FOLLOWER', `this broker is no longer the leader of ${this.name}`));
+      this.#commits.fail(new ApiError('NOT_LEADER_OR_FOLLOWER', `this broker is no longer the leader of ${this.name}`));
     }
     await wasFollower?.end();
     await this.#begin();
-    this.#tell();
+    this.#notify();
   }
 
   /** Applies a new config from the next request on. */
@@ -303,8 +303,8 @@ export class Partition implements Proposing {
     this.#config = config;
     this.#rules = produceRules(config);
     this.log.reconfigure(config);
-    this.#replication?.require(config.minInSyncReplicas, this.#world.monotonicMs());
-    if (this.#replication !== undefined) this.#recount(this.#replication);
+    this.#replication?.require(config.minInSyncReplicas, this.#context.monotonicMs());
+    if (this.#replication !== undefined) this.#applyReplication(this.#replication);
   }
 
   /** Fails all waiters, because the broker is shutting down. */
@@ -331,23 +331,23 @@ export class Partition implements Proposing {
       await this.log.beginEpoch(leaderEpoch, this.#epochStart);
       this.#lead();
     } else if (leader >= 0) {
-      this.#commitment.forget();
-      this.#follower = new FollowerRole(this.#commitment, leader, leaderEpoch);
+      this.#commits.resetLeaderWatermark();
+      this.#follower = new FollowerRole(this.#commits, leader, leaderEpoch);
     }
     this.#serves = true;
   }
 
   /** Starts ISR tracking if there are followers. */
   #lead(): void {
-    if (this.#state.replicas.length === 1) return this.#commitment.alone();
-    this.#replication = new LeaderReplication(this.#world, this.#state, {
+    if (this.#state.replicas.length === 1) return this.#commits.updateSingleReplicaWatermark();
+    this.#replication = new LeaderReplication(this.#context, this.#state, {
       epochStart: this.#epochStart,
       highWatermark: this.highWatermark,
       ownEnd: this.log.durableEnd,
       minIsr: this.#config.minInSyncReplicas,
-      nowMs: this.#world.monotonicMs(),
+      nowMs: this.#context.monotonicMs(),
     });
-    this.#recount(this.#replication);
+    this.#applyReplication(this.#replication);
   }
 
   /** Applies a change of the replicas or the ISR within a leader epoch. */
@@ -356,45 +356,45 @@ export class Partition implements Proposing {
     const isAlone = state.replicas.length === 1;
     if (this.#replication === undefined || isAlone) {
       this.#replication = undefined;
-      if (isAlone) this.#commitment.flushed(this.log.durableEnd);
+      if (isAlone) this.#commits.flushed(this.log.durableEnd);
       return this.#lead();
     }
-    this.#replication.become(state, this.#world.monotonicMs());
-    this.#recount(this.#replication);
+    this.#replication.become(state, this.#context.monotonicMs());
+    this.#applyReplication(this.#replication);
   }
 
   /** Handles a new durable end of the log. */
   #reached(end: Offset): void {
     const replication = this.#replication;
     if (replication !== undefined) {
-      this.#commitment.flushed(end);
-      replication.reached(end, this.#world.monotonicMs());
-      this.#recount(replication);
-    } else if (!this.isLeader) this.#commitment.followed();
-    else if (this.#state.replicas.length === 1) this.#commitment.alone();
+      this.#commits.flushed(end);
+      replication.reached(end, this.#context.monotonicMs());
+      this.#applyReplication(replication);
+    } else if (!this.isLeader) this.#commits.updateFollowerWatermark();
+    else if (this.#state.replicas.length === 1) this.#commits.updateSingleReplicaWatermark();
   }
 
   /** Applies the current watermark, ISR size and proposal of `replication`. */
-  #recount(replication: LeaderReplication): void {
-    if (replication.isUnderMinIsr) this.#commitment.release();
-    this.#commitment.advance(replication.highWatermark);
-    if (replication.hasProposal) this.#world.hasProposal(this);
+  #applyReplication(replication: LeaderReplication): void {
+    if (replication.isUnderMinIsr) this.#commits.failBelowMinIsr();
+    this.#commits.advance(replication.highWatermark);
+    if (replication.hasProposal) this.#context.hasProposal(this);
   }
 
   #end(reason: ApiError): void {
     if (this.#ended !== undefined) return;
     this.#ended = reason;
     void this.#follower?.end();
-    this.#commitment.fail(reason);
-    this.#tell();
+    this.#commits.fail(reason);
+    this.#notify();
   }
 
-  #tell(): void {
-    this.#tellAll(this.#watchers);
-    this.#tellAll(this.#followerWatchers);
+  #notify(): void {
+    this.#notifyAll(this.#watchers);
+    this.#notifyAll(this.#followerWatchers);
   }
 
-  #tellAll(watchers: ReadonlySet<PartitionWatcher>): void {
+  #notifyAll(watchers: ReadonlySet<PartitionWatcher>): void {
     for (const watcher of watchers) watcher.moved();
   }
 }

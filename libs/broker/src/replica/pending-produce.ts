@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { type Delayed, Waiting, type WaitingConnection } from './delayed.js';
+import { type Purgatory, DelayedRequest, type WaitingConnection } from './purgatory.js';
 import type { CommitWaiter } from './uncommitted.js';
 
 /**
@@ -20,7 +20,7 @@ export interface ProduceWait {
  * It completes when every partition has a result, or on timeout. The remaining partitions then get REQUEST_TIMED_OUT,
  * although their batches are in the log and may still be committed.
  */
-export class PendingProduce extends Waiting {
+export class PendingProduce extends DelayedRequest {
   #waiting = 0;
   #partitions: () => readonly ProducedPartition[] = () => [];
   #done: (() => void) | undefined;
@@ -31,7 +31,7 @@ export class PendingProduce extends Waiting {
   }
 
   /** Calls `done` once: in the tick of the last commit, after the timeout, or immediately if the purgatory is full. */
-  wait(delayed: Delayed, connection: WaitingConnection, { timeoutMs, partitions, done }: ProduceWait): void {
+  wait(delayed: Purgatory, connection: WaitingConnection, { timeoutMs, partitions, done }: ProduceWait): void {
     this.#partitions = partitions;
     this.#done = done;
     if (!delayed.enter(this, Math.max(timeoutMs, FLUSH_WAIT_MS_MIN), connection)) this.expire();

@@ -24,7 +24,7 @@ import {
 import type { ErrorName } from '@trunkline/protocol';
 import { UNKNOWN_BROKER_EPOCH } from './isr.js';
 import { Partition } from './partition.js';
-import type { PartitionState, Proposing, ReplicationWorld } from './partition-parts.js';
+import type { PartitionState, IsrProposer, ReplicationContext } from './partition-types.js';
 import { isDispensable, type LogStore, type OfflineReplica, offlineReplica, openReplicaLog } from './replica-opener.js';
 
 export type { LogStore } from './replica-opener.js';
@@ -47,7 +47,7 @@ export interface ReplicaFault {
 /** Observes the replicas of this node, in order to replicate them. */
 export interface ReplicaListener {
   /** A leader has an ISR to propose. */
-  hasProposal(partition: Proposing): void;
+  hasProposal(partition: IsrProposer): void;
   /** Called when a partition is opened, or when its role on this node may have changed. */
   placed(partition: Partition): void;
 }
@@ -74,11 +74,11 @@ interface HostedTopic {
   readonly partitions: (Partition | OfflineReplica | undefined)[];
 }
 
-const NOBODY = -1 as NodeId;
-const TURNS_MAX = 1000;
+const NO_LEADER = -1 as NodeId;
+const QUEUED_UPDATES_MAX = 1000;
 
 /** The number of logs that are opened concurrently: enough to keep a disk busy without making it seek too much. */
-const OPENED_AT_ONCE = 16;
+const OPEN_CONCURRENCY = 16;
 
 /**
  * The partitions of which this node hosts a replica. It follows the metadata: when {@link apply} resolves, logs are
@@ -93,17 +93,17 @@ export class ReplicaManager {
   readonly #byName = new Map<string, HostedTopic>();
   readonly #byId = new Map<Uuid, HostedTopic>();
 
-  readonly #world: ReplicationWorld;
+  readonly #context: ReplicationContext;
   #image: MetadataImage | undefined;
   #listener: ReplicaListener | undefined;
   #isHeld: boolean;
   /** Serializes metadata updates. */
-  readonly #lane = new SerialQueue('replicas', TURNS_MAX);
+  readonly #updates = new SerialQueue('replicas', QUEUED_UPDATES_MAX);
 
   constructor(private readonly options: ReplicaManagerOptions) {
     const { nodeId, clock, lagMaxMs, isHeld = false } = options;
     this.#isHeld = isHeld;
-    this.#world = {
+    this.#context = {
       nodeId,
       lagMaxMs,
       monotonicMs: () => clock.monotonicMs(),
@@ -213,20 +213,20 @@ export class ReplicaManager {
 
   /** Applies a metadata change. The failure of one partition never makes it reject. */
   apply(delta: MetadataDelta, image: MetadataImage): Promise<void> {
-    return this.#lane.run(() => this.#apply(delta, image));
+    return this.#updates.run(() => this.#apply(delta, image));
   }
 
   /** Starts leading and following as the metadata says. Resolves when every hosted partition has its role. */
   release(): Promise<void> {
-    return this.#lane.run(async () => {
+    return this.#updates.run(async () => {
       this.#isHeld = false;
       const tasks: (() => Promise<void>)[] = [];
       for (const [id, hosted] of this.#byId) {
         for (const partition of this.#image?.topics.byId(id)?.partitions ?? []) {
-          if (hosted.partitions[partition.index] !== undefined) tasks.push(() => this.#place(hosted, partition));
+          if (hosted.partitions[partition.index] !== undefined) tasks.push(() => this.#updatePartition(hosted, partition));
         }
       }
-      await atMost(OPENED_AT_ONCE, tasks);
+      await runLimited(OPEN_CONCURRENCY, tasks);
     });
   }
 
@@ -236,13 +236,13 @@ export class ReplicaManager {
     const tasks: (() => Promise<void>)[] = [];
     for (const topic of delta.createdTopics) {
       const hosted = this.#host(topic, image);
-      for (const partition of topic.partitions) tasks.push(() => this.#place(hosted, partition));
+      for (const partition of topic.partitions) tasks.push(() => this.#updatePartition(hosted, partition));
     }
     for (const { after, partitions } of delta.changedTopics) {
       const hosted = this.#byId.get(after.id) ?? this.#host(after, image);
-      for (const index of partitions) tasks.push(() => this.#place(hosted, after.partitions[index]!));
+      for (const index of partitions) tasks.push(() => this.#updatePartition(hosted, after.partitions[index]!));
     }
-    await atMost(OPENED_AT_ONCE, tasks);
+    await runLimited(OPEN_CONCURRENCY, tasks);
     this.#reconfigure(delta, image);
     if (delta.changedBrokers.length > 0) this.tick();
   }
@@ -280,12 +280,12 @@ export class ReplicaManager {
     return hosted;
   }
 
-  async #place(topic: HostedTopic, partition: PartitionImage): Promise<void> {
+  async #updatePartition(topic: HostedTopic, partition: PartitionImage): Promise<void> {
     const { nodeId, logger } = this.options;
     let found = topic.partitions[partition.index];
     if (!partition.replicas.includes(nodeId)) return found && this.#remove(topic, partition.index);
-    const told = stateOf(partition);
-    const state = this.#isHeld ? { ...told, leader: NOBODY } : told;
+    const current = stateOf(partition);
+    const state = this.#isHeld ? { ...current, leader: NO_LEADER } : current;
     if (found instanceof Partition) found = (await this.#retire(found, partition)) ?? found;
     topic.partitions[partition.index] = found;
     try {
@@ -324,9 +324,9 @@ export class ReplicaManager {
    * leader epoch: the controller and the leader then ignore everything that was reported about the old log, and
    * followers truncate the records that they received from it and that it could not write.
    */
-  async #retire(partition: Partition, told: PartitionImage): Promise<OfflineReplica | undefined> {
-    if (told.leaderEpoch <= partition.leaderEpoch) return undefined;
-    const isReplaced = this.#approved.delete(partition) && isDispensable(told, this.options.nodeId);
+  async #retire(partition: Partition, current: PartitionImage): Promise<OfflineReplica | undefined> {
+    if (current.leaderEpoch <= partition.leaderEpoch) return undefined;
+    const isReplaced = this.#approved.delete(partition) && isDispensable(current, this.options.nodeId);
     const failure = logFaultOf(partition.ended) === undefined ? undefined : partition.ended?.cause;
     const reason = isReplaced ? new DamagedLog('a read found damaged records') : failure;
     if (reason === undefined) return undefined;
@@ -336,17 +336,17 @@ export class ReplicaManager {
 
   async #open(
     { name, id, config }: HostedTopic,
-    told: PartitionImage,
+    current: PartitionImage,
     state: PartitionState,
     previous: OfflineReplica | undefined,
   ): Promise<Partition> {
-    const { index } = told;
+    const { index } = current;
     const identity = { topic: name, topicId: id, partition: index };
-    const log = await openReplicaLog(this.options, { identity, config, state: told, isHeld: this.#isHeld, previous });
+    const log = await openReplicaLog(this.options, { identity, config, state: current, isHeld: this.#isHeld, previous });
     log.onDamaged = () => this.onFault?.();
     const knownWatermark = previous?.served?.highWatermark ?? this.options.logs.knownWatermark(identity);
-    const parts = { topic: name, topicId: id, index, log, config, world: this.#world };
-    return Partition.open({ ...parts, ...(knownWatermark === undefined ? {} : { knownWatermark }) }, state);
+    const options = { topic: name, topicId: id, index, log, config, context: this.#context };
+    return Partition.open({ ...options, ...(knownWatermark === undefined ? {} : { knownWatermark }) }, state);
   }
 
   async #delete({ name, id, partitions }: TopicImage): Promise<void> {
@@ -380,7 +380,7 @@ function stateOf({ leader, leaderEpoch, partitionEpoch, replicas, isr }: Partiti
 }
 
 /** Runs all tasks, at most `limit` at a time. */
-async function atMost(limit: number, tasks: readonly (() => Promise<void>)[]): Promise<void> {
+async function runLimited(limit: number, tasks: readonly (() => Promise<void>)[]): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < tasks.length) await tasks[next++]!();

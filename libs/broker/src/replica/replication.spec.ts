@@ -57,9 +57,9 @@ async function produce(node: number, value: string, acks = ALL, timeoutMs = 10_0
 
 async function fetched(node: number, fetchOffset = 0, more: { rackId?: string; maxWaitMs?: number } = {}) {
   const { rackId = '', maxWaitMs = 0 } = more;
-  const { topics: told } = await cluster!.send(node, Metadata, 12, { topics: [{ name: 't' }] });
+  const { topics: reported } = await cluster!.send(node, Metadata, 12, { topics: [{ name: 't' }] });
   const partitions = [{ partition: 0, fetchOffset: BigInt(fetchOffset), partitionMaxBytes: 1 << 20 }];
-  const topics = [{ topicId: told[0]!.topicId, partitions }];
+  const topics = [{ topicId: reported[0]!.topicId, partitions }];
   const { responses } = await cluster!.send(node, Fetch, 17, {
     maxWaitMs,
     minBytes: 1,
@@ -79,15 +79,15 @@ async function fetched(node: number, fetchOffset = 0, more: { rackId?: string; m
 async function fetchEnds(node: number, version: number) {
   const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1 << 20 }];
   const topics = [{ topic: 't', partitions }];
-  const wishes = { maxWaitMs: 0, minBytes: 1, maxBytes: 1 << 20, topics };
-  const { responses } = await cluster!.send(node, Fetch, version, wishes);
+  const params = { maxWaitMs: 0, minBytes: 1, maxBytes: 1 << 20, topics };
+  const { responses } = await cluster!.send(node, Fetch, version, params);
   return errorName(responses[0]!.partitions[0]!.errorCode);
 }
 
 async function latest(node: number, timestamp = -1n) {
   const topics = [{ name: 't', partitions: [{ partitionIndex: 0, timestamp }] }];
-  const answer = await cluster!.send(node, ListOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
-  const { errorCode, offset } = answer.topics[0]!.partitions[0]!;
+  const response = await cluster!.send(node, ListOffsets, 7, { replicaId: -1, isolationLevel: 0, topics });
+  const { errorCode, offset } = response.topics[0]!.partitions[0]!;
   return errorCode === 0 ? Number(offset) : errorName(errorCode);
 }
 
@@ -134,20 +134,20 @@ describe('a partition with three replicas', () => {
     const assignments = [{ partitionIndex: 0, brokerIds: [3] }];
     const topic = { name: 'alone', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
     await cluster!.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
-    const told = async () => {
+    const reported = async () => {
       const { topics } = await cluster!.send(1, Metadata, 12, { topics: [{ name: 'alone' }] });
       const { errorCode, leaderId } = topics[0]!.partitions[0]!;
       return { error: errorName(errorCode), leaderId };
     };
-    expect(await told()).toEqual({ error: 'NONE', leaderId: 3 });
+    expect(await reported()).toEqual({ error: 'NONE', leaderId: 3 });
     await cluster!.crash(3);
     const changed = await until('its leader is gone', async () => {
-      const now = await told();
+      const now = await reported();
       return now.leaderId === 3 ? undefined : now;
     });
     expect(changed).toEqual({ error: 'LEADER_NOT_AVAILABLE', leaderId: -1 });
     await cluster!.restart(3);
-    await until('it has its leader again', async () => (await told()).error === 'NONE');
+    await until('it has its leader again', async () => (await reported()).error === 'NONE');
   });
 
   it('rejects acks=all while too few replicas are in sync, and recovers when they return', async () => {
@@ -180,7 +180,7 @@ describe('a partition with three replicas', () => {
     await cluster!.send(2, IncrementalAlterConfigs, 1, { resources, validateOnly: false });
     await until('too few are in sync', async () => (await produce(2, 'b')) === 'NOT_ENOUGH_REPLICAS');
     expect(await produce(2, 'b', 1)).toBe(1);
-    const { log } = cluster!.node(1).broker.parts.replicas.partition('t', 0)!;
+    const { log } = cluster!.node(1).broker.components.replicas.partition('t', 0)!;
     await until('another has it, too', () => log.endOffset === 2);
     await cluster!.crash(2);
     await until('another broker leads', async () => (await partitionAt(1)).leaderId === 1);
@@ -195,10 +195,10 @@ describe('a partition with three replicas', () => {
     const { leaderId } = await partitionAt(1);
     for (const value of ['a', 'b', 'c']) await produce(leaderId, value);
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 2n }] }];
-    const answer = await cluster!.send(leaderId, DeleteRecords, 2, { topics, timeoutMs: 10_000 });
-    expect(answer.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, lowWatermark: 2n });
+    const response = await cluster!.send(leaderId, DeleteRecords, 2, { topics, timeoutMs: 10_000 });
+    expect(response.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, lowWatermark: 2n });
     for (const node of NODES) {
-      const partition = cluster!.node(node).broker.parts.replicas.partition('t', 0)!;
+      const partition = cluster!.node(node).broker.components.replicas.partition('t', 0)!;
       expect(partition.log.startOffset).toBe(2);
     }
   });
@@ -209,17 +209,17 @@ describe('a partition with three replicas', () => {
     const [near] = NODES.filter((node) => node !== leaderId);
     await produce(leaderId, 'a');
     const sent = await until('it is sent there', async () => {
-      const told = await fetched(leaderId, 0, { rackId: `rack-${near}` });
-      return told.preferredReadReplica > 0 ? told : undefined;
+      const reported = await fetched(leaderId, 0, { rackId: `rack-${near}` });
+      return reported.preferredReadReplica > 0 ? reported : undefined;
     });
     expect(sent).toMatchObject({ preferredReadReplica: near, values: [] });
     expect((await fetched(leaderId, 0, { rackId: `rack-${leaderId}` })).preferredReadReplica).toBe(-1);
     await until('the follower serves it', async () => (await fetched(near!, 0)).values.join() === 'a');
     const parked = fetched(near!, 1, { maxWaitMs: 20_000 });
-    await until('the fetch is parked', () => cluster!.node(near!).broker.parts.delayed.waiting > 0);
-    const beganMs = performance.now();
+    await until('the fetch is parked', () => cluster!.node(near!).broker.components.delayed.waiting > 0);
+    const startedMs = performance.now();
     await produce(leaderId, 'b');
     expect((await parked).values).toEqual(['b']);
-    expect(performance.now() - beganMs).toBeLessThan(400);
+    expect(performance.now() - startedMs).toBeLessThan(400);
   });
 });

@@ -45,7 +45,7 @@ export class Replication {
       placed: (partition) => this.#fetchers.placed(partition),
     });
     this.#tick();
-    this.#note();
+    this.#scheduleCheckpoint();
   }
 
   /** Stops fetching and proposing. */
@@ -68,7 +68,7 @@ export class Replication {
   }
 
   /** Checkpoints the watermarks, so that the next run can serve reads even if too few replicas are in sync. */
-  #note(): void {
+  #scheduleCheckpoint(): void {
     const { clock, settings, replicas, logger } = this.options;
     this.#checkpoint = clock.after(settings.checkpointMs, () => {
       if (this.#closed) return;
@@ -76,7 +76,7 @@ export class Replication {
         .writeWatermarks()
         .catch((reason: unknown) => logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message }))
         .finally(() => {
-          if (!this.#closed) this.#note();
+          if (!this.#closed) this.#scheduleCheckpoint();
         });
     });
   }

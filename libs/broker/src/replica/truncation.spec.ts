@@ -5,10 +5,10 @@ import { crc32c } from '@trunkline/platform';
 import { errorName } from '@trunkline/protocol';
 import { batchOf, LogFixture, recordsOf } from '@trunkline/testing';
 import { FetchPartition } from '../fetch/fetch-partition.js';
-import { Reading } from '../fetch/reading.js';
+import { PartitionRead } from '../fetch/partition-read.js';
 import { FollowedPartition } from './fetchers/followed-partition.js';
 import { Partition } from './partition.js';
-import type { PartitionState } from './partition-parts.js';
+import type { PartitionState } from './partition-types.js';
 import { ReplicaFlow } from './throttle/replica-flow.js';
 
 const NAMES = ['a', 'b', 'c'];
@@ -32,17 +32,17 @@ const CONFIG = {
  * receives`), and `logs` (each record with its epoch, and each replica's high watermark).
  */
 async function play(script: string): Promise<string> {
-  const story = new Story();
-  await story.begin();
+  const scenario = new Scenario();
+  await scenario.begin();
   const lines: string[] = [];
   for (const line of script.trim().split('\n')) {
-    const said = await story.play(line.trim().split(/\s+/));
-    lines.push(`> ${line.trim()}`, ...said.map((each) => `    ${each}`));
+    const given = await scenario.play(line.trim().split(/\s+/));
+    lines.push(`> ${line.trim()}`, ...given.map((each) => `    ${each}`));
   }
   return `\n${lines.join('\n')}\n`;
 }
 
-class Story {
+class Scenario {
   readonly #logs = new Map<string, PartitionLog>();
   readonly #partitions = new Map<string, Partition>();
   readonly #late = new Map<string, () => Promise<string[]>>();
@@ -57,7 +57,7 @@ class Story {
   async begin(): Promise<void> {
     for (const name of NAMES) {
       const log = await new LogFixture().open(CONFIG);
-      const world = {
+      const context = {
         nodeId: idOf(name),
         lagMaxMs: 1000,
         brokerEpoch: () => 1n,
@@ -65,9 +65,9 @@ class Story {
         monotonicMs: () => 0,
         hasProposal: () => {},
       };
-      const parts = { topic: 'orders', topicId: TOPIC_ID, index: 0, log, config: CONFIG, world };
+      const options = { topic: 'orders', topicId: TOPIC_ID, index: 0, log, config: CONFIG, context };
       this.#logs.set(name, log);
-      this.#partitions.set(name, await Partition.open(parts, { ...this.#state, leader: nodeId(9) }));
+      this.#partitions.set(name, await Partition.open(options, { ...this.#state, leader: nodeId(9) }));
     }
   }
 
@@ -76,12 +76,12 @@ class Story {
     const partition = this.#partitions.get(name)!;
     switch (verb) {
       case 'leads': {
-        const heard = [name, ...words.slice(2)];
+        const updateLeaderWatermark = [name, ...words.slice(2)];
         const { partitionEpoch, replicas } = this.#state;
         const leaderEpoch = epoch(Number(words[0]));
-        const isr = heard.map(idOf);
+        const isr = updateLeaderWatermark.map(idOf);
         this.#state = { leaderEpoch, partitionEpoch: partitionEpoch + 1, leader: idOf(name), replicas, isr };
-        for (const each of heard) await this.#partitions.get(each)!.become(this.#state);
+        for (const each of updateLeaderWatermark) await this.#partitions.get(each)!.become(this.#state);
         return [];
       }
       case 'refreshes':
@@ -91,10 +91,10 @@ class Story {
         for (const value of words) partition.append(batchOf([value]), undefined);
         return [];
       case 'fetches': {
-        const { asked, answer } = await this.#ask(name, partition);
-        if (words[0] !== 'late') return [asked, ...(await answer())];
-        this.#late.set(name, answer);
-        return [asked];
+        const { requestLine: request, deliver: response } = await this.#request(name, partition);
+        if (words[0] !== 'late') return [request, ...(await response())];
+        this.#late.set(name, response);
+        return [request];
       }
       default:
         return this.#late.get(name)!();
@@ -102,10 +102,10 @@ class Story {
   }
 
   /** Does what the fetch loop does, with the real follower request and the real leader read. */
-  async #ask(name: string, partition: Partition) {
+  async #request(name: string, partition: Partition) {
     const followed = new FollowedPartition(partition, partition.follower!);
-    const wish = followed.wish(1 << 20);
-    const { fetchOffset, logStartOffset, currentLeaderEpoch, lastFetchedEpoch, partitionMaxBytes } = wish;
+    const params = followed.nextRequest(1 << 20);
+    const { fetchOffset, logStartOffset, currentLeaderEpoch, lastFetchedEpoch, partitionMaxBytes } = params;
     const position = { fetchOffset: BigInt(fetchOffset), logStartOffset: BigInt(logStartOffset) };
     const asRead = { ...position, currentLeaderEpoch, lastFetchedEpoch, partitionMaxBytes };
     const leader = NAMES[partition.leader - 1]!;
@@ -115,28 +115,28 @@ class Story {
       replica: { id: idOf(name), brokerEpoch: 1n, flow: FREE },
       nearest: () => undefined,
     };
-    const reading = new Reading(new FetchPartition('orders', TOPIC_ID, 0, asRead), reader, () => {});
-    await reading.read(() => this.#partitions.get(leader)!, { bytesMax: 1 << 20, atLeastOne: true });
-    const asked = `${name} -> ${leader} from ${wish.fetchOffset}, after epoch ${wish.lastFetchedEpoch}`;
-    const answer = async (): Promise<string[]> => {
-      if (reading.errorCode !== 0) return [`${leader} -> ${name} ${errorName(reading.errorCode)}`];
-      const { epoch: parting, endOffset } = reading.diverging ?? { epoch: -1, endOffset: -1 };
+    const partitionRead = new PartitionRead(new FetchPartition('orders', TOPIC_ID, 0, asRead), reader, () => {});
+    await partitionRead.read(() => this.#partitions.get(leader)!, { bytesMax: 1 << 20, atLeastOne: true });
+    const request = `${name} -> ${leader} from ${params.fetchOffset}, after epoch ${params.lastFetchedEpoch}`;
+    const response = async (): Promise<string[]> => {
+      if (partitionRead.errorCode !== 0) return [`${leader} -> ${name} ${errorName(partitionRead.errorCode)}`];
+      const { epoch: divergentEpoch, endOffset } = partitionRead.diverging ?? { epoch: -1, endOffset: -1 };
       const before = partition.log.endOffset;
       await followed.take(
         {
-          highWatermark: BigInt(reading.highWatermark),
-          logStartOffset: BigInt(reading.logStartOffset),
-          divergingEpoch: { epoch: parting, endOffset: BigInt(endOffset) },
-          records: Buffer.concat(reading.chunks),
+          highWatermark: BigInt(partitionRead.highWatermark),
+          logStartOffset: BigInt(partitionRead.logStartOffset),
+          divergingEpoch: { epoch: divergentEpoch, endOffset: BigInt(endOffset) },
+          records: Buffer.concat(partitionRead.chunks),
         },
         crc32c,
       );
       const after = partition.log.endOffset;
-      const what = parting < 0 ? `watermark ${reading.highWatermark}` : `epoch ${parting} ends at ${endOffset}`;
+      const what = divergentEpoch < 0 ? `watermark ${partitionRead.highWatermark}` : `epoch ${divergentEpoch} ends at ${endOffset}`;
       const then = after < before ? 'truncates to' : after > before ? 'advances to' : 'stays at';
       return [`${leader} -> ${name} ${what}`, `${name} ${then} ${after}`];
     };
-    return { asked, answer };
+    return { requestLine: request, deliver: response };
   }
 
   async #logOf(name: string): Promise<string> {

@@ -16,10 +16,10 @@ describe('appends above the watermark', () => {
       fc.property(fc.array(act, { maxLength: 200 }), (acts) => {
         const uncommitted = new UncommittedAppends();
         const appends: { next: number; bytes: number }[] = [];
-        const told: number[] = [];
+        const response: number[] = [];
         let expected = 0;
         let watermark = 0;
-        const waiter = (next: number) => ({ committed: () => void told.push(next), failed: () => told.push(-1) });
+        const waiter = (next: number) => ({ committed: () => void response.push(next), failed: () => response.push(-1) });
         for (const step of acts) {
           const end = appends.at(-1)?.next ?? 0;
           if (step.kind === 'append') {
@@ -37,12 +37,12 @@ describe('appends above the watermark', () => {
             uncommitted.commitTo(watermark as Offset);
             const passed = appends.filter(({ next }) => next <= watermark);
             expect(uncommitted.committedBytes).toBe(passed.reduce((sum, { bytes }) => sum + bytes, 0));
-            expect(told.every((next) => next <= watermark)).toBe(true);
+            expect(response.every((next) => next <= watermark)).toBe(true);
           }
         }
         uncommitted.commitTo(Number.MAX_SAFE_INTEGER as Offset);
-        expect(told).toEqual(told.toSorted((left, right) => left - right));
-        expect(told.length).toBe(expected);
+        expect(response).toEqual(response.toSorted((left, right) => left - right));
+        expect(response.length).toBe(expected);
         expect(uncommitted.count).toBe(0);
       }),
     );

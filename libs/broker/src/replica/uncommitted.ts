@@ -6,7 +6,7 @@ export interface CommitWaiter {
   /** This replica cannot confirm the commit. The append may or may not survive. */
   failed(reason: Error): void;
   /** Keeps waiting however few replicas are in sync. By default, a waiter fails as soon as they are too few. */
-  readonly isPatient?: boolean;
+  readonly ignoresMinIsr?: boolean;
 }
 
 interface Append {
@@ -73,18 +73,18 @@ export class UncommittedAppends {
   /**
    * Too few replicas are in sync: fails the waiters without `ignoresMinIsr`. Their appends stay, and may still commit.
    */
-  release(reason: Error): void {
+  failBelowMinIsr(reason: Error): void {
     for (let at = this.#first; at < this.#appends.length; at++) {
       const append = this.#appends[at]!;
       const { waiter } = append;
-      if (waiter === undefined || waiter.isPatient === true) continue;
+      if (waiter === undefined || waiter.ignoresMinIsr === true) continue;
       append.waiter = undefined;
       waiter.failed(reason);
     }
   }
 
   /** Forgets the appends that a truncation to `end` removed. */
-  cutTo(end: Offset): void {
+  truncateTo(end: Offset): void {
     while (this.#appends.length > this.#first && this.#appends.at(-1)!.nextOffset > end) this.#appends.pop();
     this.#bytesTotal = this.count > 0 ? this.#appends.at(-1)!.bytesTotal : this.#committedBytes;
   }

@@ -1,10 +1,10 @@
 import type { Clock, Link } from '@trunkline/kernel';
 import { FrameAssembler } from '@trunkline/protocol';
-import { checkedFrameSize, FrameRefused } from './frame-size.js';
+import { checkedFrameSize, InvalidFrameError } from './frame-size.js';
 import { HOLD_GRACE_MS } from './load-shedding.js';
 import type { MemoryBudget } from './memory-budget.js';
 import type { BrokerMetrics, CloseReason } from './metrics.js';
-import { apiKeyOf, type ConnectionFacts, type Outcome, type Router } from './router.js';
+import { apiKeyOf, type ConnectionInfo, type Outcome, type Router } from './router.js';
 import { estimatedAsyncMs, type Scheduler } from './scheduler.js';
 import type { ServerLimits } from './server-limits.js';
 
@@ -20,7 +20,7 @@ export interface ConnectionHost {
   readonly limits: ServerLimits;
   readonly budget: MemoryBudget;
   /** The budget of responses that peers have not read yet. */
-  readonly answers: MemoryBudget;
+  readonly responses: MemoryBudget;
   readonly metrics: BrokerMetrics;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -42,7 +42,7 @@ export interface HoardedBytes {
 }
 
 /** A request that has started. These are kept in frame order. */
-interface Begun {
+interface InFlightRequest {
   readonly bytes: number;
   readonly overlaps: boolean;
   readonly startedMs: number;
@@ -58,13 +58,13 @@ interface Begun {
  * happens in the tick in which the bytes arrive or the response becomes ready.
  */
 export class Connection {
-  readonly facts: ConnectionFacts;
+  readonly info: ConnectionInfo;
   readonly remote: string;
   readonly #link: Link;
   readonly #host: ConnectionHost;
-  readonly #gone = new AbortController();
+  readonly #abort = new AbortController();
   readonly #assembler: FrameAssembler;
-  readonly #begun: Begun[] = [];
+  readonly #inFlight: InFlightRequest[] = [];
   readonly #retry = (): void => this.work();
   readonly #retryLater = (): void => this.#host.scheduler.enqueue(this.#retry);
   #held: Uint8Array | undefined;
@@ -93,23 +93,23 @@ export class Connection {
   #frameSinceBytes = 0;
   #pendingBytes = 0;
   /** The bytes written since the link was last empty, as charged to the response budget. */
-  #untakenBytes = 0;
-  #untakenSinceMs = 0;
-  #takenMs: number;
+  #unreadBytes = 0;
+  #unreadSinceMs = 0;
+  #lastReadMs: number;
 
-  constructor(link: Link, facts: Omit<ConnectionFacts, 'closed'>, host: ConnectionHost) {
+  constructor(link: Link, info: Omit<ConnectionInfo, 'closed'>, host: ConnectionHost) {
     this.#link = link;
     this.remote = link.remote;
-    this.facts = { ...facts, closed: this.#gone.signal };
+    this.info = { ...info, closed: this.#abort.signal };
     this.#host = host;
     this.#assembler = new FrameAssembler((size) => checkedFrameSize(size, host.limits.requestBytesMax));
-    this.#activeMs = this.#takenMs = host.clock.monotonicMs();
+    this.#activeMs = this.#lastReadMs = host.clock.monotonicMs();
     link.open({ data: (bytes) => this.#data(bytes), drained: () => this.#drained(), closed: () => this.#closed() });
   }
 
   /** The number of requests that have started and have no response yet. */
   get inFlight(): number {
-    return this.#begun.length;
+    return this.#inFlight.length;
   }
 
   /** Whether the peer has ever sent a complete request. */
@@ -120,9 +120,9 @@ export class Connection {
   /** Overlapping requests wait for the broker's disks and replicas, not for the peer, so they do not count. */
   hoardedBytes(nowMs: number): HoardedBytes {
     const isOld = (sinceMs: number | undefined): boolean => sinceMs !== undefined && nowMs - sinceMs >= HOLD_GRACE_MS;
-    const [first] = this.#begun;
+    const [first] = this.#inFlight;
     const parked = first?.overlaps === false && isOld(first.startedMs) ? first : undefined;
-    const responses = isOld(this.#untakenSinceMs) ? this.#untakenBytes : 0;
+    const responses = isOld(this.#unreadSinceMs) ? this.#unreadBytes : 0;
     const blocked = parked !== undefined || responses > 0 ? (this.#held?.byteLength ?? 0) : 0;
     const incomplete = isOld(this.#bufferedSinceMs) ? this.#reservedBytes : 0;
     return { requests: incomplete + blocked + (parked?.bytes ?? 0), heap: parked?.heapBytes ?? 0, responses };
@@ -136,8 +136,8 @@ export class Connection {
   /** Starts no more requests, and closes when those in flight have their responses. */
   drain(): void {
     this.#draining = true;
-    if (this.#begun.length === 0) this.#finish();
-    else this.#regulate();
+    if (this.#inFlight.length === 0) this.#finish();
+    else this.#applyBackPressure();
   }
 
   /** Enforces the timeouts. Called about once a second. */
@@ -148,22 +148,22 @@ export class Connection {
       return;
     }
     const { pendingBytes } = this.#link;
-    if (pendingBytes === 0 || pendingBytes < this.#pendingBytes) this.#takenMs = nowMs;
+    if (pendingBytes === 0 || pendingBytes < this.#pendingBytes) this.#lastReadMs = nowMs;
     this.#pendingBytes = pendingBytes;
-    if (nowMs - this.#takenMs > limits.outboundStallMsMax) {
+    if (nowMs - this.#lastReadMs > limits.outboundStallMsMax) {
       return this.drop(
         'stalled',
         `the client did not read ${pendingBytes} bytes of responses for ${limits.outboundStallMsMax} ms`,
       );
     }
-    if (this.#begun.length > 0 || pendingBytes > 0 || this.#waitsFor !== undefined) this.#activeMs = nowMs;
+    if (this.#inFlight.length > 0 || pendingBytes > 0 || this.#waitsFor !== undefined) this.#activeMs = nowMs;
     else if (nowMs - this.#activeMs > limits.idleMsMax) {
       return this.drop('idle', `idle for ${limits.idleMsMax} ms`);
     }
     if (this.#frameSinceMs === undefined || this.#paused) return;
     const elapsedMs = nowMs - this.#frameSinceMs - limits.frameGraceMs;
-    const cameBytes = this.#assembler.bufferedBytes - this.#frameSinceBytes;
-    if (elapsedMs > 0 && cameBytes * 1000 < elapsedMs * limits.frameBytesPerSecondMin) {
+    const receivedBytes = this.#assembler.bufferedBytes - this.#frameSinceBytes;
+    if (elapsedMs > 0 && receivedBytes * 1000 < elapsedMs * limits.frameBytesPerSecondMin) {
       this.drop('slow-frame', `a request arrived slower than ${limits.frameBytesPerSecondMin} bytes a second`);
     }
   }
@@ -177,8 +177,8 @@ export class Connection {
   }
 
   #drained(): void {
-    this.#taken();
-    this.#takenMs = this.#host.clock.monotonicMs();
+    this.#releaseResponses();
+    this.#lastReadMs = this.#host.clock.monotonicMs();
     this.work();
   }
 
@@ -191,13 +191,13 @@ export class Connection {
         const frame = this.#held ?? this.#nextFrame();
         this.#held = frame;
         this.#waitsFor = undefined;
-        if (frame === undefined || !this.#mayBegin(frame) || !this.#begin(frame)) break;
+        if (frame === undefined || !this.#mayStart(frame) || !this.#start(frame)) break;
         if (this.#endedMs !== undefined) return;
       }
-      this.#regulate();
+      this.#applyBackPressure();
     } catch (error) {
-      if (!(error instanceof FrameRefused)) throw error;
-      this.#refuse('refused-frame', error.message);
+      if (!(error instanceof InvalidFrameError)) throw error;
+      this.#reject('refused-frame', error.message);
     } finally {
       this.#working = false;
       if (this.#closesAfterProduces) this.#closed();
@@ -223,13 +223,13 @@ export class Connection {
     else if (more < 0) this.#host.budget.give(-more);
   }
 
-  #mayBegin(frame: Uint8Array): boolean {
+  #mayStart(frame: Uint8Array): boolean {
     if (this.#draining || !(this.#host.serving || this.#isEarly(frame))) return false;
-    const { answers, limits, router } = this.#host;
-    if (this.#link.pendingBytes > (answers.isSpent ? 0 : limits.outboundBytesMax)) return false;
-    if (this.#begun.length > 0) {
-      if (this.#begun.length >= limits.overlappingRequestsMax || router.isFull) return false;
-      if (!this.#begun.at(-1)!.overlaps || !router.overlaps(frame)) return false;
+    const { responses, limits, router } = this.#host;
+    if (this.#link.pendingBytes > (responses.isSpent ? 0 : limits.outboundBytesMax)) return false;
+    if (this.#inFlight.length > 0) {
+      if (this.#inFlight.length >= limits.overlappingRequestsMax || router.isFull) return false;
+      if (!this.#inFlight.at(-1)!.overlaps || !router.overlaps(frame)) return false;
     }
     return this.#hasTimeFor(frame);
   }
@@ -255,31 +255,31 @@ export class Connection {
   }
 
   /** Starts the held frame. Returns false if it has to wait for heap. */
-  #begin(frame: Uint8Array): boolean {
+  #start(frame: Uint8Array): boolean {
     const { clock, router, scheduler } = this.#host;
     if (this.#isTooLargeForHeap && router.heap.isSpent) return this.#waitForHeap();
     const startedMs = clock.monotonicMs();
     const overlaps = router.overlaps(frame);
-    const begun: Begun = { bytes: frame.byteLength, overlaps, startedMs, heapBytes: 0, outcome: undefined };
-    this.#begun.push(begun);
+    const request: InFlightRequest = { bytes: frame.byteLength, overlaps, startedMs, heapBytes: 0, outcome: undefined };
+    this.#inFlight.push(request);
     this.#held = undefined;
-    const heapBytes = router.route(frame, this.facts, (outcome) => {
-      begun.outcome = outcome;
-      this.#answer();
+    const heapBytes = router.route(frame, this.info, (outcome) => {
+      request.outcome = outcome;
+      this.#writeResponses();
       this.work();
     });
     this.#latestApiKey = apiKeyOf(frame);
     this.#latestMs = clock.monotonicMs() - startedMs;
-    if (begun.outcome === undefined) this.#latestMs += estimatedAsyncMs(heapBytes ?? 0);
+    if (request.outcome === undefined) this.#latestMs += estimatedAsyncMs(heapBytes ?? 0);
     this.#usedOfSliceMs += this.#latestMs;
     router.noteDuration(this.#latestApiKey, this.#latestMs);
     scheduler.charge(this.#latestMs);
     this.#isTooLargeForHeap = heapBytes === undefined;
     if (heapBytes !== undefined) {
-      begun.heapBytes = heapBytes;
+      request.heapBytes = heapBytes;
       return true;
     }
-    this.#begun.pop();
+    this.#inFlight.pop();
     this.#held = frame;
     return this.#waitForHeap();
   }
@@ -291,39 +291,39 @@ export class Connection {
   }
 
   /** Writes the responses that are ready, up to the first that is not. */
-  #answer(): void {
-    let { outcome } = this.#begun[0] ?? {};
+  #writeResponses(): void {
+    let { outcome } = this.#inFlight[0] ?? {};
     while (outcome !== undefined) {
-      this.#host.budget.give(this.#begun.shift()!.bytes);
+      this.#host.budget.give(this.#inFlight.shift()!.bytes);
       this.#host.budget.endOverdraft(this.#retry);
       if (outcome.kind === 'response') this.#write(outcome);
-      else if (outcome.kind === 'close') this.#refuse('refused-request', outcome.why);
-      outcome = this.#begun[0]?.outcome;
+      else if (outcome.kind === 'close') this.#reject('refused-request', outcome.why);
+      outcome = this.#inFlight[0]?.outcome;
     }
-    if (this.#draining && this.#begun.length === 0) this.#finish();
+    if (this.#draining && this.#inFlight.length === 0) this.#finish();
   }
 
   #write({ chunks, bytes }: Extract<Outcome, { kind: 'response' }>): void {
     if (this.#endedMs !== undefined || this.#closesAfterProduces) return;
     this.#link.write(chunks);
-    if (this.#untakenBytes === 0) this.#untakenSinceMs = this.#host.clock.monotonicMs();
-    this.#host.answers.take(bytes);
-    this.#untakenBytes += bytes;
+    if (this.#unreadBytes === 0) this.#unreadSinceMs = this.#host.clock.monotonicMs();
+    this.#host.responses.take(bytes);
+    this.#unreadBytes += bytes;
     this.#host.metrics.sentBytes += bytes;
     this.#pendingBytes = this.#link.pendingBytes; // Newly written bytes must not look like a stalled reader.
-    if (this.#pendingBytes === 0) this.#taken();
+    if (this.#pendingBytes === 0) this.#releaseResponses();
   }
 
-  #taken(): void {
-    this.#host.answers.give(this.#untakenBytes);
-    this.#untakenBytes = 0;
+  #releaseResponses(): void {
+    this.#host.responses.give(this.#unreadBytes);
+    this.#unreadBytes = 0;
   }
 
   /**
    * Pauses reading when enough is buffered behind a blocked request or the shared budget is spent, and resumes it
    * otherwise.
    */
-  #regulate(): void {
+  #applyBackPressure(): void {
     const { bufferedBytes } = this.#assembler;
     this.#reserve(bufferedBytes);
     const isReceiving = this.#held === undefined && bufferedBytes > 0;
@@ -350,7 +350,7 @@ export class Connection {
     if (this.#frameSinceMs === undefined && this.#assembler.bufferedBytes > 0) this.#measureFrame();
     if (this.#assembler.bufferedBytes === 0 || this.#isMemoryLeft()) return true;
     // A connection with a request in flight will free memory, and is retried then.
-    return this.#begun.length === 0 && this.#host.budget.mayOverdraw(this.#retry);
+    return this.#inFlight.length === 0 && this.#host.budget.mayOverdraw(this.#retry);
   }
 
   #isMemoryLeft(): boolean {
@@ -366,7 +366,7 @@ export class Connection {
   }
 
   /** Closes the connection after a protocol violation. Responses that were already written are still sent. */
-  #refuse(reason: CloseReason, why: string): void {
+  #reject(reason: CloseReason, why: string): void {
     if (this.#endedMs !== undefined) return;
     this.#host.closing(this, reason, why);
     this.#finish();
@@ -393,14 +393,14 @@ export class Connection {
     if (this.#closesAfterProduces) return;
     this.#endedMs ??= this.#host.clock.monotonicMs();
     const { budget } = this.#host;
-    this.#taken();
+    this.#releaseResponses();
     budget.forget(this.#retry);
     this.#host.router.heap.forget(this.#retryLater);
     budget.give(this.#held?.byteLength ?? 0);
     this.#reserve(0);
     budget.endOverdraft(this.#retry);
     this.#held = undefined;
-    this.#gone.abort();
+    this.#abort.abort();
     this.#host.closed(this);
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { checkedFrameSize, FrameRefused } from './frame-size.js';
+import { checkedFrameSize, InvalidFrameError } from './frame-size.js';
 
 describe('checkedFrameSize', () => {
   it('accepts a size at the limit', () => {
@@ -7,7 +7,7 @@ describe('checkedFrameSize', () => {
   });
 
   it.each([101, 2 ** 31 - 1, -1, -(2 ** 31)])('rejects %d', (size) => {
-    expect(() => checkedFrameSize(size, 100)).toThrow(FrameRefused);
+    expect(() => checkedFrameSize(size, 100)).toThrow(InvalidFrameError);
     expect(() => checkedFrameSize(size, 100)).toThrow(`a request of ${size} bytes; 100 are allowed`);
   });
 

@@ -1,17 +1,17 @@
 import { fromUtf8, printable } from '@trunkline/kernel';
 
 /** A peer announced an impossible frame size. The start of the next frame is unknown, so the connection must close. */
-export class FrameRefused extends Error {
+export class InvalidFrameError extends Error {
   constructor(why: string) {
     super(why);
     this.name = 'FrameRefused';
   }
 }
 
-/** Returns `size` if it is between 0 and `bytesMax`. Throws {@link FrameRefused} otherwise. */
+/** Returns `size` if it is between 0 and `bytesMax`. Throws {@link InvalidFrameError} otherwise. */
 export function checkedFrameSize(size: number, bytesMax: number): number {
   if (size >= 0 && size <= bytesMax) return size;
-  throw new FrameRefused(`a request of ${size} bytes; ${bytesMax} are allowed${otherProtocolHint(size)}`);
+  throw new InvalidFrameError(`a request of ${size} bytes; ${bytesMax} are allowed${otherProtocolHint(size)}`);
 }
 
 /** The usual cause of a huge size is that the peer speaks another protocol. */

@@ -1,14 +1,14 @@
 import type { ApiError } from '@trunkline/kernel';
 import { type AnyApi, type RequestOf, type ResponseOf, advertisedVersions } from '@trunkline/protocol';
-import type { Parts } from '../parts.js';
+import type { BrokerComponents } from '../components.js';
 import type { RequestContext } from './request-context.js';
 
 /** Returned by Produce with acks=0: the client expects no response, so none is written. */
-export const NO_ANSWER = Symbol('no response');
+export const NO_RESPONSE = Symbol('no response');
 /** Returned by Produce with acks=0 after an error: closing the connection is the only way to inform the client. */
 export const CLOSE_CONNECTION = Symbol('close the connection');
 
-export type Answer<A extends AnyApi> = ResponseOf<A> | typeof NO_ANSWER | typeof CLOSE_CONNECTION;
+export type HandlerResponse<A extends AnyApi> = ResponseOf<A> | typeof NO_RESPONSE | typeof CLOSE_CONNECTION;
 
 /**
  * The handler of one API. Each has its own file, and is listed in `handlers/index.ts`, from which ApiVersions is
@@ -37,11 +37,11 @@ export interface ApiHandler<A extends AnyApi> {
    * Handles a request, synchronously or with a promise. Hot paths are synchronous, so an append and the fetches that it
    * wakes take one tick. The connection writes responses in request order.
    */
-  handle(request: RequestOf<A>, parts: Parts, context: RequestContext): Answer<A> | Promise<Answer<A>>;
+  handle(request: RequestOf<A>, components: BrokerComponents, context: RequestContext): HandlerResponse<A> | Promise<HandlerResponse<A>>;
   /**
    * Builds the response for an ApiError thrown by `handle`. Most APIs have one error code, and some one per partition.
    */
-  failed(request: RequestOf<A>, error: ApiError, context: RequestContext): Answer<A>;
+  failed(request: RequestOf<A>, error: ApiError, context: RequestContext): HandlerResponse<A>;
 }
 
 /** A handler with its request and response types erased, as kept in the list of handlers. */
@@ -52,7 +52,7 @@ export interface AnyHandler {
   readonly between?: 'nodes';
   readonly early?: true;
   readonly elementHeapBytes?: number;
-  handle(request: unknown, parts: Parts, context: RequestContext): unknown;
+  handle(request: unknown, components: BrokerComponents, context: RequestContext): unknown;
   failed(request: unknown, error: ApiError, context: RequestContext): unknown;
 }
 

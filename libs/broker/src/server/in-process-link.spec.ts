@@ -28,8 +28,8 @@ const pair = (): [Owner, Owner] => {
   const [client, server] = inProcessLinks('client', 'server', setImmediate);
   return [new Owner(client), new Owner(server)];
 };
-const turns = async (): Promise<void> => {
-  for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
+const ticks = async (): Promise<void> => {
+  for (let attempt = 0; attempt < 5; attempt++) await new Promise((resolve) => setImmediate(resolve));
 };
 
 describe('an in-process link', () => {
@@ -39,7 +39,7 @@ describe('an in-process link', () => {
     client.say('server');
     server.say('hello client');
     expect([server.text, client.link.pendingBytes]).toEqual(['', 12]);
-    await turns();
+    await ticks();
     mine.fill(0);
     expect([server.text, client.text]).toEqual(['hello server', 'hello client']);
     expect([client.link.pendingBytes, client.drains, server.drains]).toEqual([0, 1, 1]);
@@ -50,10 +50,10 @@ describe('an in-process link', () => {
     const [client, server] = pair();
     server.link.pause();
     client.say('wait');
-    await turns();
+    await ticks();
     expect([server.text, client.link.pendingBytes, client.drains]).toEqual(['', 4, 0]);
     server.link.resume();
-    await turns();
+    await ticks();
     expect([server.text, client.link.pendingBytes, client.drains]).toEqual(['wait', 0, 1]);
   });
 
@@ -62,10 +62,10 @@ describe('an in-process link', () => {
     client.say('last words');
     client.link.end();
     client.say('too late');
-    await turns();
+    await ticks();
     client.link.end();
     server.link.destroy();
-    await turns();
+    await ticks();
     expect(server.text).toBe('last words');
     expect([client.ends, server.ends]).toEqual([[undefined], [undefined]]);
   });
@@ -74,7 +74,7 @@ describe('an in-process link', () => {
     const [client, server] = pair();
     client.say('lost');
     server.link.destroy();
-    await turns();
+    await ticks();
     expect(server.ends).toEqual([undefined]);
     expect(client.ends).toEqual([expect.any(Error)]);
     expect(client.link.pendingBytes).toBe(0);
@@ -84,9 +84,9 @@ describe('an in-process link', () => {
     const [client, server] = inProcessLinks('client', 'server', setImmediate);
     const early = new Owner(client);
     early.say('early');
-    await turns();
-    const late = new Owner(server);
-    await turns();
-    expect(late.text).toBe('early');
+    await ticks();
+    const timeout = new Owner(server);
+    await ticks();
+    expect(timeout.text).toBe('early');
   });
 });

@@ -9,7 +9,7 @@ export type Defer = (run: () => void) => void;
 /** The host that a client on an in-process link appears to come from. */
 export const IN_PROCESS_HOST = 'in-process';
 
-const NOBODY: LinkEvents = { data() {}, drained() {}, closed() {} };
+const NO_EVENTS: LinkEvents = { data() {}, drained() {}, closed() {} };
 
 /**
  * One end of an in-process link. Bytes are copied on delivery, so the sender may reuse its memory after `drained`, and
@@ -21,7 +21,7 @@ class InProcessEnd implements Link {
   /** The memory for copies. A separate allocation for each would cost more than the rest of a small delivery. */
   readonly #slab: BatchSlab;
   #peer: InProcessEnd | undefined;
-  #events: LinkEvents = NOBODY;
+  #events: LinkEvents = NO_EVENTS;
   #outgoing: Uint8Array[] = [];
   #outgoingBytes = 0;
   #flushWaits = false;
@@ -40,7 +40,7 @@ class InProcessEnd implements Link {
   }
 
   open(events: LinkEvents): void {
-    invariant(this.#events === NOBODY, 'a link is opened once');
+    invariant(this.#events === NO_EVENTS, 'a link is opened once');
     this.#events = events;
     this.#peer!.#flushSoon();
   }
@@ -87,7 +87,7 @@ class InProcessEnd implements Link {
   #flush(): void {
     this.#flushWaits = false;
     const peer = this.#peer!;
-    if (this.#closed || peer.#paused || peer.#events === NOBODY) return;
+    if (this.#closed || peer.#paused || peer.#events === NO_EVENTS) return;
     if (this.#outgoingBytes > 0) {
       const bytes = this.#takeOutgoing();
       peer.#events.data(bytes);

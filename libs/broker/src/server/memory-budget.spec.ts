@@ -29,18 +29,18 @@ describe('a memory budget', () => {
 
   it('wakes each waiter once per release, even one that immediately waits again', () => {
     const budget = new MemoryBudget(10);
-    let asked = 0;
+    let request = 0;
     const again = (): void => {
-      asked += 1;
+      request += 1;
       budget.whenFree(again);
     };
     budget.whenFree(again);
     budget.take(20);
     budget.give(20);
-    expect(asked).toBe(1);
+    expect(request).toBe(1);
     budget.forget(again);
     budget.give(0);
-    expect(asked).toBe(1);
+    expect(request).toBe(1);
   });
 
   it('without a limit is never spent', () => {

@@ -6,7 +6,7 @@ const WINDOW_MS = 1_000;
 export class RateLimitedLog {
   #windowEndMs = 0;
   #written = 0;
-  #leftOut = 0;
+  #suppressed = 0;
 
   constructor(
     readonly logger: Logger,
@@ -17,13 +17,13 @@ export class RateLimitedLog {
   warn(message: string, fields?: LogFields): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs >= this.#windowEndMs) {
-      if (this.#leftOut > 0) this.logger.warn(`${this.#leftOut} similar log lines were suppressed`);
+      if (this.#suppressed > 0) this.logger.warn(`${this.#suppressed} similar log lines were suppressed`);
       this.#windowEndMs = nowMs + WINDOW_MS;
       this.#written = 0;
-      this.#leftOut = 0;
+      this.#suppressed = 0;
     }
     if (this.#written === this.linesPerSecondMax) {
-      this.#leftOut += 1;
+      this.#suppressed += 1;
       return;
     }
     this.#written += 1;

@@ -12,8 +12,8 @@ import {
   encodeResponse,
   errorCode,
 } from '@trunkline/protocol';
-import type { Parts } from '../parts.js';
-import { type AnyHandler, CLOSE_CONNECTION, NO_ANSWER, servedVersions, shownVersions } from './handler.js';
+import type { BrokerComponents } from '../components.js';
+import { type AnyHandler, CLOSE_CONNECTION, NO_RESPONSE, servedVersions, shownVersions } from './handler.js';
 import type { MemoryBudget } from './memory-budget.js';
 import { type ApiMetrics, type BrokerMetrics, countRequest } from './metrics.js';
 import type { RequestContext } from './request-context.js';
@@ -26,7 +26,7 @@ export type Outcome =
   | { readonly kind: 'close'; readonly why: string };
 
 /** What all requests of a connection have in common. */
-export type ConnectionFacts = Pick<RequestContext, 'clientHost' | 'listenerName' | 'connectionId' | 'closed'>;
+export type ConnectionInfo = Pick<RequestContext, 'clientHost' | 'listenerName' | 'connectionId' | 'closed'>;
 
 interface Route {
   readonly handler: AnyHandler;
@@ -40,7 +40,7 @@ interface Route {
 
 export interface RouterOptions {
   readonly handlers: readonly AnyHandler[];
-  readonly parts: Parts;
+  readonly components: BrokerComponents;
   readonly metrics: BrokerMetrics;
   readonly logger: Logger;
   /** trunkline.request.max.heap.bytes */
@@ -53,7 +53,7 @@ export interface RouterOptions {
   readonly hasNodes?: boolean;
 }
 
-function answered(chunks: readonly Uint8Array[]): Outcome {
+function responseOutcome(chunks: readonly Uint8Array[]): Outcome {
   return { kind: 'response', chunks, bytes: byteLength(chunks) };
 }
 
@@ -122,7 +122,7 @@ export class Router {
    * @returns The heap that the request holds until it is done. Undefined if it is too large to start while `heap` is
    *   spent: `done` is not called, and the caller routes the frame again later.
    */
-  route(frame: Uint8Array, connection: ConnectionFacts, done: (outcome: Outcome) => void): number | undefined {
+  route(frame: Uint8Array, connection: ConnectionInfo, done: (outcome: Outcome) => void): number | undefined {
     const call = this.#decode(frame, connection);
     if ('kind' in call) {
       done(call);
@@ -134,13 +134,13 @@ export class Router {
     return call.heapBytes;
   }
 
-  #decode(frame: Uint8Array, connection: ConnectionFacts): Call | Outcome {
+  #decode(frame: Uint8Array, connection: ConnectionInfo): Call | Outcome {
     try {
       const route = this.#routes.get(apiKeyOf(frame));
       const received = decodeRequestHeader(frame, route?.readLimits);
       const { api, apiVersion, body } = received;
       if (route === undefined || apiVersion < route.first || apiVersion > route.last) {
-        return this.#unserved(received, route);
+        return this.#unsupported(received, route);
       }
       const request = decodeRequestBody(api, apiVersion, body);
       const heapBytes = route.readLimits.decodedBytesMax - body.left;
@@ -152,8 +152,8 @@ export class Router {
 
   #run(call: Call, done: (outcome: Outcome) => void): void {
     const { route, received, request, connection } = call;
-    const { parts, metrics } = this.#options;
-    const beganMs = parts.clock.monotonicMs();
+    const { components, metrics } = this.#options;
+    const startedMs = components.clock.monotonicMs();
     route.metrics.requests += 1;
     route.metrics.requestBytes += call.frameBytes;
     metrics.requestsInFlight += 1;
@@ -174,38 +174,38 @@ export class Router {
     const finish = (outcome: Outcome): void => {
       metrics.requestsInFlight -= 1;
       const bytes = outcome.kind === 'response' ? outcome.bytes : 0;
-      countRequest(route.metrics, parts.clock.monotonicMs() - beganMs, bytes);
+      countRequest(route.metrics, components.clock.monotonicMs() - startedMs, bytes);
       this.#ordinaryHeapBytes -= ordinaryBytes;
       this.heap.give(call.heapBytes);
       done(outcome);
     };
-    let answer: unknown;
+    let response: unknown;
     try {
-      answer = route.handler.handle(request, parts, context);
+      response = route.handler.handle(request, components, context);
     } catch (error) {
       finish(this.#failed(call, context, error));
       return;
     }
-    if (answer instanceof Promise) {
-      answer.then(
+    if (response instanceof Promise) {
+      response.then(
         (later: unknown) => finish(this.#encoded(call, context, later)),
         (error: unknown) => finish(this.#failed(call, context, error)),
       );
-    } else finish(this.#encoded(call, context, answer));
+    } else finish(this.#encoded(call, context, response));
   }
 
-  #encoded(call: Call, context: RequestContext, answer: unknown): Outcome {
+  #encoded(call: Call, context: RequestContext, response: unknown): Outcome {
     try {
-      return this.#encode(call, answer);
+      return this.#encode(call, response);
     } catch (error) {
       return this.#failed(call, context, error);
     }
   }
 
-  #encode({ received: { api, apiVersion, correlationId } }: Call, answer: unknown): Outcome {
-    if (answer === NO_ANSWER) return NONE;
-    if (answer === CLOSE_CONNECTION) return { kind: 'close', why: `${api.name} failed, and the client expects no response` };
-    return answered(encodeResponse(api, apiVersion, correlationId, answer as ResponseOf<AnyApi>));
+  #encode({ received: { api, apiVersion, correlationId } }: Call, response: unknown): Outcome {
+    if (response === NO_RESPONSE) return NONE;
+    if (response === CLOSE_CONNECTION) return { kind: 'close', why: `${api.name} failed, and the client expects no response` };
+    return responseOutcome(encodeResponse(api, apiVersion, correlationId, response as ResponseOf<AnyApi>));
   }
 
   #failed(call: Call, context: RequestContext, reason: unknown): Outcome {
@@ -240,14 +240,14 @@ export class Router {
     return { kind: 'close', why: 'the request could not be decoded' };
   }
 
-  #unserved({ api, apiVersion, correlationId, clientId }: ReceivedRequest, route: Route | undefined): Outcome {
+  #unsupported({ api, apiVersion, correlationId, clientId }: ReceivedRequest, route: Route | undefined): Outcome {
     if (route !== undefined && api.key === ApiVersions.key) {
       const [minVersion, maxVersion] = shownVersions(route.handler);
       const body = {
         errorCode: errorCode('UNSUPPORTED_VERSION'),
         apiKeys: [{ apiKey: api.key, minVersion, maxVersion }],
       };
-      return answered(encodeResponse(ApiVersions, 0, correlationId, body));
+      return responseOutcome(encodeResponse(ApiVersions, 0, correlationId, body));
     }
     const served = route === undefined ? 'is not supported' : `supports versions ${route.first} to ${route.last}`;
     const client = printable(clientId ?? '', 64);
@@ -266,5 +266,5 @@ interface Call {
   readonly request: unknown;
   readonly frameBytes: number;
   readonly heapBytes: number;
-  readonly connection: ConnectionFacts;
+  readonly connection: ConnectionInfo;
 }

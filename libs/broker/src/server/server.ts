@@ -31,7 +31,7 @@ export interface ServerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** The budget of unread responses. Fetches check it before they read. */
-  readonly answers: MemoryBudget;
+  readonly responses: MemoryBudget;
   readonly scheduler: Scheduler;
   /** Connections over sockets that the process has descriptors for. Default: no limit but `max.connections`. */
   readonly socketsMax?: number | undefined;
@@ -44,7 +44,7 @@ export class Server implements ConnectionHost {
   readonly metrics: BrokerMetrics;
   readonly clock: Clock;
   readonly budget: MemoryBudget;
-  readonly answers: MemoryBudget;
+  readonly responses: MemoryBudget;
   readonly scheduler: Scheduler;
   readonly #socketsMax: number;
   readonly #network: Network;
@@ -71,7 +71,7 @@ export class Server implements ConnectionHost {
     this.metrics = options.metrics;
     this.clock = options.clock;
     this.budget = new MemoryBudget(options.limits.queuedRequestBytesMax);
-    this.answers = options.answers;
+    this.responses = options.responses;
     this.scheduler = options.scheduler;
     this.#socketsMax = options.socketsMax ?? Infinity;
     this.#network = options.network;
@@ -109,10 +109,10 @@ export class Server implements ConnectionHost {
   /** Adopts a link as a connection of that listener, or closes it if a limit is reached. */
   accept(link: Link, listenerName: string): void {
     const host = hostOf(link.remote);
-    const refused = this.#refusal(host);
-    if (refused !== undefined) {
+    const rejection = this.#rejectionReason(host);
+    if (rejection !== undefined) {
       this.metrics.closed('limit');
-      this.#connectionLimitLog.warn(`connection from ${host} refused: ${refused}`);
+      this.#connectionLimitLog.warn(`connection from ${host} refused: ${rejection}`);
       link.open({ data() {}, drained() {}, closed() {} });
       link.destroy();
       return;
@@ -120,8 +120,8 @@ export class Server implements ConnectionHost {
     this.metrics.connectionsAccepted += 1;
     this.metrics.connectionsOpen += 1;
     this.#perHost.set(host, (this.#perHost.get(host) ?? 0) + 1);
-    const facts = { clientHost: `/${host}`, listenerName, connectionId: this.#nextId++ };
-    const connection = new Connection(link, facts, this);
+    const info = { clientHost: `/${host}`, listenerName, connectionId: this.#nextId++ };
+    const connection = new Connection(link, info, this);
     this.#connections.set(connection, host);
     if (host !== IN_PROCESS_HOST) this.#silent.set(connection, this.clock.monotonicMs());
     this.#timer ??= this.clock.after(CHECK_EVERY_MS, () => this.#check());
@@ -129,7 +129,7 @@ export class Server implements ConnectionHost {
 
   closing(connection: Connection, reason: CloseReason, why: string): void {
     this.metrics.closed(reason);
-    const line = `connection ${connection.facts.connectionId} from ${connection.remote} closed: ${printable(why, 400)}`;
+    const line = `connection ${connection.info.connectionId} from ${connection.remote} closed: ${printable(why, 400)}`;
     if (reason === 'idle') this.#log.logger.debug(line);
     else (reason === 'limit' ? this.#connectionLimitLog : this.#log).warn(line);
   }
@@ -157,9 +157,9 @@ export class Server implements ConnectionHost {
     for (const connection of this.#connections.keys()) connection.drain();
     if (this.#connections.size > 0) {
       await new Promise<void>((resolve) => {
-        const late = this.clock.after(this.limits.drainMsMax, resolve);
+        const timeout = this.clock.after(this.limits.drainMsMax, resolve);
         this.#whenEmpty = () => {
-          late.cancel();
+          timeout.cancel();
           resolve();
         };
       });
@@ -168,7 +168,7 @@ export class Server implements ConnectionHost {
     this.#timer?.cancel();
   }
 
-  #refusal(host: string): string | undefined {
+  #rejectionReason(host: string): string | undefined {
     const { limits } = this;
     if (this.#closing) return 'the broker is shutting down';
     const full = this.#fullReason(host);
@@ -219,7 +219,7 @@ export class Server implements ConnectionHost {
     };
     shed(this.budget, 'requests', 0.5, 'incomplete or parked requests, and queued.max.request.bytes is reached');
     shed(this.router.heap, 'heap', 0.5, 'a decoded, parked request, and the memory for decoded requests is exhausted');
-    shed(this.answers, 'responses', 2, 'unread responses, and trunkline.queued.max.response.bytes is exceeded');
+    shed(this.responses, 'responses', 2, 'unread responses, and trunkline.queued.max.response.bytes is exceeded');
   }
 
   /** One timer checks all connections, because a timer per request would cost more than the request. */

@@ -7,14 +7,14 @@ import type {
   EndQuorumEpochResponse,
   Leadership,
 } from '@trunkline/raft';
-import type { Told } from '../../peers/peers.js';
+import type { PeerResponse } from '../../peers/peers.js';
 import { isNamedMetadata } from './metadata-partition.js';
 import {
-  type WireForm,
-  type WireWorld,
+  type RaftCodec,
+  type CodecContext,
   bareLeadership,
   isTopLevel,
-  onlyOne,
+  onlyPartition,
   readClusterId,
   readEndpoints,
   readEpoch,
@@ -23,10 +23,10 @@ import {
   writeClusterId,
   writeEndpoints,
   writeLeadership,
-} from './wire-form.js';
+} from './raft-codec.js';
 
 /** BeginQuorumEpoch (53). */
-export const beginQuorumEpochForm: WireForm<
+export const beginQuorumEpochCodec: RaftCodec<
   typeof BeginQuorumEpoch,
   BeginQuorumEpochRequest,
   BeginQuorumEpochResponse
@@ -44,7 +44,7 @@ export const beginQuorumEpochForm: WireForm<
     leaderEndpoints,
   }),
   readRequest: ({ clusterId, voterId, topics, leaderEndpoints }) => {
-    const { voterDirectoryId, leaderId, leaderEpoch } = onlyOne(topics, isNamedMetadata);
+    const { voterDirectoryId, leaderId, leaderEpoch } = onlyPartition(topics, isNamedMetadata);
     return {
       api: 'begin-quorum-epoch',
       clusterId: readClusterId(clusterId),
@@ -55,12 +55,12 @@ export const beginQuorumEpochForm: WireForm<
       leaderEndpoints: readEndpoints(leaderEndpoints),
     };
   },
-  writeResponse: (response, world) => writeAnswer(response, world),
-  readResponse: (told, world) => ({ api: 'begin-quorum-epoch', ...readAnswer(told, world) }),
+  writeResponse: (response, context) => writeEpochResponse(response, context),
+  readResponse: (reported, context) => ({ api: 'begin-quorum-epoch', ...readEpochResponse(reported, context) }),
 };
 
 /** EndQuorumEpoch (54). */
-export const endQuorumEpochForm: WireForm<typeof EndQuorumEpoch, EndQuorumEpochRequest, EndQuorumEpochResponse> = {
+export const endQuorumEpochCodec: RaftCodec<typeof EndQuorumEpoch, EndQuorumEpochRequest, EndQuorumEpochResponse> = {
   api: EndQuorumEpoch,
   writeRequest: ({ clusterId, leaderId, leaderEpoch, preferredCandidates, leaderEndpoints }) => ({
     clusterId: writeClusterId(clusterId),
@@ -73,7 +73,7 @@ export const endQuorumEpochForm: WireForm<typeof EndQuorumEpoch, EndQuorumEpochR
     leaderEndpoints,
   }),
   readRequest: ({ clusterId, topics, leaderEndpoints }) => {
-    const { leaderId, leaderEpoch, preferredCandidates } = onlyOne(topics, isNamedMetadata);
+    const { leaderId, leaderEpoch, preferredCandidates } = onlyPartition(topics, isNamedMetadata);
     return {
       api: 'end-quorum-epoch',
       clusterId: readClusterId(clusterId),
@@ -86,22 +86,22 @@ export const endQuorumEpochForm: WireForm<typeof EndQuorumEpoch, EndQuorumEpochR
       leaderEndpoints: readEndpoints(leaderEndpoints),
     };
   },
-  writeResponse: (response, world) => writeAnswer(response, world),
-  readResponse: (told, world) => ({ api: 'end-quorum-epoch', ...readAnswer(told, world) }),
+  writeResponse: (response, context) => writeEpochResponse(response, context),
+  readResponse: (reported, context) => ({ api: 'end-quorum-epoch', ...readEpochResponse(reported, context) }),
 };
 
-function writeAnswer(response: Leadership, world: WireWorld) {
+function writeEpochResponse(response: Leadership, context: CodecContext) {
   if (isTopLevel(response)) return { errorCode: errorCode(response.errorCode), topics: [] };
   const partition = { partitionIndex: 0, ...writeLeadership(response) };
   return {
     errorCode: 0,
     topics: [{ topicName: METADATA_TOPIC, partitions: [partition] }],
-    nodeEndpoints: writeEndpoints(response.nodeEndpoints, world),
+    nodeEndpoints: writeEndpoints(response.nodeEndpoints, context),
   };
 }
 
 /** Both responses have the same shape. */
-function readAnswer(told: Told<typeof BeginQuorumEpoch> | Told<typeof EndQuorumEpoch>, world: WireWorld): Leadership {
-  if (told.errorCode !== 0) return bareLeadership(told.errorCode);
-  return readLeadership(onlyOne(told.topics, isNamedMetadata), told.nodeEndpoints, world);
+function readEpochResponse(reported: PeerResponse<typeof BeginQuorumEpoch> | PeerResponse<typeof EndQuorumEpoch>, context: CodecContext): Leadership {
+  if (reported.errorCode !== 0) return bareLeadership(reported.errorCode);
+  return readLeadership(onlyPartition(reported.topics, isNamedMetadata), reported.nodeEndpoints, context);
 }

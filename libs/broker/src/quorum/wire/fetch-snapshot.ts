@@ -2,10 +2,10 @@ import { METADATA_TOPIC } from '@trunkline/metadata';
 import { FetchSnapshot, errorCode } from '@trunkline/protocol';
 import type { FetchSnapshotRequest, FetchSnapshotResponse } from '@trunkline/raft';
 import {
-  type WireForm,
+  type RaftCodec,
   bareLeadership,
   isTopLevel,
-  onlyOne,
+  onlyPartition,
   readClusterId,
   readEpoch,
   readLeadership,
@@ -14,12 +14,12 @@ import {
   writeClusterId,
   writeEndpoints,
   writeLeadership,
-} from './wire-form.js';
+} from './raft-codec.js';
 
 const isMetadata = ({ name }: { readonly name: string }): boolean => name === METADATA_TOPIC;
 
 /** FetchSnapshot (59). */
-export const fetchSnapshotForm: WireForm<typeof FetchSnapshot, FetchSnapshotRequest, FetchSnapshotResponse> = {
+export const fetchSnapshotCodec: RaftCodec<typeof FetchSnapshot, FetchSnapshotRequest, FetchSnapshotResponse> = {
   api: FetchSnapshot,
   writeRequest: ({ clusterId, replicaId, maxBytes, ...rest }) => {
     const { replicaDirectoryId, currentLeaderEpoch, snapshotId, position } = rest;
@@ -28,7 +28,7 @@ export const fetchSnapshotForm: WireForm<typeof FetchSnapshot, FetchSnapshotRequ
     return { clusterId: writeClusterId(clusterId), replicaId, maxBytes, topics };
   },
   readRequest: ({ clusterId, replicaId, maxBytes, topics }) => {
-    const { currentLeaderEpoch, snapshotId, position, replicaDirectoryId } = onlyOne(topics, isMetadata);
+    const { currentLeaderEpoch, snapshotId, position, replicaDirectoryId } = onlyPartition(topics, isMetadata);
     return {
       api: 'fetch-snapshot',
       clusterId: readClusterId(clusterId),
@@ -40,7 +40,7 @@ export const fetchSnapshotForm: WireForm<typeof FetchSnapshot, FetchSnapshotRequ
       maxBytes: Math.max(1, maxBytes),
     };
   },
-  writeResponse: (response, world) => {
+  writeResponse: (response, context) => {
     if (isTopLevel(response)) return { throttleTimeMs: 0, errorCode: errorCode(response.errorCode), topics: [] };
     const { snapshotId, size, position, unalignedRecords } = response;
     const { errorCode: code, ...currentLeader } = writeLeadership(response);
@@ -49,15 +49,15 @@ export const fetchSnapshotForm: WireForm<typeof FetchSnapshot, FetchSnapshotRequ
       throttleTimeMs: 0,
       errorCode: 0,
       topics: [{ name: METADATA_TOPIC, partitions: [partition] }],
-      nodeEndpoints: writeEndpoints(response.nodeEndpoints, world),
+      nodeEndpoints: writeEndpoints(response.nodeEndpoints, context),
     };
   },
-  readResponse: (told, world) => {
-    if (told.errorCode !== 0) return { ...NOTHING, ...bareLeadership(told.errorCode) };
-    const { errorCode: code, currentLeader, ...piece } = onlyOne(told.topics, isMetadata);
+  readResponse: (reported, context) => {
+    if (reported.errorCode !== 0) return { ...NOTHING, ...bareLeadership(reported.errorCode) };
+    const { errorCode: code, currentLeader, ...piece } = onlyPartition(reported.topics, isMetadata);
     return {
       api: 'fetch-snapshot',
-      ...readLeadership({ errorCode: code, ...currentLeader }, told.nodeEndpoints, world),
+      ...readLeadership({ errorCode: code, ...currentLeader }, reported.nodeEndpoints, context),
       snapshotId: idOf(piece.snapshotId),
       size: readOffset(piece.size),
       position: readOffset(piece.position),

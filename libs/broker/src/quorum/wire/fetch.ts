@@ -4,11 +4,11 @@ import { type FetchRequest, type FetchResponse, type LogBatch, NO_RECORDS } from
 import { batchesIn } from '@trunkline/records';
 import { METADATA_TOPIC_ID } from './metadata-partition.js';
 import {
-  type WireForm,
-  type WireWorld,
+  type RaftCodec,
+  type CodecContext,
   bareLeadership,
   isTopLevel,
-  onlyOne,
+  onlyPartition,
   readClusterId,
   readEpoch,
   readLeadership,
@@ -18,13 +18,13 @@ import {
   writeClusterId,
   writeEndpoints,
   writeLeadership,
-} from './wire-form.js';
+} from './raft-codec.js';
 
 const isMetadata = ({ topicId }: { readonly topicId: string }): boolean => topicId === METADATA_TOPIC_ID;
 const UNKNOWN = -1n;
 
 /** Fetch (1) of the metadata log, by a replica of it. */
-export const fetchForm: WireForm<typeof Fetch, FetchRequest, FetchResponse> = {
+export const fetchCodec: RaftCodec<typeof Fetch, FetchRequest, FetchResponse> = {
   api: Fetch,
   writeRequest: (request) => ({
     clusterId: writeClusterId(request.clusterId),
@@ -32,46 +32,46 @@ export const fetchForm: WireForm<typeof Fetch, FetchRequest, FetchResponse> = {
     maxWaitMs: request.maxWaitMs,
     minBytes: 0,
     maxBytes: request.maxBytes,
-    topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partitionAsked(request)] }],
+    topics: [{ topicId: METADATA_TOPIC_ID, partitions: [requestPartition(request)] }],
     forgottenTopicsData: [],
   }),
-  readRequest: (asked) => {
-    const partition = onlyOne(asked.topics, isMetadata);
+  readRequest: (requested) => {
+    const partition = onlyPartition(requested.topics, isMetadata);
     return {
       api: 'fetch',
-      clusterId: readClusterId(asked.clusterId),
-      replicaId: readNode(asked.replicaState.replicaId),
+      clusterId: readClusterId(requested.clusterId),
+      replicaId: readNode(requested.replicaState.replicaId),
       replicaDirectoryId: partition.replicaDirectoryId,
       currentLeaderEpoch: readEpoch(partition.currentLeaderEpoch),
       fetchOffset: readOffset(partition.fetchOffset),
       lastFetchedEpoch: readEpoch(partition.lastFetchedEpoch),
       highWatermark: readWatermark(partition.highWatermark),
-      maxWaitMs: Math.max(0, asked.maxWaitMs),
-      maxBytes: bytesAsked(asked, partition.partitionMaxBytes),
+      maxWaitMs: Math.max(0, requested.maxWaitMs),
+      maxBytes: requestedBytes(requested, partition.partitionMaxBytes),
     };
   },
-  writeResponse: (response, world) => {
+  writeResponse: (response, context) => {
     if (isTopLevel(response)) return { throttleTimeMs: 0, errorCode: errorCode(response.errorCode), responses: [] };
     return {
       throttleTimeMs: 0,
       errorCode: 0,
-      responses: [{ topicId: METADATA_TOPIC_ID, partitions: [partitionTold(response)] }],
-      nodeEndpoints: writeEndpoints(response.nodeEndpoints, world).map((node) => ({ ...node, rack: null })),
+      responses: [{ topicId: METADATA_TOPIC_ID, partitions: [responsePartition(response)] }],
+      nodeEndpoints: writeEndpoints(response.nodeEndpoints, context).map((node) => ({ ...node, rack: null })),
     };
   },
-  readResponse: (told, world) => {
-    if (told.errorCode !== 0) return { ...NOTHING, ...bareLeadership(told.errorCode) };
-    const partition = onlyOne(told.responses, isMetadata);
+  readResponse: (reported, context) => {
+    if (reported.errorCode !== 0) return { ...NOTHING, ...bareLeadership(reported.errorCode) };
+    const partition = onlyPartition(reported.responses, isMetadata);
     const { divergingEpoch, snapshotId, records } = partition;
     const leader = { errorCode: partition.errorCode, ...partition.currentLeader };
     return {
       api: 'fetch',
-      ...readLeadership(leader, told.nodeEndpoints, world),
+      ...readLeadership(leader, reported.nodeEndpoints, context),
       highWatermark: readWatermark(partition.highWatermark),
       logStartOffset: readOffset(partition.logStartOffset),
-      ...(divergingEpoch.epoch >= 0 && { divergingEpoch: placeOf(divergingEpoch) }),
-      ...(snapshotId.epoch >= 0 && { snapshotId: placeOf(snapshotId) }),
-      records: records === null ? [] : readRecords(records, world),
+      ...(divergingEpoch.epoch >= 0 && { divergingEpoch: readEpochEnd(divergingEpoch) }),
+      ...(snapshotId.epoch >= 0 && { snapshotId: readEpochEnd(snapshotId) }),
+      records: records === null ? [] : readRecords(records, context),
     };
   },
 };
@@ -83,7 +83,7 @@ const NOTHING = {
   records: [],
 };
 
-function partitionAsked(request: FetchRequest) {
+function requestPartition(request: FetchRequest) {
   const { currentLeaderEpoch, fetchOffset, lastFetchedEpoch, replicaDirectoryId, highWatermark } = request;
   return {
     partition: 0,
@@ -97,7 +97,7 @@ function partitionAsked(request: FetchRequest) {
   };
 }
 
-function partitionTold(response: FetchResponse) {
+function responsePartition(response: FetchResponse) {
   const { highWatermark, logStartOffset, divergingEpoch, snapshotId, records } = response;
   const { errorCode: code, ...currentLeader } = writeLeadership(response);
   return {
@@ -114,17 +114,17 @@ function partitionTold(response: FetchResponse) {
 }
 
 /** A replica of Apache Kafka sets only the request-level limit. */
-function bytesAsked({ maxBytes }: FetchAsked, partitionMaxBytes: number): number {
+function requestedBytes({ maxBytes }: FetchAsked, partitionMaxBytes: number): number {
   if (maxBytes === NO_RECORDS) return NO_RECORDS;
   return Math.max(1, partitionMaxBytes > 0 ? Math.min(maxBytes, partitionMaxBytes) : maxBytes);
 }
 
-const placeOf = (place: { readonly epoch: number; readonly endOffset: bigint }) => ({
-  epoch: readEpoch(place.epoch),
-  endOffset: readOffset(place.endOffset),
+const readEpochEnd = (position: { readonly epoch: number; readonly endOffset: bigint }) => ({
+  epoch: readEpoch(position.epoch),
+  endOffset: readOffset(position.endOffset),
 });
 
 /** Throws CORRUPT_MESSAGE. */
-function readRecords(bytes: Uint8Array, { crc32c }: WireWorld): readonly LogBatch[] {
+function readRecords(bytes: Uint8Array, { crc32c }: CodecContext): readonly LogBatch[] {
   return Array.from(batchesIn(bytes), (batch) => logBatchOf(batch, crc32c));
 }

@@ -8,6 +8,6 @@ export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid;
 export const isNamedMetadata = ({ topicName }: { readonly topicName: string }): boolean => topicName === METADATA_TOPIC;
 
 /** Whether a fetch is for the metadata log. */
-export function asksForMetadata({ topics }: FetchRequest): boolean {
+export function isMetadataFetch({ topics }: FetchRequest): boolean {
   return topics.length === 1 && topics[0]!.topicId === METADATA_TOPIC_ID;
 }

@@ -3,10 +3,10 @@ import { Vote, errorCode } from '@trunkline/protocol';
 import type { VoteRequest, VoteResponse } from '@trunkline/raft';
 import { isNamedMetadata } from './metadata-partition.js';
 import {
-  type WireForm,
+  type RaftCodec,
   bareLeadership,
   isTopLevel,
-  onlyOne,
+  onlyPartition,
   readClusterId,
   readEpoch,
   readLeadership,
@@ -15,10 +15,10 @@ import {
   writeClusterId,
   writeEndpoints,
   writeLeadership,
-} from './wire-form.js';
+} from './raft-codec.js';
 
 /** Vote (52). */
-export const voteForm: WireForm<typeof Vote, VoteRequest, VoteResponse> = {
+export const voteCodec: RaftCodec<typeof Vote, VoteRequest, VoteResponse> = {
   api: Vote,
   writeRequest: (request) => {
     const { clusterId, voterId, voterDirectoryId, replicaEpoch, replicaId, replicaDirectoryId } = request;
@@ -40,7 +40,7 @@ export const voteForm: WireForm<typeof Vote, VoteRequest, VoteResponse> = {
     };
   },
   readRequest: ({ clusterId, voterId, topics }) => {
-    const partition = onlyOne(topics, isNamedMetadata);
+    const partition = onlyPartition(topics, isNamedMetadata);
     return {
       api: 'vote',
       clusterId: readClusterId(clusterId),
@@ -54,19 +54,19 @@ export const voteForm: WireForm<typeof Vote, VoteRequest, VoteResponse> = {
       preVote: partition.preVote,
     };
   },
-  writeResponse: (response, world) => {
+  writeResponse: (response, context) => {
     if (isTopLevel(response)) return { errorCode: errorCode(response.errorCode), topics: [] };
     const partition = { partitionIndex: 0, ...writeLeadership(response), voteGranted: response.voteGranted };
     return {
       errorCode: 0,
       topics: [{ topicName: METADATA_TOPIC, partitions: [partition] }],
-      nodeEndpoints: writeEndpoints(response.nodeEndpoints, world),
+      nodeEndpoints: writeEndpoints(response.nodeEndpoints, context),
     };
   },
-  readResponse: (told, world) => {
-    if (told.errorCode !== 0) return { api: 'vote', ...bareLeadership(told.errorCode), voteGranted: false };
-    const partition = onlyOne(told.topics, isNamedMetadata);
-    const leadership = readLeadership(partition, told.nodeEndpoints, world);
+  readResponse: (reported, context) => {
+    if (reported.errorCode !== 0) return { api: 'vote', ...bareLeadership(reported.errorCode), voteGranted: false };
+    const partition = onlyPartition(reported.topics, isNamedMetadata);
+    const leadership = readLeadership(partition, reported.nodeEndpoints, context);
     return { api: 'vote', ...leadership, voteGranted: partition.voteGranted };
   },
 };

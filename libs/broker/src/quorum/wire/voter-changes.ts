@@ -6,7 +6,7 @@ import type {
   VoterChangeResponse,
 } from '@trunkline/raft';
 import {
-  type WireForm,
+  type RaftCodec,
   bareLeadership,
   endpointOf,
   readClusterId,
@@ -16,13 +16,13 @@ import {
   readNode,
   writeClusterId,
   writeLeadership,
-} from './wire-form.js';
+} from './raft-codec.js';
 
 /** The KRaft versions that this voter supports (KIP-853). */
 const KRAFT_VERSIONS = { minSupportedVersion: 0, maxSupportedVersion: 1 };
 
 /** AddRaftVoter (80). Its response does not name the leader. */
-export const addRaftVoterForm: WireForm<typeof AddRaftVoter, AddRaftVoterRequest, VoterChangeResponse> = {
+export const addRaftVoterCodec: RaftCodec<typeof AddRaftVoter, AddRaftVoterRequest, VoterChangeResponse> = {
   api: AddRaftVoter,
   writeRequest: ({ clusterId, timeoutMs, voterId, voterDirectoryId, listeners, ackWhenCommitted }) => ({
     clusterId: writeClusterId(clusterId),
@@ -54,7 +54,7 @@ export const addRaftVoterForm: WireForm<typeof AddRaftVoter, AddRaftVoterRequest
 };
 
 /** RemoveRaftVoter (81). Its response does not name the leader. */
-export const removeRaftVoterForm: WireForm<typeof RemoveRaftVoter, RemoveRaftVoterRequest, VoterChangeResponse> = {
+export const removeRaftVoterCodec: RaftCodec<typeof RemoveRaftVoter, RemoveRaftVoterRequest, VoterChangeResponse> = {
   api: RemoveRaftVoter,
   writeRequest: ({ clusterId, voterId, voterDirectoryId }) => ({
     clusterId: writeClusterId(clusterId),
@@ -80,7 +80,7 @@ export const removeRaftVoterForm: WireForm<typeof RemoveRaftVoter, RemoveRaftVot
 };
 
 /** UpdateRaftVoter (82). Its response has no error message. */
-export const updateRaftVoterForm: WireForm<typeof UpdateRaftVoter, UpdateRaftVoterRequest, VoterChangeResponse> = {
+export const updateRaftVoterCodec: RaftCodec<typeof UpdateRaftVoter, UpdateRaftVoterRequest, VoterChangeResponse> = {
   api: UpdateRaftVoter,
   writeRequest: ({ clusterId, currentLeaderEpoch, voterId, voterDirectoryId, listeners }) => ({
     clusterId: writeClusterId(clusterId),
@@ -104,10 +104,10 @@ export const updateRaftVoterForm: WireForm<typeof UpdateRaftVoter, UpdateRaftVot
     const { host, port } = endpointOf(leader?.endpoints ?? [], listenerName) ?? { host: '', port: 0 };
     return { throttleTimeMs: 0, errorCode: code, currentLeader: { leaderId, leaderEpoch, host, port } };
   },
-  readResponse: ({ errorCode: code, currentLeader }, world) => {
+  readResponse: ({ errorCode: code, currentLeader }, context) => {
     const { leaderId, leaderEpoch, host, port } = currentLeader;
     const endpoints = host === '' ? [] : [{ nodeId: leaderId, host, port }];
-    const leadership = readLeadership({ errorCode: code, leaderId, leaderEpoch }, endpoints, world);
+    const leadership = readLeadership({ errorCode: code, leaderId, leaderEpoch }, endpoints, context);
     return { api: 'update-raft-voter', ...leadership, errorMessage: undefined };
   },
 };

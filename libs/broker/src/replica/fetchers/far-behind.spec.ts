@@ -31,7 +31,7 @@ async function produce(name: string, bytes: number): Promise<string> {
 const isInSync = (name: string) => (): boolean =>
   cluster!
     .node(1)
-    .broker.parts.metadata.image.topics.byName(name)!
+    .broker.components.metadata.image.topics.byName(name)!
     .partitions[0]!.isr.includes(3 as never);
 
 it('a follower that is far behind on one partition does not delay the producers of another', async () => {

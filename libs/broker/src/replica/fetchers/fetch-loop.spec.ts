@@ -4,15 +4,15 @@ import { DEFAULT_LOG_CONFIG } from '@trunkline/log';
 import { crc32c } from '@trunkline/platform';
 import { type Decoded, Fetch } from '@trunkline/protocol';
 import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk, until } from '@trunkline/testing';
-import { type AskPeer, type Asked, PeerGone, type Peers, type Told } from '../../peers/peers.js';
+import { type PeerRequestOptions, type PeerRequest, PeerGone, type Peers, type PeerResponse } from '../../peers/peers.js';
 import { Partition } from '../partition.js';
 import { replicationSettings } from '../replication-settings.js';
 import { ReplicaFlow } from '../throttle/replica-flow.js';
 import { ReplicaFetchers } from './replica-fetchers.js';
 
-type Answer = Told<typeof Fetch>;
-type PartitionAnswer = Answer['responses'][number]['partitions'][number];
-type Question = Asked<typeof Fetch> & Pick<Decoded<(typeof Fetch)['request']>, 'sessionEpoch'>;
+type FetchResponse = PeerResponse<typeof Fetch>;
+type PartitionResponse = FetchResponse['responses'][number]['partitions'][number];
+type FetchBody = PeerRequest<typeof Fetch> & Pick<Decoded<(typeof Fetch)['request']>, 'sessionEpoch'>;
 
 const TOPIC_ID = 'abcdefghijklmnopqrstuv' as Uuid;
 const [LEADER, SELF] = [nodeId(1), nodeId(2)];
@@ -28,22 +28,22 @@ const SETTINGS = replicationSettings({ integer: () => 0 });
 
 /** A fake leader that records requests, and responds when the test says so. */
 class Leader implements Peers {
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   /** The limit of the first partition in the last request. */
   bytesWanted: number | undefined;
-  #answer: (answer: Answer) => void = () => {};
-  #into: AskPeer['into'];
+  #respond: (response: FetchResponse) => void = () => {};
+  #into: PeerRequestOptions['into'];
 
   ask: Peers['ask'] = (id, _api, request, { signal, into }) => {
     this.#into = into;
-    const { sessionEpoch, topics } = request as Question;
+    const { sessionEpoch, topics } = request as FetchBody;
     this.bytesWanted = topics[0]?.partitions[0]?.partitionMaxBytes;
-    const wishes = topics.flatMap(({ partitions }) =>
+    const params = topics.flatMap(({ partitions }) =>
       partitions.map(({ partition, currentLeaderEpoch }) => `${partition} in ${currentLeaderEpoch}`),
     );
-    this.asked.push(`${sessionEpoch}: ${wishes.join()}`);
+    this.requests.push(`${sessionEpoch}: ${params.join()}`);
     return new Promise((resolve, reject) => {
-      this.#answer = resolve as (answer: Answer) => void;
+      this.#respond = resolve as (response: FetchResponse) => void;
       signal?.addEventListener('abort', () => reject(new PeerGone(id, 'is no longer awaited', false)));
     });
   };
@@ -55,11 +55,11 @@ class Leader implements Peers {
     const { bytes } = batchOf([value], { baseOffset, leaderEpoch: 1 });
     const records = this.#into!(bytes.byteLength);
     records.set(bytes);
-    await this.answers([{ partitionIndex: 0, records }]);
+    await this.responds([{ partitionIndex: 0, records }]);
     return records.buffer;
   }
 
-  async answers(partitions: readonly Partial<PartitionAnswer>[] = []): Promise<void> {
+  async responds(partitions: readonly Partial<PartitionResponse>[] = []): Promise<void> {
     const full = partitions.map((each) => ({
       errorCode: 0,
       highWatermark: 0n,
@@ -69,12 +69,12 @@ class Leader implements Peers {
       ...each,
     }));
     const responses = [{ topicId: TOPIC_ID, partitions: full }];
-    this.#answer({ errorCode: 0, sessionId: 7, responses } as unknown as Answer);
-    await turn();
+    this.#respond({ errorCode: 0, sessionId: 7, responses } as unknown as FetchResponse);
+    await attempt();
   }
 }
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const attempt = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function following() {
   const clock = new ManualClock();
@@ -90,7 +90,7 @@ function following() {
     settings: { ...SETTINGS, fetchWaitMs: 500, fetchersPerLeader: 1, fetchBytesMax: 1 << 20 },
     flow,
   });
-  const world = {
+  const context = {
     nodeId: SELF,
     lagMaxMs: 1000,
     brokerEpoch: () => 1n,
@@ -98,10 +98,10 @@ function following() {
     monotonicMs: () => clock.monotonicMs(),
     hasProposal: () => {},
   };
-  return { leader, fetchers, world };
+  return { leader, fetchers, context };
 }
 
-const reign = (leaderEpoch: number, leader: NodeId = LEADER) => ({
+const stateAt = (leaderEpoch: number, leader: NodeId = LEADER) => ({
   leaderEpoch: leaderEpoch as Epoch,
   partitionEpoch: leaderEpoch,
   leader,
@@ -110,74 +110,74 @@ const reign = (leaderEpoch: number, leader: NodeId = LEADER) => ({
 });
 
 describe('a fetch loop', () => {
-  async function begun() {
-    const { leader, fetchers, world } = following();
+  async function started() {
+    const { leader, fetchers, context } = following();
     const follow = async (index: number): Promise<Partition> => {
       const log = await new LogFixture().open(CONFIG);
-      const parts = { topic: 'orders', topicId: TOPIC_ID, index, log, config: CONFIG, world };
-      const partition = await Partition.open(parts, reign(1));
+      const options = { topic: 'orders', topicId: TOPIC_ID, index, log, config: CONFIG, context };
+      const partition = await Partition.open(options, stateAt(1));
       fetchers.placed(partition);
-      await turn();
+      await attempt();
       return partition;
     };
     const first = await follow(0);
-    await leader.answers([{ partitionIndex: 0 }]);
+    await leader.responds([{ partitionIndex: 0 }]);
     return { leader, fetchers, follow, first };
   }
 
   it('starts a new session when it abandons a fetch, because the leader would not repeat that response', async () => {
-    const { leader, fetchers, follow } = await begun();
-    expect(leader.asked).toEqual(['0: 0 in 1', '1: ']);
+    const { leader, fetchers, follow } = await started();
+    expect(leader.requests).toEqual(['0: 0 in 1', '1: ']);
     await follow(1);
-    expect(leader.asked.slice(2)).toEqual(['0: 0 in 1,1 in 1']);
+    expect(leader.requests.slice(2)).toEqual(['0: 0 in 1,1 in 1']);
     fetchers.close();
   });
 
   it('requests large responses only while it keeps up', async () => {
-    const { leader, fetchers, follow } = await begun();
+    const { leader, fetchers, follow } = await started();
     await follow(1);
     expect(leader.bytesWanted).toBe(1 << 18);
     await leader.sends(0, 'all there is');
     await until('it requests more', () => leader.bytesWanted === 1 << 20);
     const records = batchOf(['one of many'], { baseOffset: 1, leaderEpoch: 1 }).bytes;
-    await leader.answers([{ partitionIndex: 0, highWatermark: 100n, records }]);
+    await leader.responds([{ partitionIndex: 0, highWatermark: 100n, records }]);
     await until('it requests less', () => leader.bytesWanted === 1 << 18);
     fetchers.close();
   });
 
   it('ignores a response to a request of its previous role, because the log may have been truncated since', async () => {
-    const { leader, fetchers, follow, first } = await begun();
+    const { leader, fetchers, follow, first } = await started();
     await follow(1); // The other connection is now parked, so the next change does not abort this fetch.
-    await first.become(reign(3));
+    await first.become(stateAt(3));
     fetchers.placed(first);
-    await turn();
-    expect(leader.asked).toHaveLength(3);
-    await leader.answers([{ partitionIndex: 0, records: batchOf(['old']).bytes }]);
+    await attempt();
+    expect(leader.requests).toHaveLength(3);
+    await leader.responds([{ partitionIndex: 0, records: batchOf(['old']).bytes }]);
     expect(first.log.endOffset).toBe(0);
-    expect(leader.asked.at(-1)).toBe('1: 0 in 3');
+    expect(leader.requests.at(-1)).toBe('1: 0 in 3');
     fetchers.close();
   });
 });
 
 describe('the response buffer', () => {
-  async function begun() {
-    const { leader, fetchers, world } = following();
+  async function started() {
+    const { leader, fetchers, context } = following();
     const disk = new GatedDisk(new SimDisk({ seed: 1 }));
     const config = { ...CONFIG, flush: 'group-commit' } as const;
     const log = await new LogFixture(disk).open(config);
     const partition = await Partition.open(
-      { topic: 'orders', topicId: TOPIC_ID, index: 0, log, config, world },
-      reign(1),
+      { topic: 'orders', topicId: TOPIC_ID, index: 0, log, config, context },
+      stateAt(1),
     );
     fetchers.placed(partition);
-    await turn();
+    await attempt();
     const values = async (from = 0): Promise<string[]> =>
       (await recordsOf(log, from)).map(({ value }) => fromUtf8(value!));
     return { leader, fetchers, disk, partition, values };
   }
 
   it('is reused, and readers still get the right records from every offset', async () => {
-    const { leader, fetchers, values } = await begun();
+    const { leader, fetchers, values } = await started();
     const sent = [9_000, 10, 5_000, 6_000, 20, 30].map((bytes, at) => `${at}`.repeat(bytes));
     const held = new Set<ArrayBufferLike>();
     for (const [at, value] of sent.entries()) held.add(await leader.sends(at, value));
@@ -187,16 +187,16 @@ describe('the response buffer', () => {
   });
 
   it('is not reused when a new leader epoch fetches before the last response is on disk', async () => {
-    const { leader, fetchers, disk, partition, values } = await begun();
+    const { leader, fetchers, disk, partition, values } = await started();
     const sent = ['a', 'b'].map((letter) => letter.repeat(5_000));
     disk.hold();
     const first = await leader.sends(0, sent[0]!);
-    const changed = partition.become(reign(3));
-    await turn();
+    const changed = partition.become(stateAt(3));
+    await attempt();
     disk.release();
     await changed;
     fetchers.placed(partition);
-    await turn();
+    await attempt();
     expect(await leader.sends(1, sent[1]!)).not.toBe(first);
     expect(await values()).toEqual(sent);
     fetchers.close();

@@ -2,7 +2,7 @@ import { type Crc32c, epoch, backoffDelayMs } from '@trunkline/kernel';
 import { clampedOffset } from '../clamped-offset.js';
 import type { FollowerRole } from '../follower-role.js';
 import type { Partition } from '../partition.js';
-import type { FollowerWish } from './leader-session.js';
+import type { FollowerFetchRequest } from './leader-session.js';
 
 /** The leader's successful response for one partition. */
 export interface PartitionData {
@@ -12,7 +12,7 @@ export interface PartitionData {
   readonly records: Uint8Array | null;
 }
 
-const REST_MS_MIN = 20;
+const INITIAL_BACKOFF_MS = 20;
 /**
  * The share of the fetch limit for a partition that is catching up. Its large responses would delay the partitions that
  * producers wait for.
@@ -23,7 +23,7 @@ const CATCH_UP_SHARE = 1 / 4;
 export class FollowedPartition {
   readonly key: string;
   /** The partition is not fetched before this time. */
-  restUntilMs = 0;
+  retryAtMs = 0;
   /** Its log is being truncated or its start moved, so it is not fetched. */
   isBusy = false;
   /**
@@ -32,7 +32,7 @@ export class FollowedPartition {
    */
   isBehind = false;
   /** The last request. A response to any other, such as one of a previous role with another log end, is ignored. */
-  asked: FollowerWish | undefined;
+  lastRequest: FollowerFetchRequest | undefined;
   #failures = 0;
   #bytesMax = 0;
   #keepsUp = false;
@@ -45,21 +45,21 @@ export class FollowedPartition {
   }
 
   /** Whether to stop following, because the epoch or role has changed, or the log has failed or been deleted. */
-  get isOver(): boolean {
+  get isStopped(): boolean {
     return this.role.ended || this.partition.follower !== this.role || this.partition.ended !== undefined;
   }
 
   /** Whether all fetched records are known to be in the log's files, so that the response buffer is free. */
   get hasStoredAll(): boolean {
     const { log } = this.partition;
-    return !this.isBusy && !this.isOver && log.durableEnd >= log.endOffset;
+    return !this.isBusy && !this.isStopped && log.durableEnd >= log.endOffset;
   }
 
-  wish(fetchBytesMax: number): FollowerWish {
+  nextRequest(fetchBytesMax: number): FollowerFetchRequest {
     const partitionMaxBytes = this.#keepsUp ? fetchBytesMax : Math.ceil(fetchBytesMax * CATCH_UP_SHARE);
     this.#bytesMax = partitionMaxBytes;
     const { fetchOffset, lastFetchedEpoch, logStartOffset, awaitedAbove } = this.role.position;
-    this.asked = {
+    this.lastRequest = {
       topicId: this.partition.topicId,
       partition: this.partition.index,
       currentLeaderEpoch: this.role.leaderEpoch,
@@ -69,7 +69,7 @@ export class FollowedPartition {
       partitionMaxBytes,
       ...(awaitedAbove === undefined ? {} : { highWatermark: awaitedAbove }),
     };
-    return this.asked;
+    return this.lastRequest;
   }
 
   /** Applies a response. Returns a promise if the log must first be truncated or its start moved. */
@@ -77,13 +77,13 @@ export class FollowedPartition {
     { highWatermark, logStartOffset, divergingEpoch, records }: PartitionData,
     crc32c: Crc32c,
   ): void | Promise<void> {
-    const { epoch: parting, endOffset } = divergingEpoch;
-    if (parting >= 0) return this.role.diverged({ epoch: epoch(parting), endOffset: clampedOffset(endOffset) });
-    const answer = {
+    const { epoch: divergentEpoch, endOffset } = divergingEpoch;
+    if (divergentEpoch >= 0) return this.role.diverged({ epoch: epoch(divergentEpoch), endOffset: clampedOffset(endOffset) });
+    const response = {
       highWatermark: clampedOffset(highWatermark),
       logStartOffset: clampedOffset(logStartOffset),
     };
-    return this.role.take(records === null ? [] : [records], answer, crc32c);
+    return this.role.take(records === null ? [] : [records], response, crc32c);
   }
 
   /** Records a successful response with `bytes` of records. */
@@ -95,9 +95,9 @@ export class FollowedPartition {
   }
 
   /** Backs off exponentially. Returns whether this is the first failure in a row. */
-  failed(nowMs: number, restMsMax: number): boolean {
+  failed(nowMs: number, backoffMsMax: number): boolean {
     this.#failures += 1;
-this.restUntilMs = nowMs + backoffDelayMs({ initialMs: REST_MS_MIN, maxMs: restMsMax }, this.#failures);
+this.retryAtMs = nowMs + backoffDelayMs({ initialMs: INITIAL_BACKOFF_MS, maxMs: backoffMsMax }, this.#failures);
     this.#keepsUp = false;
     return this.#failures === 1;
   }

@@ -1,7 +1,7 @@
 import type { Offset, Uuid } from '@trunkline/kernel';
 
 /** A follower's fetch parameters for one partition. */
-export interface FollowerWish {
+export interface FollowerFetchRequest {
   readonly topicId: Uuid;
   readonly partition: number;
   readonly currentLeaderEpoch: number;
@@ -13,16 +13,16 @@ export interface FollowerWish {
   readonly highWatermark?: Offset;
 }
 
-interface TopicWishes {
+interface TopicRequests {
   readonly topicId: Uuid;
-  readonly partitions: FollowerWish[];
+  readonly partitions: FollowerFetchRequest[];
 }
 
 /** The session part of a fetch request. */
 export interface SessionPart {
   readonly sessionId: number;
   readonly sessionEpoch: number;
-  readonly topics: readonly TopicWishes[];
+  readonly topics: readonly TopicRequests[];
   readonly forgottenTopicsData: readonly { readonly topicId: Uuid; readonly partitions: readonly number[] }[];
 }
 
@@ -32,21 +32,21 @@ const LAST_EPOCH = 0x7fff_ffff;
 export class LeaderSession {
   #id = 0;
   #epoch = 0;
-  #asked = new Map<string, FollowerWish>();
+  #sent = new Map<string, FollowerFetchRequest>();
 
   /** Builds the next request from the parameters of all partitions. */
-  next(wishes: ReadonlyMap<string, FollowerWish>): SessionPart {
+  next(requests: ReadonlyMap<string, FollowerFetchRequest>): SessionPart {
     const isNew = this.#epoch === 0;
-    const asked = isNew ? [...wishes] : [...wishes].filter(([key, wish]) => !isSame(wish, this.#asked.get(key)));
-    const forgotten = isNew ? [] : [...this.#asked].filter(([key]) => !wishes.has(key));
-    this.#asked = new Map(wishes);
+    const request = isNew ? [...requests] : [...requests].filter(([key, params]) => !isSame(params, this.#sent.get(key)));
+    const forgotten = isNew ? [] : [...this.#sent].filter(([key]) => !requests.has(key));
+    this.#sent = new Map(requests);
     const [sessionId, sessionEpoch] = [this.#id, this.#epoch];
     this.#epoch = this.#epoch === LAST_EPOCH ? 1 : this.#epoch + 1;
     return {
       sessionId,
       sessionEpoch,
-      topics: topicsOf(asked.map(([, wish]) => wish)),
-      forgottenTopicsData: topicsOf(forgotten.map(([, wish]) => wish)).map(({ topicId, partitions }) => ({
+      topics: topicsOf(request.map(([, params]) => params)),
+      forgottenTopicsData: topicsOf(forgotten.map(([, params]) => params)).map(({ topicId, partitions }) => ({
         topicId,
         partitions: partitions.map(({ partition }) => partition),
       })),
@@ -54,7 +54,7 @@ export class LeaderSession {
   }
 
   /** Records the session id of a response; 0 means that the leader keeps no session. */
-  answered(sessionId: number): void {
+  onResponse(sessionId: number): void {
     if (sessionId === 0) this.reset();
     this.#id = sessionId;
   }
@@ -62,28 +62,28 @@ export class LeaderSession {
   /** Starts over. The next request closes any session that the leader still has. */
   reset(): void {
     this.#epoch = 0;
-    this.#asked.clear();
+    this.#sent.clear();
   }
 }
 
-function isSame(wish: FollowerWish, asked: FollowerWish | undefined): boolean {
+function isSame(params: FollowerFetchRequest, request: FollowerFetchRequest | undefined): boolean {
   return (
-    asked !== undefined &&
-    asked.fetchOffset === wish.fetchOffset &&
-    asked.currentLeaderEpoch === wish.currentLeaderEpoch &&
-    asked.lastFetchedEpoch === wish.lastFetchedEpoch &&
-    asked.logStartOffset === wish.logStartOffset &&
-    asked.highWatermark === wish.highWatermark &&
-    asked.partitionMaxBytes === wish.partitionMaxBytes
+    request !== undefined &&
+    request.fetchOffset === params.fetchOffset &&
+    request.currentLeaderEpoch === params.currentLeaderEpoch &&
+    request.lastFetchedEpoch === params.lastFetchedEpoch &&
+    request.logStartOffset === params.logStartOffset &&
+    request.highWatermark === params.highWatermark &&
+    request.partitionMaxBytes === params.partitionMaxBytes
   );
 }
 
-function topicsOf(wishes: readonly FollowerWish[]): TopicWishes[] {
-  const topics = new Map<Uuid, TopicWishes>();
-  for (const wish of wishes) {
-    const { topicId } = wish;
+function topicsOf(requests: readonly FollowerFetchRequest[]): TopicRequests[] {
+  const topics = new Map<Uuid, TopicRequests>();
+  for (const params of requests) {
+    const { topicId } = params;
     const topic = topics.get(topicId) ?? { topicId, partitions: [] };
-    topic.partitions.push(wish);
+    topic.partitions.push(params);
     topics.set(topicId, topic);
   }
   return [...topics.values()];

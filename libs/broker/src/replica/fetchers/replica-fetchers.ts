@@ -1,6 +1,6 @@
 import type { FollowerRole } from '../follower-role.js';
 import type { Partition } from '../partition.js';
-import { FetchLoop, type FetchWorld } from './fetch-loop.js';
+import { FetchLoop, type FetchLoopContext } from './fetch-loop.js';
 import { FollowedPartition } from './followed-partition.js';
 
 /**
@@ -11,10 +11,10 @@ import { FollowedPartition } from './followed-partition.js';
 export class ReplicaFetchers {
   readonly #loops = new Map<string, FetchLoop>();
   /** The roles that are already in a loop. Loops hand them over to each other. */
-  readonly #begun = new WeakSet<FollowerRole>();
+  readonly #started = new WeakSet<FollowerRole>();
   #closed = false;
 
-  constructor(private readonly world: FetchWorld) {}
+  constructor(private readonly context: FetchLoopContext) {}
 
   /** The number of fetch loops. */
   get size(): number {
@@ -25,8 +25,8 @@ export class ReplicaFetchers {
   placed(partition: Partition): void {
     const { follower } = partition;
     if (follower === undefined || follower.ended || partition.ended !== undefined) return;
-    if (this.#begun.has(follower)) return;
-    this.#begun.add(follower);
+    if (this.#started.has(follower)) return;
+    this.#started.add(follower);
     this.#follow(new FollowedPartition(partition, follower));
   }
 
@@ -42,18 +42,18 @@ export class ReplicaFetchers {
 
   /** Partitions of a topic are spread over the loops. */
   #loop({ role: { leaderId }, partition: { topicId, index }, isBehind }: FollowedPartition): FetchLoop {
-    const { fetchersPerLeader } = this.world.settings;
-    const fetcher = (sumOf(topicId) + index) % Math.max(1, fetchersPerLeader);
+    const { fetchersPerLeader } = this.context.settings;
+    const fetcher = (hashOf(topicId) + index) % Math.max(1, fetchersPerLeader);
     const name = `${isBehind ? 'behind' : 'replica'}-${fetcher}`;
     const key = `${leaderId} ${name}`;
-    const pace = { areBehind: isBehind, pass: (followed: FollowedPartition) => this.#follow(followed) };
-    const loop = this.#loops.get(key) ?? new FetchLoop(leaderId, name, this.world, pace);
+    const selection = { areBehind: isBehind, handOver: (followed: FollowedPartition) => this.#follow(followed) };
+    const loop = this.#loops.get(key) ?? new FetchLoop(leaderId, name, this.context, selection);
     this.#loops.set(key, loop);
     return loop;
   }
 }
 
-function sumOf(text: string): number {
+function hashOf(text: string): number {
   let sum = 0;
   for (let at = 0; at < text.length; at++) sum = (sum * 31 + text.charCodeAt(at)) >>> 0;
   return sum;

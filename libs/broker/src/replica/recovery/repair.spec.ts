@@ -4,8 +4,8 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
 import { startTestCluster, type TestCluster, type TestClusterOptions, until } from '@trunkline/testing';
-import { directories, valuesOf } from '../../../test/log-dirs-world.js';
-import { FIRST_SEGMENT, TestPartition } from '../../../test/repair-world.js';
+import { directories, valuesOf } from '../../../test/requests.js';
+import { FIRST_SEGMENT, TestPartition } from '../../../test/test-partition.js';
 
 let cluster: TestCluster;
 let partition: TestPartition;
@@ -48,7 +48,7 @@ async function readDamaged(node: number): Promise<void> {
 async function expectRepaired(node: number, damaged: Uint8Array): Promise<void> {
   const kept = await until('the damaged log is a stray', async () => (await partition.directories(node, '-stray'))[0]);
   expect(await readFile(join(kept, FIRST_SEGMENT))).toEqual(damaged);
-  expect(cluster.node(node).broker.parts.replicas.partition('t', 0)?.log.endOffset).toBe(partition.acknowledged.length);
+  expect(cluster.node(node).broker.components.replicas.partition('t', 0)?.log.endOffset).toBe(partition.acknowledged.length);
   await until('it is in sync', () => partition.state.isr.some((id) => id === node));
   await until('it serves every record', async () => {
     expect(await valuesOf(partition.at(node), 't', 0)).toEqual(partition.acknowledged);
@@ -79,7 +79,7 @@ describe('a replica in which a read finds damage', () => {
     const damaged = await partition.damage(2, 3);
     await readDamaged(2);
     await expectRepaired(2, damaged);
-    const { at } = cluster.node(2).broker.parts.directories.placed({ topic: 't', partition: 0 })!;
+    const { at } = cluster.node(2).broker.components.directories.placed({ topic: 't', partition: 0 })!;
     await until('the controller knows its directory', () => partition.state.directories.includes(at.id));
   });
 

@@ -12,8 +12,8 @@ import {
   type TestCluster,
   until,
 } from '@trunkline/testing';
-import { type Asking, createTopic, directories, produce, valuesOf } from '../../../test/log-dirs-world.js';
-import { TestPartition } from '../../../test/repair-world.js';
+import { type SendRequest, createTopic, directories, produce, valuesOf } from '../../../test/requests.js';
+import { TestPartition } from '../../../test/test-partition.js';
 
 /** While `code` is set, every write fails, except those of the metadata log if `sparesMetadata`. */
 class FullDisk extends NodeDisk {
@@ -38,7 +38,7 @@ class FullDisk extends NodeDisk {
 let broker: TestBroker | undefined;
 let cluster: TestCluster | undefined;
 let scratch: string | undefined;
-const ask: Asking = (...request) => broker!.send(...request);
+const send: SendRequest = (...request) => broker!.send(...request);
 afterEach(async () => {
   await broker?.stop();
   await cluster?.stop();
@@ -55,17 +55,17 @@ describe('a single broker whose disk was full', () => {
     scratch = dirname(dirs[0]!);
     const disk = new FullDisk();
     broker = await startTestBroker({ disk, dataDir: dirs[0]!, config: { 'log.dirs': dirs.join() } });
-    await createTopic(ask, 't', 1);
-    expect(await produce(ask, 't', 0, 'a')).toBe('NONE');
+    await createTopic(send, 't', 1);
+    expect(await produce(send, 't', 0, 'a')).toBe('NONE');
     disk.code = code;
-    expect(await produce(ask, 't', 0, 'lost')).toBe('KAFKA_STORAGE_ERROR');
-    await createTopic(ask, 'u', 1);
+    expect(await produce(send, 't', 0, 'lost')).toBe('KAFKA_STORAGE_ERROR');
+    await createTopic(send, 'u', 1);
     const problem = { severity: 'unavailable', message: expect.stringContaining(code) };
     expect([broker.broker.ready, broker.broker.problems()]).toEqual([false, [problem, problem]]);
     disk.code = undefined;
     await until('it is ready', () => broker!.broker.ready);
-    expect([await produce(ask, 't', 0, 'b'), await produce(ask, 'u', 0, 'c')]).toEqual(['NONE', 'NONE']);
-    expect(await valuesOf(ask, 't', 0)).toEqual(['a', 'b']);
+    expect([await produce(send, 't', 0, 'b'), await produce(send, 'u', 0, 'c')]).toEqual(['NONE', 'NONE']);
+    expect(await valuesOf(send, 't', 0)).toEqual(['a', 'b']);
     expect(broker.broker.problems()).toEqual([]);
   });
 
@@ -74,14 +74,14 @@ describe('a single broker whose disk was full', () => {
     disk.sparesMetadata = false;
     broker = await startTestBroker({ disk });
     disk.code = 'ENOSPC';
-    const created = createTopic(ask, 't', 1).then(() => 'created', String);
+    const created = createTopic(send, 't', 1).then(() => 'created', String);
     await until('it is not ready', () => !broker!.broker.ready);
     expect(broker.broker.problems()).toMatchObject([{ severity: 'unavailable' }]);
     disk.code = undefined;
-    expect([await created, await produce(ask, 't', 0, 'a'), broker.broker.ready]).toEqual(['created', 'NONE', true]);
+    expect([await created, await produce(send, 't', 0, 'a'), broker.broker.ready]).toEqual(['created', 'NONE', true]);
 
     disk.code = 'ENOSPC';
-    const abandoned = createTopic(ask, 'u', 1).then(() => 'created', String);
+    const abandoned = createTopic(send, 'u', 1).then(() => 'created', String);
     await until('it is not ready', () => !broker!.broker.ready);
     await broker.broker.close().catch(() => {}); // It cannot record its shutdown.
     expect(await abandoned).not.toBe('created');
@@ -93,12 +93,12 @@ describe('a single broker whose disk was full', () => {
     const disk = new FullDisk();
     scratch = dirname((await directories('a'))[0]!);
     broker = await startTestBroker({ disk, dataDir: scratch, config: { 'offsets.topic.num.partitions': '1' } });
-    await createTopic(ask, 't', 1);
-    await ask(FindCoordinator, 3, { key: 'g', keyType: 0 });
+    await createTopic(send, 't', 1);
+    await send(FindCoordinator, 3, { key: 'g', keyType: 0 });
     const commit = async (): Promise<string> => {
       const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: 1n, committedMetadata: '' }] }];
       const request = { groupId: 'g', generationIdOrMemberEpoch: -1, memberId: '', topics };
-      return errorName((await ask(OffsetCommit, 8, request)).topics[0]!.partitions[0]!.errorCode);
+      return errorName((await send(OffsetCommit, 8, request)).topics[0]!.partitions[0]!.errorCode);
     };
     expect(await commit()).toBe('NONE');
     disk.code = 'ENOSPC';
@@ -111,15 +111,15 @@ describe('a single broker whose disk was full', () => {
     const disk = new SimDisk({ seed: 1, odds: { keptPercent: 0 } });
     const options = { dataDir: '/data', config: { 'trunkline.disk.reserve.bytes': '0' } };
     broker = await startTestBroker({ ...options, disk: disk.process() });
-    await createTopic(ask, 't', 1);
+    await createTopic(send, 't', 1);
     disk.fail('sync', /t-0.*\.log$/, 'ENOSPC');
-    expect(await produce(ask, 't', 0, 'x'.repeat(2000))).toBe('KAFKA_STORAGE_ERROR');
-    await until('a record is acknowledged', async () => (await produce(ask, 't', 0, 'b')) === 'NONE');
-    const served = await valuesOf(ask, 't', 0);
+    expect(await produce(send, 't', 0, 'x'.repeat(2000))).toBe('KAFKA_STORAGE_ERROR');
+    await until('a record is acknowledged', async () => (await produce(send, 't', 0, 'b')) === 'NONE');
+    const served = await valuesOf(send, 't', 0);
     disk.crash();
     await broker.stop().catch(() => {});
     broker = await startTestBroker({ ...options, disk: disk.process() });
-    expect(await valuesOf(ask, 't', 0)).toEqual(served);
+    expect(await valuesOf(send, 't', 0)).toEqual(served);
   });
 
   it('stays down if records that it acknowledged before a failed sync are gone', async () => {
@@ -128,14 +128,14 @@ describe('a single broker whose disk was full', () => {
     const logger = { ...silentLogger, error: (message: string) => void errors.push(message) };
     const config = { 'trunkline.disk.reserve.bytes': '0', flush: 'os' };
     broker = await startTestBroker({ dataDir: '/data', disk, config, logger });
-    await createTopic(ask, 't', 1);
-    expect(await produce(ask, 't', 0, 'a')).toBe('NONE');
+    await createTopic(send, 't', 1);
+    expect(await produce(send, 't', 0, 'a')).toBe('NONE');
     await (await disk.open(`/data/t-0/${'0'.repeat(20)}.log`)).truncate(0); // The kernel drops the unwritten pages.
     disk.fail('sync', /t-0.*\.log$/, 'ENOSPC');
-    await expect(broker.broker.parts.replicas.partition('t', 0)!.log.flush()).rejects.toThrow('ENOSPC');
+    await expect(broker.broker.components.replicas.partition('t', 0)!.log.flush()).rejects.toThrow('ENOSPC');
     await until('it is fatal', () => broker!.broker.problems().some(({ severity }) => severity === 'fatal'));
     expect(errors).toContainEqual(expect.stringContaining('offsets 0 to 0 were acknowledged and are lost'));
-    expect(await produce(ask, 't', 0, 'b')).not.toBe('NONE');
+    expect(await produce(send, 't', 0, 'b')).not.toBe('NONE');
   });
 });
 

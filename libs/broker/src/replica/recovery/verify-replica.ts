@@ -4,7 +4,7 @@ import { batchesIn } from '@trunkline/records';
 import type { Peers } from '../../peers/peers.js';
 import type { Partition } from '../partition.js';
 
-const LANE = 'replica-verify';
+const CONNECTION = 'replica-verify';
 const FETCH_BYTES = 1024 * 1024;
 /** A follower may learn of the high watermark a little later than its leader. */
 const WAIT_MS = 2000;
@@ -29,7 +29,7 @@ export async function verifyReplica(peers: Peers, partition: Partition, verifica
     if (partition.ended !== undefined) throw partition.ended;
     const topics = [{ topicId, partitions: [{ partition: index, fetchOffset, partitionMaxBytes: FETCH_BYTES }] }];
     const request = { maxWaitMs: WAIT_MS, minBytes: 1, maxBytes: FETCH_BYTES, topics, forgottenTopicsData: [] };
-    const response = await peers.ask(verification.nodeId, Fetch, request, { timeoutMs: TIMEOUT_MS, lane: LANE });
+    const response = await peers.ask(verification.nodeId, Fetch, request, { timeoutMs: TIMEOUT_MS, lane: CONNECTION });
     const data = response.responses[0]?.partitions[0];
     const code = data?.errorCode ?? response.errorCode;
     if (code !== 0) throw new ApiError(errorName(code), `at offset ${fetchOffset}`);

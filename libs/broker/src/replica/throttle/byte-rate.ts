@@ -19,17 +19,17 @@ interface Window {
  * Each call passes the time, which must not decrease.
  */
 export class ByteRate {
-  readonly #remembered: Window[] = [];
+  readonly #retained: Window[] = [];
   #bytes = 0;
 
   constructor(private readonly windows: RateWindows) {}
 
   record(bytes: number, nowMs: number): void {
     this.#forget(nowMs);
-    let latest = this.#remembered.at(-1);
+    let latest = this.#retained.at(-1);
     if (latest === undefined || nowMs - latest.startMs >= this.windows.windowMs) {
       latest = { startMs: nowMs, bytes: 0 };
-      this.#remembered.push(latest);
+      this.#retained.push(latest);
     }
     latest.bytes += bytes;
     this.#bytes += bytes;
@@ -38,7 +38,7 @@ export class ByteRate {
   /** The bytes that may be sent now without exceeding `perSecond`; negative if it is exceeded. */
   leftBytes(perSecond: number, nowMs: number): number {
     this.#forget(nowMs);
-    const sinceMs = nowMs - (this.#remembered[0]?.startMs ?? nowMs);
+    const sinceMs = nowMs - (this.#retained[0]?.startMs ?? nowMs);
     return (perSecond * Math.max(this.windows.windowMs, sinceMs)) / 1000 - this.#bytes;
   }
 
@@ -46,7 +46,7 @@ export class ByteRate {
   restMs(perSecond: number, nowMs: number): number {
     if (this.leftBytes(perSecond, nowMs) >= 0) return 0;
     let [bytes, atMs] = [this.#bytes, nowMs];
-    for (const { startMs, bytes: own } of this.#remembered) {
+    for (const { startMs, bytes: own } of this.#retained) {
       const forgottenMs = startMs + this.#spanMs;
       // Rounded as timers are, because a moment later the window may have expired and the rate risen again.
       const downMs = Math.ceil(startMs + (bytes * 1000) / perSecond);
@@ -62,11 +62,11 @@ export class ByteRate {
   }
 
   #forget(nowMs: number): void {
-    let oldest = this.#remembered[0];
+    let oldest = this.#retained[0];
     while (oldest !== undefined && nowMs - oldest.startMs >= this.#spanMs) {
       this.#bytes -= oldest.bytes;
-      this.#remembered.shift();
-      oldest = this.#remembered[0];
+      this.#retained.shift();
+      oldest = this.#retained[0];
     }
   }
 }

@@ -14,7 +14,7 @@ export type ThrottledPartitions = ReadonlyMap<string, ReadonlySet<number> | 'all
 export const UNLIMITED_BYTES = Number.MAX_SAFE_INTEGER;
 
 /** The minimum delay of a throttled partition, so that it neither spins nor transfers one batch at a time. */
-const REST_MS_MIN = 50;
+const DELAY_MS_MIN = 50;
 
 /**
  * One direction of this node's replication traffic. It counts all bytes, and limits those of throttled partitions
@@ -56,7 +56,7 @@ export class ReplicaFlow {
   restMs(partition: FlowingPartition): number {
     if (!this.throttles(partition)) return 0;
     const restMs = this.#rate.restMs(this.#perSecond, this.clock.monotonicMs());
-    return restMs === 0 ? 0 : Math.max(REST_MS_MIN, Math.ceil(restMs));
+    return restMs === 0 ? 0 : Math.max(DELAY_MS_MIN, Math.ceil(restMs));
   }
 
   /** The bytes that this partition may transfer now. Without a delay, one batch of any size is allowed. */

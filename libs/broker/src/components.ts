@@ -1,0 +1,65 @@
+import type { Clock, Compression, Crc32c, Logger, Random, Uuid } from '@trunkline/kernel';
+import type { MetadataManager, QuorumMetadataLog, TopicAutoCreation } from '@trunkline/metadata';
+import type { BrokerConfig } from './config.js';
+import type { LogDirectories } from './directories/log-directories.js';
+import type { Fetches } from './fetch/fetches.js';
+import type { MetadataEvents } from './metrics/metadata-events.js';
+import type { GroupCoordinator } from './groups/group-coordinator.js';
+import type { Forwarding } from './handlers/controller/forwarding.js';
+import type { ActiveController } from './node/active-controller.js';
+import type { ControllerChannel } from './peers/controller-channel.js';
+import type { Peers } from './peers/peers.js';
+import type { ProducerIds } from './producer-ids.js';
+import type { Purgatory } from './replica/purgatory.js';
+import type { ReplicaManager } from './replica/replica-manager.js';
+import type { ReplicaFlows } from './replica/throttle/replica-flows.js';
+import type { BrokerMetrics } from './server/metrics.js';
+import type { Scheduler } from './server/scheduler.js';
+
+/**
+ * The components of a broker, which `broker.ts` wires together once and passes to every handler.
+ *
+ * Each component has its own file and interface. A handler uses only the ones that it needs.
+ */
+export interface BrokerComponents {
+  readonly config: BrokerConfig;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly crc32c: Crc32c;
+  readonly compression: Compression;
+  /** Runs expensive work in time slices, between other clients' requests. */
+  readonly scheduler: Scheduler;
+  /** Counters; handlers that move records add to `bytesIn`, `bytesOut`, `messagesIn`. */
+  readonly metrics: BrokerMetrics;
+  /** Counters of ISR changes and unclean elections. */
+  readonly events: MetadataEvents;
+  /** The cluster's metadata: `image` to read, `submit` to change. */
+  readonly metadata: MetadataManager;
+  /** The other nodes of the cluster. */
+  readonly peers: Peers;
+  /** Sends requests to the active controller, which may be this node. */
+  readonly controllerChannel: ControllerChannel;
+  /** This node's duties while it is the active controller. */
+  readonly activeController: ActiveController;
+  /** Forwards clients' requests to the active controller. */
+  readonly forwarding: Forwarding;
+  /** This node's replica of the metadata log; undefined on a single node. */
+  readonly quorum: QuorumMetadataLog | undefined;
+  /** Auto-creates requested topics and internal topics, within limits. */
+  readonly autoTopics: TopicAutoCreation;
+  /** The id of the directory that holds the metadata. */
+  readonly directoryId: Uuid;
+  /** The directories that hold partitions. */
+  readonly directories: LogDirectories;
+  /** The partitions that this node hosts. */
+  readonly replicas: ReplicaManager;
+  /** Requests that wait for a watermark. */
+  readonly delayed: Purgatory;
+  readonly fetches: Fetches;
+  /** Replication traffic between this node and others, and its throttles. */
+  readonly flows: ReplicaFlows;
+  readonly producerIds: ProducerIds;
+  /** The consumer groups that this node coordinates. */
+  readonly groups: GroupCoordinator;
+}

@@ -1,5 +1,0 @@
-import { quorumHandler } from '../quorum/quorum-handler.js';
-import { voteForm } from '../quorum/wire/vote.js';
-
-/** Vote (52), v0 to v2: a candidate requests this voter's vote or pre-vote (KIP-595, KIP-996). */
-export const vote = quorumHandler(voteForm, (errorCode) => ({ errorCode, topics: [] }), 'nodes');

@@ -1,5 +1,0 @@
-import { quorumHandler } from '../quorum/quorum-handler.js';
-import { endQuorumEpochForm } from '../quorum/wire/epochs.js';
-
-/** EndQuorumEpoch (54), v0 and v1: the quorum leader resigns and names its preferred successors (KIP-595). */
-export const endQuorumEpoch = quorumHandler(endQuorumEpochForm, (errorCode) => ({ errorCode, topics: [] }), 'nodes');

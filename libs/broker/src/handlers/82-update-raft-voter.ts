@@ -1,9 +1,0 @@
-import { quorumHandler } from '../quorum/quorum-handler.js';
-import { updateRaftVoterForm } from '../quorum/wire/voter-changes.js';
-
-/** UpdateRaftVoter (82), v0: a voter updates its endpoints in the voter set (KIP-853). */
-export const updateRaftVoter = quorumHandler(
-  updateRaftVoterForm,
-  (errorCode) => ({ throttleTimeMs: 0, errorCode }),
-  'nodes',
-);

@@ -1,0 +1,29 @@
+import { listReassignments } from '@trunkline/metadata';
+import { ListPartitionReassignments } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { adminError } from '../admin-error.js';
+import { byTopic } from './by-topic.js';
+import { DESCRIBED_MAX, requireAtMost } from './request-size.js';
+
+/**
+ * ListPartitionReassignments (46), v0: lists ongoing reassignments of some or all partitions. Served from this node's
+ * metadata image, which includes any change that another broker has acknowledged.
+ */
+export const listPartitionReassignments = handler<typeof ListPartitionReassignments>({
+  api: ListPartitionReassignments,
+  handle: ({ topics }, { metadata }) => {
+    requireAtMost(topics?.reduce((sum, { partitionIndexes }) => sum + partitionIndexes.length, 0) ?? 0, DESCRIBED_MAX);
+    const request = topics?.map(({ name, partitionIndexes }) => ({ topic: name, partitions: partitionIndexes }));
+    const response = [...byTopic(listReassignments(metadata.image.topics, request))].map(([name, ongoing]) => ({
+      name,
+      partitions: ongoing.map(({ partition: { index, replicas, addingReplicas, removingReplicas } }) => ({
+        partitionIndex: index,
+        replicas,
+        addingReplicas,
+        removingReplicas,
+      })),
+    }));
+    return { throttleTimeMs: 0, ...adminError(undefined), topics: response };
+  },
+  failed: (_request, error) => ({ throttleTimeMs: 0, ...adminError(error), topics: [] }),
+});

@@ -1,0 +1,54 @@
+import { ApiError } from '@trunkline/kernel';
+import type { FeatureUpdate } from '@trunkline/metadata';
+import { UpdateFeatures, type UpdateFeaturesRequest } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { adminError } from '../admin-error.js';
+import { withTimeout } from '../with-timeout.js';
+import { CHANGED_MAX, requireAtMost } from './request-size.js';
+
+/** Indexed by Kafka's upgrade type; 0 is unknown. */
+const KINDS: readonly (FeatureUpdate['kind'] | undefined)[] = [
+  undefined,
+  'upgrade',
+  'safe-downgrade',
+  'unsafe-downgrade',
+];
+/** From this version on, the request has an upgrade type instead of `allow_downgrade`. */
+const UPGRADE_TYPE_FROM = 1;
+/** From this version on, there is one result for all features. */
+const ONE_RESULT_FROM = 2;
+
+/** UpdateFeatures (57), v0 to v2: changes feature levels atomically (KIP-584). `validate_only` exists from v1. */
+export const updateFeatures = handler<typeof UpdateFeatures>({
+  api: UpdateFeatures,
+  handle: async ({ featureUpdates, validateOnly, timeoutMs }, { metadata, clock, quorum }, { apiVersion }) => {
+    requireAtMost(featureUpdates.length, CHANGED_MAX);
+    const updates = featureUpdates.map((update) => updateOf(update, apiVersion));
+    const voters = quorum?.status.voters.map(({ id }) => id) ?? [];
+    const work = metadata.submit((controller) => controller.updateFeatures(updates, { validateOnly, voters }));
+    await withTimeout(clock, timeoutMs, work);
+    return { throttleTimeMs: 0, ...adminError(undefined), results: resultsOf(featureUpdates, undefined, apiVersion) };
+  },
+  failed: ({ featureUpdates }, error, { apiVersion }) => ({
+    throttleTimeMs: 0,
+    ...adminError(error),
+    results: resultsOf(featureUpdates, error, apiVersion),
+  }),
+});
+
+function updateOf(update: UpdateFeaturesRequest['featureUpdates'][number], apiVersion: number): FeatureUpdate {
+  const { feature, maxVersionLevel, allowDowngrade, upgradeType } = update;
+  const old = allowDowngrade ? 'safe-downgrade' : 'upgrade';
+  const kind = apiVersion >= UPGRADE_TYPE_FROM ? KINDS[upgradeType] : old;
+  if (kind === undefined) throw new ApiError('INVALID_REQUEST', `Feature ${feature}: unknown upgrade type ${upgradeType}`);
+  return { feature, level: maxVersionLevel, kind };
+}
+
+function resultsOf(
+  updates: UpdateFeaturesRequest['featureUpdates'],
+  error: ApiError | undefined,
+  apiVersion: number,
+): readonly { readonly feature: string; readonly errorCode: number; readonly errorMessage: string | null }[] {
+  if (apiVersion >= ONE_RESULT_FROM) return [];
+  return updates.map(({ feature }) => ({ feature, ...adminError(error) }));
+}

@@ -1,0 +1,17 @@
+import { type StaticBrokerConfig, withBrokerFacts } from '@trunkline/metadata';
+import type { BrokerConfig } from '../../config.js';
+import type { BrokerComponents } from '../../components.js';
+
+const cache = new WeakMap<BrokerConfig, StaticBrokerConfig>();
+
+/**
+ * This broker's static config as DescribeConfigs reports it. Returns the same object each time, so results can be
+ * cached.
+ */
+export function ownConfig({ config, metadata }: BrokerComponents): StaticBrokerConfig {
+  const known = cache.get(config);
+  if (known !== undefined) return known;
+  const created = withBrokerFacts(config.statics, metadata.image.brokers.get(config.nodeId));
+  cache.set(config, created);
+  return created;
+}

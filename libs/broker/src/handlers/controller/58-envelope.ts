@@ -1,0 +1,85 @@
+import { ApiError, concatBytes } from '@trunkline/kernel';
+import {
+  Envelope,
+  MALFORMED,
+  type ReceivedRequest,
+  decodeRequestBody,
+  decodeRequestHeader,
+  encodeResponse,
+  errorCode,
+  FRAME_SIZE_BYTES,
+} from '@trunkline/protocol';
+import type { BrokerComponents } from '../../components.js';
+import { type AnyHandler, handler, servedVersions } from '../../server/handler.js';
+import type { RequestContext } from '../../server/request-context.js';
+import { type ForwardedHandler, isForwarded } from './forwarded.js';
+import { requestReadLimits } from '../../server/request-limits.js';
+
+/**
+ * Envelope (58), v0: a broker forwards a client's request to the active controller, which handles it as if the client
+ * had sent it (KIP-590).
+ *
+ * The envelopes of a connection overlap, so that one slow change does not block those of other clients. Only
+ * forwardable requests are accepted; others, including nested envelopes, get INVALID_REQUEST. The principal is ignored,
+ * because authorization is not supported.
+ */
+export function envelope(handlers: readonly AnyHandler[]): AnyHandler {
+  const inner = new Map(handlers.filter(isForwarded).map((one) => [one.api.key, one]));
+  return handler<typeof Envelope>({
+    api: Envelope,
+    between: 'nodes',
+    overlaps: true,
+    handle: async ({ requestData, clientHostAddress }, components, context) => {
+      if (!components.metadata.role.isActive) throw new ApiError('NOT_CONTROLLER', 'this node is not the active controller');
+      const received = readable(() => decodeRequestHeader(requestData));
+      const target = inner.get(received.api.key);
+      if (target === undefined) throw new ApiError('INVALID_REQUEST', `${received.api.name} cannot be forwarded`);
+      const clientHost = `/${addressText(clientHostAddress)}`;
+      const response = await buildResponse(target, received, components, { ...context, clientHost });
+      return { responseData: response, errorCode: 0 };
+    },
+    failed: (_request, error) => ({ responseData: null, errorCode: errorCode(error.code) }),
+  });
+}
+
+/** Returns the response frame with its header and without its size prefix. */
+async function buildResponse(
+  target: ForwardedHandler,
+  { api, apiVersion, correlationId, clientId, body }: ReceivedRequest,
+  components: BrokerComponents,
+  envelopeContext: RequestContext,
+): Promise<Uint8Array> {
+  const [first, last] = servedVersions(target);
+  if (apiVersion < first || apiVersion > last) {
+    throw new ApiError('UNSUPPORTED_VERSION', `${api.name} supports versions ${first} to ${last}, got ${apiVersion}`);
+  }
+  const context = { ...envelopeContext, apiVersion, correlationId, clientId };
+  body.limitTo(requestReadLimits(target, components.config.limits.requestHeapBytesMax));
+  const request = readable(() => decodeRequestBody(api, apiVersion, body));
+  let response: unknown;
+  try {
+    response = await target.decide(request, components, context);
+  } catch (reason) {
+    if (!(reason instanceof ApiError) || reason.code === 'NOT_CONTROLLER') throw reason;
+    response = target.failed(request, reason, context);
+  }
+  return concatBytes(encodeResponse(api, apiVersion, correlationId, response as never)).subarray(FRAME_SIZE_BYTES);
+}
+
+/** A node, not the client, encoded a malformed inner request, so it gets an error and the connection stays open. */
+function readable<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (reason) {
+    if (!(reason instanceof ApiError) || reason.code !== MALFORMED) throw reason;
+    throw new ApiError('INVALID_REQUEST', `the forwarded request is malformed: ${reason.detail}`, { cause: reason });
+  }
+}
+
+/** Formats an IPv4 or IPv6 address. */
+function addressText(bytes: Uint8Array): string {
+  if (bytes.byteLength === 4) return bytes.join('.');
+  if (bytes.byteLength !== 16) return 'unknown';
+  const words = Array.from({ length: 8 }, (_, at) => ((bytes[2 * at] ?? 0) << 8) | (bytes[2 * at + 1] ?? 0));
+  return words.map((word) => word.toString(16)).join(':');
+}

@@ -1,0 +1,22 @@
+import { ApiError, nodeId } from '@trunkline/kernel';
+import { UnregisterBroker } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { adminError } from '../admin-error.js';
+
+/**
+ * UnregisterBroker (64), v0: removes a broker that is permanently gone. Its replicas stay assigned to it until they are
+ * reassigned.
+ *
+ * A single node cannot unregister itself, and returns INVALID_REQUEST.
+ */
+export const unregisterBroker = handler<typeof UnregisterBroker>({
+  api: UnregisterBroker,
+  handle: async ({ brokerId }, { metadata, config }) => {
+    if (config.cluster.isAlone && brokerId === config.nodeId) {
+      throw new ApiError('INVALID_REQUEST', `broker ${brokerId} is the only broker and cannot be unregistered`);
+    }
+    await metadata.submit((controller) => controller.unregisterBroker(nodeId(brokerId)));
+    return { throttleTimeMs: 0, ...adminError(undefined) };
+  },
+  failed: (_request, error) => ({ throttleTimeMs: 0, ...adminError(error) }),
+});

@@ -1,0 +1,76 @@
+import { ApiError } from '@trunkline/kernel';
+import { SUPPORTED_FEATURES } from '@trunkline/metadata';
+import { ApiVersions, type ResponseOf, errorCode } from '@trunkline/protocol';
+import type { BrokerComponents } from '../../components.js';
+import { NODE_SOFTWARE_NAME } from '../../peers/peer-versions.js';
+import { type AnyHandler, handler, shownVersions } from '../../server/handler.js';
+
+/** From this version on, a client sends its software name and version. */
+const NAMES_SOFTWARE_FROM = 3;
+/** From this version on, features with a minimum level of 0 may be listed (KAFKA-17011). */
+const ZERO_LEVELS_FROM = 4;
+const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;
+
+/**
+ * ApiVersions (18), v0 to v4: derived from the list of handlers, so the advertised and served APIs cannot differ.
+ *
+ * The router responds to an unknown version in v0, with the supported range. An invalid software name or version gets
+ * INVALID_REQUEST. Inter-node APIs are advertised only to nodes.
+ */
+export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler {
+  return handler<typeof ApiVersions>({
+    api: ApiVersions,
+    early: true,
+    handle: ({ clientSoftwareName, clientSoftwareVersion }, components, { apiVersion }) => {
+      if (apiVersion >= NAMES_SOFTWARE_FROM) {
+        validateSoftware('name', clientSoftwareName);
+        validateSoftware('version', clientSoftwareVersion);
+      }
+      const isNode = clientSoftwareName === NODE_SOFTWARE_NAME;
+      const shown = isNode ? handlers : handlers.filter(({ between }) => between !== 'nodes');
+      return { errorCode: 0, apiKeys: rangesOf(shown), ...features(components, apiVersion) };
+    },
+    failed: (_request, error) => ({ errorCode: errorCode(error.code), apiKeys: [] }),
+  });
+}
+
+/** Adds ApiVersions, which also lists itself, and sorts the handlers by API key. */
+export function withApiVersions(handlers: readonly AnyHandler[]): readonly AnyHandler[] {
+  const all: AnyHandler[] = [...handlers];
+  all.push(apiVersions(all));
+  return all.toSorted((left, right) => left.api.key - right.api.key);
+}
+
+function rangesOf(handlers: readonly AnyHandler[]): ResponseOf<typeof ApiVersions>['apiKeys'] {
+  return handlers
+    .map((one) => {
+      const [minVersion, maxVersion] = shownVersions(one);
+      return { apiKey: one.api.key, minVersion, maxVersion };
+    })
+    .toSorted((left, right) => left.apiKey - right.apiKey);
+}
+
+function features({ metadata: { image } }: BrokerComponents, apiVersion: number): Partial<ResponseOf<typeof ApiVersions>> {
+  const supported = SUPPORTED_FEATURES.filter((one) => one.minSupportedVersion > 0 || apiVersion >= ZERO_LEVELS_FROM);
+  return {
+    supportedFeatures: supported.map(({ name, minSupportedVersion, maxSupportedVersion }) => ({
+      name,
+      minVersion: minSupportedVersion,
+      maxVersion: maxSupportedVersion,
+    })),
+    finalizedFeaturesEpoch: BigInt(image.endOffset - 1),
+    finalizedFeatures: [...image.features].map(([name, level]) => ({
+      name,
+      maxVersionLevel: level,
+      minVersionLevel: level,
+    })),
+  };
+}
+
+function validateSoftware(what: string, text: string): void {
+  if (text.length <= SOFTWARE_LENGTH_MAX && SOFTWARE.test(text)) return;
+  throw new ApiError('INVALID_REQUEST', `the software ${what} may contain only letters, digits, dots and hyphens`);
+}
+
+/** In characters. Bounds the work of the regular expression. */
+const SOFTWARE_LENGTH_MAX = 1024;

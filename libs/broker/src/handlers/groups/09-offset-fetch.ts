@@ -1,0 +1,141 @@
+import { type ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import type { GroupShard, StoredOffset } from '@trunkline/coordinator';
+import type { MetadataImage } from '@trunkline/metadata';
+import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/protocol';
+import type { BrokerComponents } from '../../components.js';
+import { handler } from '../../server/handler.js';
+import { partitionError } from '../partition-error.js';
+import { ResponseBudget, totalBytes } from '../response-budget.js';
+
+/** From this version on, a group-level error has its own field. */
+const GROUP_ERROR_SINCE = 2;
+/** From this version on, a request may name several groups (KIP-709). */
+const BATCH_SINCE = 8;
+/** From this version on, topics are identified by id. */
+const TOPIC_ID_SINCE = 10;
+
+type GroupResponse = NonNullable<OffsetFetchResponse['groups']>[number];
+type TopicResponse = GroupResponse['topics'][number];
+type PartitionResponse = TopicResponse['partitions'][number];
+
+interface TopicQuery {
+  readonly name: string;
+  readonly topicId: Uuid;
+  readonly partitionIndexes: readonly number[];
+}
+
+/** Null `topics` requests all offsets of the group. */
+interface GroupQuery {
+  readonly groupId: string;
+  readonly topics: readonly TopicQuery[] | null;
+}
+
+/**
+ * OffsetFetch (9), v1 to v10: returns the committed offsets of groups.
+ *
+ * Without a commit, or for an unknown topic, partition or group, the result is offset -1, leader epoch -1, empty
+ * metadata and no error. An unknown topic id (v10+) gets UNKNOWN_TOPIC_ID. Null topics (v2+) return every committed
+ * offset. An offset of an earlier topic with the same name is ignored. Only offsets in the log are returned, so without
+ * transactions RequireStable (v7+) never waits. Member id and epoch (v9+) belong to the new group protocol and are
+ * ignored.
+ */
+export const offsetFetch = handler({
+  api: OffsetFetch,
+  handle(request, components, { apiVersion }) {
+    const budget = new ResponseBudget();
+    const groups = queriesOf(request, apiVersion).map((params) => fetchGroup(params, components, apiVersion, budget));
+    return apiVersion < BATCH_SINCE ? single(groups[0]!, apiVersion) : { groups };
+  },
+  failed: (request, error, { apiVersion }) => {
+    const groups = queriesOf(request, apiVersion).map((params) => errorResult(params, error, apiVersion));
+    return apiVersion < BATCH_SINCE ? single(groups[0]!, apiVersion) : { groups };
+  },
+});
+
+function queriesOf({ groupId, topics, groups }: OffsetFetchRequest, apiVersion: number): readonly GroupQuery[] {
+  if (apiVersion >= BATCH_SINCE) return groups;
+  return [{ groupId, topics: topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null }];
+}
+
+function fetchGroup(params: GroupQuery, components: BrokerComponents, apiVersion: number, budget: ResponseBudget): GroupResponse {
+  try {
+    const { machine } = components.groups.shardOf(params.groupId);
+    const { image } = components.metadata;
+    const topics =
+      params.topics === null
+        ? budget.take(params.groupId, () => allOffsets(machine, params.groupId, image, apiVersion), topicsBytes)
+        : params.topics.map((topic) => fetchTopic(machine, params.groupId, topic, image, apiVersion, budget));
+    return { groupId: params.groupId, topics, errorCode: 0 };
+  } catch (reason) {
+    return errorResult(params, partitionError(reason), apiVersion);
+  }
+}
+
+function fetchTopic(
+  machine: GroupShard,
+  groupId: string,
+  { name, topicId, partitionIndexes }: TopicQuery,
+  image: MetadataImage,
+  apiVersion: number,
+  budget: ResponseBudget,
+): TopicResponse {
+  const byId = apiVersion >= TOPIC_ID_SINCE;
+  const topic = byId ? image.topics.byId(topicId) : image.topics.byName(name);
+  const isUnknownId = byId && topic === undefined;
+  const partitions = partitionIndexes.map((index): PartitionResponse => {
+    if (isUnknownId) return emptyResult(index, errorCode('UNKNOWN_TOPIC_ID'));
+    const stored = machine.offset(groupId, topic?.name ?? name, index);
+    if (stored === undefined || !belongsTo(stored, topic?.id)) return emptyResult(index);
+    return budget.take(stored, () => committedResult(index, stored), partitionBytes);
+  });
+  return { name, topicId, partitions };
+}
+
+/** Versions that use topic ids omit topics that no longer exist. */
+function allOffsets(machine: GroupShard, groupId: string, image: MetadataImage, apiVersion: number): TopicResponse[] {
+  const topics: TopicResponse[] = [];
+  for (const [name, offsets] of machine.offsets(groupId)) {
+    const topicId = image.topics.byName(name)?.id;
+    if (topicId === undefined && apiVersion >= TOPIC_ID_SINCE) continue;
+    const partitions: PartitionResponse[] = [];
+    for (const [index, stored] of offsets) if (belongsTo(stored, topicId)) partitions.push(committedResult(index, stored));
+    if (partitions.length > 0) topics.push({ name, topicId: topicId ?? ZERO_UUID, partitions });
+  }
+  return topics;
+}
+
+function topicsBytes(topics: readonly TopicResponse[]): number {
+  return totalBytes(topics, ({ name, partitions }) => (name?.length ?? 0) + totalBytes(partitions, partitionBytes));
+}
+
+function partitionBytes({ metadata }: PartitionResponse): number {
+  return 64 + (metadata?.length ?? 0);
+}
+
+function belongsTo({ topicId }: StoredOffset, current: Uuid | undefined): boolean {
+  return topicId === ZERO_UUID || current === undefined || topicId === current;
+}
+
+function committedResult(partitionIndex: number, { offset, leaderEpoch, metadata }: StoredOffset): PartitionResponse {
+  return { partitionIndex, committedOffset: offset, committedLeaderEpoch: leaderEpoch, metadata, errorCode: 0 };
+}
+
+function emptyResult(partitionIndex: number, code = 0): PartitionResponse {
+  return { partitionIndex, committedOffset: -1n, committedLeaderEpoch: -1, metadata: '', errorCode: code };
+}
+
+/** Up to v1, a group-level error is reported for each partition. */
+function errorResult({ groupId, topics }: GroupQuery, { code }: ApiError, apiVersion: number): GroupResponse {
+  const error = errorCode(code);
+  if (apiVersion >= GROUP_ERROR_SINCE) return { groupId, topics: [], errorCode: error };
+  const each = (topics ?? []).map(({ name, topicId, partitionIndexes }) => ({
+    name,
+    topicId,
+    partitions: partitionIndexes.map((index) => emptyResult(index, error)),
+  }));
+  return { groupId, topics: each, errorCode: error };
+}
+
+function single({ topics, errorCode: code }: GroupResponse, _apiVersion: number): OffsetFetchResponse {
+  return { topics: topics.map(({ name, partitions }) => ({ name: name ?? '', partitions })), errorCode: code ?? 0 };
+}

@@ -1,0 +1,73 @@
+import { ApiError } from '@trunkline/kernel';
+import {
+  FindCoordinator,
+  type FindCoordinatorRequest,
+  type FindCoordinatorResponse,
+  errorCode,
+} from '@trunkline/protocol';
+import type { BrokerComponents } from '../../components.js';
+import { handler } from '../../server/handler.js';
+import { partitionError } from '../partition-error.js';
+
+const KEY_TYPES = { group: 0, transaction: 1, share: 2 } as const;
+
+/** From this version on, a request may name several keys (KIP-699). */
+const BATCH_SINCE = 4;
+
+type Coordinator = NonNullable<FindCoordinatorResponse['coordinators']>[number];
+
+/**
+ * FindCoordinator (10), v0 to v6: returns the address of a group's coordinator on the client's listener.
+ *
+ * The first request creates `__consumer_offsets` and waits for it. Kafka returns COORDINATOR_NOT_AVAILABLE until then,
+ * which a client that does not retry never gets past. An empty group id has a coordinator too. Up to v3 there is one
+ * key; from v4 there are several, each with its own error.
+ *
+ * Transaction (1) and share group (2) coordinators are not supported. They get INVALID_REQUEST, as disabled share
+ * groups do in Kafka, so that the client fails immediately instead of retrying indefinitely.
+ */
+export const findCoordinator = handler({
+  api: FindCoordinator,
+  async handle(request, components, { apiVersion, listenerName }) {
+    if (apiVersion < BATCH_SINCE) return single(await find(request.key, request.keyType, components, listenerName));
+    const coordinators: Coordinator[] = [];
+    for (const key of request.coordinatorKeys) {
+      coordinators.push(await find(key, request.keyType, components, listenerName));
+    }
+    return { coordinators };
+  },
+  failed: (request, error, { apiVersion }) => {
+    if (apiVersion < BATCH_SINCE) return single(errorResult(request.key, error));
+    return { coordinators: keysOf(request).map((key) => errorResult(key, error)) };
+  },
+});
+
+function keysOf({ coordinatorKeys }: FindCoordinatorRequest): readonly string[] {
+  return coordinatorKeys;
+}
+
+async function find(key: string, keyType: number, components: BrokerComponents, listenerName: string): Promise<Coordinator> {
+  try {
+    if (keyType !== KEY_TYPES.group) throw new ApiError('INVALID_REQUEST', notServed(keyType));
+    const { nodeId, host, port } = await components.groups.find(key, listenerName);
+    return { key, errorCode: 0, errorMessage: '', nodeId, host, port };
+  } catch (reason) {
+    return errorResult(key, partitionError(reason));
+  }
+}
+
+function notServed(keyType: number): string {
+  if (keyType === KEY_TYPES.transaction) return 'this broker does not support transactions';
+  if (keyType === KEY_TYPES.share) return 'this broker does not support share groups';
+  return `unknown coordinator type ${keyType}`;
+}
+
+function errorResult(key: string, error: ApiError): Coordinator {
+  return { key, errorCode: errorCode(error.code), errorMessage: error.detail, nodeId: -1, host: '', port: -1 };
+}
+
+/** Up to v3, the error message of a success is the string NONE, as in Kafka. */
+function single(found: Coordinator): FindCoordinatorResponse {
+  const { errorCode: code, errorMessage, nodeId, host, port } = found;
+  return { errorCode: code, errorMessage: code === 0 ? 'NONE' : (errorMessage ?? null), nodeId, host, port };
+}

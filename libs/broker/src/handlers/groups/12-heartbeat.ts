@@ -1,0 +1,24 @@
+import type { GroupError } from '@trunkline/coordinator';
+import { Heartbeat, errorCode } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { requireGroupId } from './group-request.js';
+
+/**
+ * Heartbeat (12), v0 to v4: keeps a member's session alive, and tells it whether to rejoin.
+ *
+ * While the coordinator is loading, the member can do nothing useful about it, so the result is NONE, as in Kafka.
+ */
+export const heartbeat = handler({
+  api: Heartbeat,
+  async handle({ groupId, generationId, memberId, groupInstanceId }, components) {
+    requireGroupId(groupId);
+    const request = { groupId, generation: generationId, memberId, instanceId: groupInstanceId };
+    const error = await components.groups
+      .shardOf(groupId)
+      .submit<GroupError>((reply) => ({ kind: 'heartbeat', request, reply }));
+    return { errorCode: errorCode(error) };
+  },
+  failed: (_request, error) => ({
+    errorCode: error.code === 'COORDINATOR_LOAD_IN_PROGRESS' ? 0 : errorCode(error.code),
+  }),
+});

@@ -1,0 +1,42 @@
+import type { LeaveAnswer } from '@trunkline/coordinator';
+import { LeaveGroup, type LeaveGroupRequest, errorCode } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { requireGroupId } from './group-request.js';
+
+/** From this version on, several members may leave in one request, each with its own error (KIP-345). */
+const BATCH_SINCE = 3;
+
+/**
+ * LeaveGroup (13), v0 to v5: removes members and starts a rebalance of their partitions.
+ *
+ * From v3, an administrator may remove static members by instance id, with an empty member id.
+ */
+export const leaveGroup = handler({
+  api: LeaveGroup,
+  async handle(request, components, { apiVersion }) {
+    const { groupId } = request;
+    requireGroupId(groupId);
+    const leaving = { groupId, members: membersOf(request, apiVersion) };
+    const response = await components.groups
+      .shardOf(groupId)
+      .submit<LeaveAnswer>((reply) => ({ kind: 'leave', request: leaving, reply }));
+    if (apiVersion < BATCH_SINCE) return { errorCode: errorCode(response.members[0]?.error ?? response.error) };
+    return {
+      errorCode: errorCode(response.error),
+      members: response.members.map(({ memberId, instanceId, error }) => ({
+        memberId,
+        groupInstanceId: instanceId,
+        errorCode: errorCode(error),
+      })),
+    };
+  },
+  failed: (_request, error) => ({ errorCode: errorCode(error.code), members: [] }),
+});
+
+function membersOf(
+  { memberId, members }: LeaveGroupRequest,
+  apiVersion: number,
+): readonly { readonly memberId: string; readonly instanceId: string | null }[] {
+  if (apiVersion < BATCH_SINCE) return [{ memberId, instanceId: null }];
+  return members.map((member) => ({ memberId: member.memberId, instanceId: member.groupInstanceId }));
+}

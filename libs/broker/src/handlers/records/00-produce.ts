@@ -1,0 +1,296 @@
+import { ApiError, type Uuid } from '@trunkline/kernel';
+import { INTERNAL_TOPICS } from '@trunkline/metadata';
+import { errorCode, isErrorName, Produce, type ProduceRequest, type ProduceResponse } from '@trunkline/protocol';
+import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } from '@trunkline/records';
+import type { BrokerComponents } from '../../components.js';
+import type { Partition } from '../../replica/partition.js';
+import { PendingProduce, ProducedPartition } from '../../replica/pending-produce.js';
+import { type HandlerResponse, CLOSE_CONNECTION, handler, NO_RESPONSE } from '../../server/handler.js';
+import type { RequestContext } from '../../server/request-context.js';
+import { TIME_SLICE_MS } from '../../server/scheduler.js';
+import { currentLeader, NodeEndpoints } from './current-leader.js';
+import { DecompressionBudget, NEEDS_TIME_SLICE } from './decompression-budget.js';
+
+type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number];
+type RecordError = NonNullable<PartitionResponse['recordErrors']>[number];
+
+interface TopicOutcome {
+  readonly name: string;
+  readonly topicId: Uuid;
+  readonly partitionResponses: readonly PartitionOutcome[];
+}
+
+const ACKS_ALL = -1;
+const ACKS_LEADER = 1;
+const ACKS_NONE = 0;
+const ZSTD_SINCE = 7;
+const TOPIC_IDS_SINCE = 13;
+/** From this version on, a response names the current leader (KIP-951). */
+const CURRENT_LEADER_SINCE = 10;
+/** Up to this version, KAFKA_STORAGE_ERROR is reported as NOT_LEADER_OR_FOLLOWER. */
+const NO_STORAGE_ERROR_UNTIL = 3;
+/** As in Kafka, only this client id of Java's admin client may write to internal topics. */
+const ADMIN_CLIENT_ID = '__admin_client';
+/** Errors that are reported without the log start offset. */
+const WITHOUT_LOG_START: ReadonlySet<string> = new Set([
+  'UNKNOWN_TOPIC_OR_PARTITION',
+  'UNKNOWN_TOPIC_ID',
+  'INVALID_TOPIC_EXCEPTION',
+  'INVALID_REQUIRED_ACKS',
+  'INVALID_PRODUCER_ID_MAPPING',
+  'NOT_LEADER_OR_FOLLOWER',
+  'MESSAGE_TOO_LARGE',
+  'RECORD_LIST_TOO_LARGE',
+  'CORRUPT_MESSAGE',
+  'KAFKA_STORAGE_ERROR',
+]);
+
+const NO_RECORD_ERRORS: readonly RecordError[] = [];
+
+/** The state of one partition of the request. The same object is encoded as its part of the response. */
+class PartitionOutcome extends ProducedPartition implements PartitionResponse {
+  errorCode = 0;
+  errorMessage: string | null = null;
+  recordErrors = NO_RECORD_ERRORS;
+  currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | undefined;
+
+  /** Records an error for a batch that was not appended. */
+  reject(error: ApiError, partition: Partition | undefined): void {
+    this.settle(error.code);
+    this.errorMessage = error.detail;
+    if (error instanceof BatchRefused) {
+      this.recordErrors = error.recordErrors.map(({ batchIndex, message }) => ({
+        batchIndex,
+        batchIndexErrorMessage: message,
+      }));
+    }
+    if (partition === undefined || error instanceof RequestRefused) return;
+    if (!WITHOUT_LOG_START.has(error.code)) this.logStartOffset = partition.log.startOffset;
+  }
+}
+
+/**
+ * Produce (0), v3 to v13: appends one batch per partition. Like Kafka, the broker advertises v0 to v13, but v0 to v2
+ * close the connection.
+ *
+ * Each partition succeeds or fails independently. Appends happen in the tick of the request, so requests in flight
+ * share an fdatasync. A request that needs longer continues in the scheduler's time slices, and the connection's later
+ * requests queue behind it: batches are always appended in the order in which a connection sent them.
+ *
+ * `acks` 1 and -1 respond once the flush mode is satisfied and, for -1, the high watermark has passed the batch; with
+ * one replica these coincide. If too few replicas are in sync, -1 gets NOT_ENOUGH_REPLICAS before the append and
+ * NOT_ENOUGH_REPLICAS_AFTER_APPEND after it. `acks` 0 gets no response, and an error closes the connection. An exact
+ * duplicate of one of a producer's last five batches gets the original offsets. After `timeout_ms`, or at least a
+ * second, the result is REQUEST_TIMED_OUT although the batch is in the log. Internal errors are reported as
+ * KAFKA_STORAGE_ERROR, because UNKNOWN_SERVER_ERROR makes the Java client write duplicates (Redpanda #5355). Batches
+ * are stored as received, except for offsets and epoch, unless the topic sets its own compression type.
+ *
+ * Transactions are not supported. Their batches get INVALID_PRODUCER_ID_MAPPING, as for an unknown transactional id.
+ * Without a transactional id the whole request gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Kafka. Quotas are not
+ * supported: `throttle_time_ms` is 0.
+ */
+export const produce = handler({
+  api: Produce,
+  overlaps: true,
+  handle(request, components, context) {
+    const pending = new PendingProduce();
+    const requested = request.topicData.filter(({ partitionData }) => partitionData.length > 0);
+    const responses = requested.map(({ name, topicId, partitionData }): TopicOutcome => {
+      return { name, topicId, partitionResponses: partitionData.map(({ index }) => new PartitionOutcome(index, pending)) };
+    });
+    const state: ProduceState = {
+      request,
+      components,
+      context,
+      pending,
+      requested,
+      responses,
+      codecs: new DecompressionBudget(components.compression),
+      rejection: requestError(request, components, context),
+      topicAt: 0,
+      partitionAt: 0,
+    };
+    const earlier = unfinished.get(context.closed);
+    if (earlier === undefined && appendSome(state)) return respond(state);
+    return appendRest(state, earlier).then(() => respond(state));
+  },
+  failed(request, error): HandlerResponse<typeof Produce> {
+    if (request.acks === ACKS_NONE) return CLOSE_CONNECTION;
+    const response = error.code === 'UNKNOWN_SERVER_ERROR' ? 'KAFKA_STORAGE_ERROR' : error.code;
+    const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
+      name,
+      topicId,
+      partitionResponses: partitionData.map(({ index }) => ({ index, errorCode: errorCode(response), baseOffset: -1 })),
+    }));
+    return { responses };
+  },
+});
+
+interface ProduceState {
+  readonly request: ProduceRequest;
+  readonly components: BrokerComponents;
+  readonly context: RequestContext;
+  readonly pending: PendingProduce;
+  readonly requested: ProduceRequest['topicData'];
+  readonly responses: readonly TopicOutcome[];
+  readonly codecs: DecompressionBudget;
+  readonly rejection: ApiError | undefined;
+  /** The position in `asked` of the next batch to append. */
+  topicAt: number;
+  partitionAt: number;
+}
+
+/** The latest request of each connection that still has batches to append, by the connection's `closed` signal. */
+const unfinished = new WeakMap<AbortSignal, Promise<void>>();
+
+function respond(state: ProduceState): HandlerResponse<typeof Produce> | Promise<HandlerResponse<typeof Produce>> {
+  const { request, components, context, pending, responses } = state;
+  const rows = (): readonly PartitionOutcome[] => responses.flatMap(({ partitionResponses }) => partitionResponses);
+  if (request.acks === ACKS_NONE) {
+    return rows().some(({ error }) => error !== undefined) ? CLOSE_CONNECTION : NO_RESPONSE;
+  }
+  if (pending.isDone) return buildResponse(responses, state);
+  return new Promise((resolve) => {
+    const done = (): void => resolve(buildResponse(responses, state));
+    pending.wait(components.delayed, context, { timeoutMs: request.timeoutMs, partitions: rows, done });
+  });
+}
+
+/** The error of the request as a whole, if any. As in Kafka, it is reported for each partition. */
+function requestError({ transactionalId, topicData }: ProduceRequest, { delayed }: BrokerComponents, context: RequestContext) {
+  if (transactionalId === null) {
+    for (const { partitionData } of topicData) {
+      if (partitionData.some(({ records }) => records !== null && isTransactionalAt(records, 0))) {
+        const why = 'transactional records without a transactional id';
+        return new ApiError('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', why);
+      }
+    }
+  }
+  if (delayed.hasRoom(context)) return undefined;
+  return new ApiError('REQUEST_TIMED_OUT', 'too many requests are waiting on this connection or broker; retry later');
+}
+
+/** Appends batches in the order of the request, for one time slice at most. Returns whether all are done. */
+function appendSome(state: ProduceState): boolean {
+  const { requested, responses, rejection, components } = state;
+  const deadlineMs = components.clock.monotonicMs() + TIME_SLICE_MS;
+  while (state.topicAt < requested.length) {
+    const { partitionData } = requested[state.topicAt]!;
+    const topic = responses[state.topicAt]!;
+    const row = topic.partitionResponses[state.partitionAt]!;
+    if (rejection !== undefined) row.reject(rejection, undefined);
+    else if (!append(row, topic, partitionData[state.partitionAt]!.records, state)) return false;
+    state.partitionAt += 1;
+    if (state.partitionAt === partitionData.length) {
+      state.topicAt += 1;
+      state.partitionAt = 0;
+    }
+    if (state.topicAt < requested.length && components.clock.monotonicMs() > deadlineMs) return false;
+  }
+  return true;
+}
+
+/** Appends the remaining batches in the scheduler's time slices, after those of the connection's earlier request. */
+function appendRest(state: ProduceState, earlier: Promise<void> | undefined): Promise<void> {
+  const { closed } = state.context;
+  const run = async (): Promise<void> => {
+    await earlier;
+    state.codecs.isScheduled = true;
+    let isDone = false;
+    while (!isDone) isDone = await state.components.scheduler.run(() => appendSome(state));
+  };
+  const appending = run();
+  const forget = (): void => {
+    if (unfinished.get(closed) === settled) unfinished.delete(closed);
+  };
+  const settled: Promise<void> = appending.then(forget, forget);
+  unfinished.set(closed, settled);
+  return appending;
+}
+
+/** Returns false, with nothing changed, if the batch has to wait for a time slice. */
+function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array | null, state: ProduceState): boolean {
+  const { request, components, context } = state;
+  const { metrics } = components;
+  let partition: Partition | undefined;
+  try {
+    partition = find(topic, row.index, state);
+    const { acks } = request;
+    if (acks !== ACKS_ALL && acks !== ACKS_LEADER && acks !== ACKS_NONE) {
+      throw new ApiError('INVALID_REQUIRED_ACKS', `acks must be -1, 0 or 1, got ${acks}`);
+    }
+    if (INTERNAL_TOPICS.has(partition.topic) && context.clientId !== ADMIN_CLIENT_ID) {
+      throw new ApiError('INVALID_TOPIC_EXCEPTION', `cannot produce to the internal topic ${partition.topic}`);
+    }
+    partition.mustLead();
+    if (acks === ACKS_ALL) partition.mustHaveMinIsr();
+    const rules = context.apiVersion < ZSTD_SINCE ? { ...partition.rules, takesZstd: false } : partition.rules;
+    const services = { crc32c: components.crc32c, compression: state.codecs, nowMs: components.clock.nowMs() };
+    const batch = validateProduced(records, rules, services);
+    if (batch.isTransactional) {
+      const why = `transactional id ${request.transactionalId} has no producer id: this broker does not support transactions`;
+      throw new ApiError('INVALID_PRODUCER_ID_MAPPING', why);
+    }
+    if (acks !== ACKS_NONE) row.expect();
+    const { recordCount, sizeBytes } = batch; // Read before the log takes ownership of the bytes.
+    const waitsFor = acks === ACKS_ALL ? 'commit' : 'disk';
+    const appended = partition.append(batch, acks === ACKS_NONE ? undefined : row, waitsFor);
+    row.baseOffset = appended.baseOffset;
+    row.logAppendTimeMs = appended.logAppendTimeMs;
+    row.logStartOffset = appended.logStartOffset;
+    metrics.bytesIn += sizeBytes;
+    metrics.messagesIn += recordCount;
+  } catch (reason) {
+    if (reason === NEEDS_TIME_SLICE) return false;
+    row.reject(toApiError(reason), partition);
+    metrics.failedProduceRequests += 1;
+  }
+  return true;
+}
+
+function find({ name, topicId }: TopicOutcome, index: number, { components, context }: ProduceState): Partition {
+  const byId = context.apiVersion >= TOPIC_IDS_SINCE;
+  const { replicas } = components;
+  const found = byId ? replicas.findById(topicId, index) : replicas.find(name, index);
+  if (typeof found !== 'string') return found;
+  throw new ApiError(found, `there is no partition ${index} of ${byId ? topicId : `"${name}"`}`);
+}
+
+/** Converts the failure of one partition to an error that can be sent to the client. */
+function toApiError(reason: unknown): ApiError {
+  if (!(reason instanceof ApiError)) throw reason;
+  return isErrorName(reason.code) ? reason : new ApiError('KAFKA_STORAGE_ERROR', reason.message, { cause: reason });
+}
+
+function buildResponse(responses: readonly TopicOutcome[], state: ProduceState): ProduceResponse {
+  if (responses.every(hasNoErrors)) return { responses };
+  const endpoints = new NodeEndpoints();
+  for (const topic of responses) {
+    for (const row of topic.partitionResponses) {
+      if (row.error !== undefined) encodeError(row, row.error, topic, { ...state, endpoints });
+    }
+  }
+  return { responses, nodeEndpoints: endpoints.list() };
+}
+
+function hasNoErrors({ partitionResponses }: TopicOutcome): boolean {
+  return partitionResponses.every(({ error }) => error === undefined);
+}
+
+interface ErrorContext extends ProduceState {
+  readonly endpoints: NodeEndpoints;
+}
+
+function encodeError(row: PartitionOutcome, error: string, { name, topicId }: TopicOutcome, errorContext: ErrorContext): void {
+  const { components, context, endpoints } = errorContext;
+  const { apiVersion, listenerName } = context;
+  const hidden = apiVersion <= NO_STORAGE_ERROR_UNTIL && error === 'KAFKA_STORAGE_ERROR';
+  const response = hidden ? 'NOT_LEADER_OR_FOLLOWER' : error;
+  row.errorCode = errorCode(response);
+  if (response !== 'NOT_LEADER_OR_FOLLOWER' || apiVersion < CURRENT_LEADER_SINCE) return;
+  const requested = { topic: name, topicId, index: row.index };
+  const leader = currentLeader(components.metadata.image, requested, listenerName);
+  if (leader === undefined) return;
+  endpoints.add(leader);
+  row.currentLeader = { leaderId: leader.leaderId, leaderEpoch: leader.leaderEpoch };
+}

@@ -1,0 +1,179 @@
+import { ApiError, nodeId } from '@trunkline/kernel';
+import { ERROR_CODES, errorCode, Fetch, type FetchRequest, type FetchResponse } from '@trunkline/protocol';
+import type { FetchContext } from '../../fetch/fetch-sessions.js';
+import type { FetchingReplica, PartitionRead } from '../../fetch/partition-read.js';
+import type { BrokerComponents } from '../../components.js';
+import { handleRaftRequest } from '../../quorum/quorum-handler.js';
+import { fetchCodec } from '../../quorum/wire/fetch.js';
+import { isMetadataFetch } from '../../quorum/wire/metadata-partition.js';
+import { UNKNOWN_BROKER_EPOCH } from '../../replica/isr.js';
+import type { ReplicaFlow } from '../../replica/throttle/replica-flow.js';
+import { handler } from '../../server/handler.js';
+import type { RequestContext } from '../../server/request-context.js';
+import { currentLeader, NodeEndpoints } from './current-leader.js';
+
+type TopicResponse = FetchResponse['responses'][number];
+type PartitionResponse = TopicResponse['partitions'][number];
+
+const READ_UNCOMMITTED = 0;
+const READ_COMMITTED = 1;
+/** From this version on, the replica id is in `replica_state`. */
+const REPLICA_STATE_SINCE = 15;
+/** From this version on, clients support fetching from followers (KIP-392). */
+const FOLLOWERS_SINCE = 11;
+const TOPIC_IDS_SINCE = 13;
+/** From this version on, a response names the current leader (KIP-951). */
+const CURRENT_LEADER_SINCE = 16;
+/** Up to this version, KAFKA_STORAGE_ERROR is reported as NOT_LEADER_OR_FOLLOWER. */
+const NO_STORAGE_ERROR_UNTIL = 5;
+const NOT_HERE: ReadonlySet<number> = new Set([
+  ERROR_CODES.NOT_LEADER_OR_FOLLOWER.code,
+  ERROR_CODES.FENCED_LEADER_EPOCH.code,
+]);
+const UNKNOWN: ReadonlySet<number> = new Set([
+  ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION.code,
+  ERROR_CODES.UNKNOWN_TOPIC_ID.code,
+]);
+const NO_BYTES: readonly Uint8Array[] = [];
+
+/**
+ * Fetch (1), v4 to v18: returns whole batches from an offset up to the high watermark, or to the last stable offset for
+ * `read_committed`.
+ *
+ * The response is immediate if there are `min_bytes`, no wait, no partitions, a diverging epoch, or an error that is
+ * new to the session. Otherwise the fetch parks until an append supplies enough bytes (it responds in that tick), a
+ * partition changes leader, fails or is deleted, or `max_wait_ms` passes. At least one batch is returned whatever the
+ * limits (KIP-74), and never part of one. Sessions (v7+, KIP-227) return only what changed. Epochs are checked from v9,
+ * divergence is reported from v12, and topic ids are used from v13. A partition without data has an empty records
+ * field, never null. There is no down-conversion: zstd is sent as it is.
+ *
+ * Followers read up to the log end. Their position is recorded before the read, so the watermark advances and produces
+ * complete in the same tick. A follower gets an immediate response for a partition that is new in its session, a new
+ * log start and, if it sends its watermark (v18+), a new watermark. Followers also serve consumers (v11+) up to the
+ * watermark that they know, and a consumer with a rack is pointed to a nearer replica (KIP-392).
+ *
+ * Quotas and transactions are not supported, so `aborted_transactions` is empty (null for `read_uncommitted`).
+ */
+export const fetch = handler({
+  api: Fetch,
+  early: true,
+  handle(request, components, context) {
+    if (isMetadataFetch(request)) return handleRaftRequest(fetchCodec, request, components);
+    if (request.isolationLevel !== READ_UNCOMMITTED && request.isolationLevel !== READ_COMMITTED) {
+      throw new ApiError('INVALID_REQUEST', `the isolation level must be 0 or 1, got ${request.isolationLevel}`);
+    }
+    const fetching = components.fetches.begin(request, context.apiVersion >= TOPIC_IDS_SINCE);
+    if (fetching.error !== 'NONE') return sessionError(fetching.error);
+    const requested = {
+      maxWaitMs: request.maxWaitMs,
+      minBytes: request.minBytes,
+      maxBytes: request.maxBytes,
+      readCommitted: request.isolationLevel === READ_COMMITTED,
+      leaderOnly: context.apiVersion < FOLLOWERS_SINCE,
+      replica: replicaOf(request, context, components.flows.leader),
+      rack: request.rackId,
+    };
+    const reads = components.fetches.run(fetching, requested, context);
+    const { replica } = requested;
+    const response = (done: readonly PartitionRead[]): FetchResponse =>
+      buildResponse(fetching, done, { request, components, context, replica });
+    return reads instanceof Promise ? reads.then(response) : response(reads);
+  },
+  failed: (request, error) => ({
+    throttleTimeMs: 0,
+    errorCode: errorCode(error.code),
+    responses: failedInEach(request, errorCode(error.code)),
+  }),
+});
+
+function replicaOf(
+  { replicaId, replicaState }: FetchRequest,
+  { apiVersion }: RequestContext,
+  flow: ReplicaFlow,
+): FetchingReplica | undefined {
+  const given = apiVersion >= REPLICA_STATE_SINCE;
+  const id = given ? replicaState.replicaId : replicaId;
+  const brokerEpoch = given ? replicaState.replicaEpoch : UNKNOWN_BROKER_EPOCH;
+  return id < 0 ? undefined : { id: nodeId(id), brokerEpoch, flow };
+}
+
+function sessionError(error: string, sessionId = 0): FetchResponse {
+  return { throttleTimeMs: 0, errorCode: errorCode(error), sessionId, responses: [] };
+}
+
+interface ResponseContext {
+  readonly request: FetchRequest;
+  readonly components: BrokerComponents;
+  readonly context: RequestContext;
+  readonly replica: FetchingReplica | undefined;
+}
+
+function buildResponse(fetching: FetchContext, reads: readonly PartitionRead[], responseContext: ResponseContext): FetchResponse {
+  const { error, sessionId, included } = fetching.finish(reads);
+  if (error !== 'NONE') return sessionError(error, sessionId);
+  const { components, replica } = responseContext;
+  const { metrics } = components;
+  const endpoints = new NodeEndpoints();
+  const responses: (TopicResponse & { partitions: PartitionResponse[] })[] = [];
+  for (const partitionRead of included) {
+    const { of, sizeBytes, errorCode: code, partition } = partitionRead;
+    let topic = responses.at(-1);
+    if (topic === undefined || topic.topicId !== of.topicId || topic.topic !== (of.topic ?? '')) {
+      topic = { topic: of.topic ?? '', topicId: of.topicId, partitions: [] };
+      responses.push(topic);
+    }
+    topic.partitions.push(code === 0 ? successResponse(partitionRead, responseContext) : errorResponse(partitionRead, responseContext, endpoints));
+    if (replica === undefined) metrics.bytesOut += sizeBytes;
+    else if (partition !== undefined) replica.flow.moved(partition, sizeBytes);
+    if (code !== 0) metrics.failedFetchRequests += 1;
+  }
+  return { throttleTimeMs: 0, errorCode: 0, sessionId, responses, nodeEndpoints: endpoints.list() };
+}
+
+function successResponse(partitionRead: PartitionRead, { request }: ResponseContext): PartitionResponse {
+  return {
+    partitionIndex: partitionRead.of.index,
+    errorCode: 0,
+    highWatermark: partitionRead.highWatermark,
+    lastStableOffset: partitionRead.lastStableOffset,
+    logStartOffset: partitionRead.logStartOffset,
+    divergingEpoch: partitionRead.diverging,
+    preferredReadReplica: partitionRead.preferredReadReplica,
+    abortedTransactions: request.isolationLevel === READ_COMMITTED ? [] : null,
+    records: partitionRead.chunks,
+  };
+}
+
+function errorResponse(partitionRead: PartitionRead, responseContext: ResponseContext, to: NodeEndpoints): PartitionResponse {
+  const { of, errorCode: code } = partitionRead;
+  const { apiVersion, listenerName } = responseContext.context;
+  const hidden = apiVersion <= NO_STORAGE_ERROR_UNTIL && code === ERROR_CODES.KAFKA_STORAGE_ERROR.code;
+  const reported = hidden ? ERROR_CODES.NOT_LEADER_OR_FOLLOWER.code : code;
+  const response: PartitionResponse = {
+    partitionIndex: of.index,
+    errorCode: reported,
+    highWatermark: -1,
+    abortedTransactions: UNKNOWN.has(code) ? [] : null, // Matches Kafka; clients ignore it.
+    records: NO_BYTES,
+  };
+  if (apiVersion < CURRENT_LEADER_SINCE || !NOT_HERE.has(reported)) return response;
+  const requested = { topic: of.topic ?? '', topicId: of.topicId, index: of.index };
+  const leader = currentLeader(responseContext.components.metadata.image, requested, listenerName);
+  if (leader === undefined) return response;
+  to.add(leader);
+  return { ...response, currentLeader: { leaderId: leader.leaderId, leaderEpoch: leader.leaderEpoch } };
+}
+
+function failedInEach({ topics }: FetchRequest, code: number): FetchResponse['responses'] {
+  return topics.map(({ topic, topicId, partitions }) => ({
+    topic,
+    topicId,
+    partitions: partitions.map(({ partition }) => ({
+      partitionIndex: partition,
+      errorCode: code,
+      highWatermark: -1,
+      abortedTransactions: [],
+      records: NO_BYTES,
+    })),
+  }));
+}

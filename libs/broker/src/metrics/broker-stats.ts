@@ -1,0 +1,81 @@
+import { topicConfigText } from '@trunkline/metadata';
+import type { BrokerComponents } from '../components.js';
+import { type PartitionStats, partitionStats } from './partition-stats.js';
+
+/** The state of the metadata quorum, as this node sees it. */
+export interface QuorumStats {
+  /** -1 if unknown. */
+  readonly leaderId: number;
+  readonly epoch: number;
+  readonly highWatermark: number;
+  readonly logEndOffset: number;
+  /** The records that each voter lacks, by node id. Only the leader knows them. */
+  readonly lagOfVoters: ReadonlyMap<number, number>;
+}
+
+/** A snapshot of a node and its cluster. Counters are in `BrokerMetrics`. */
+export interface BrokerStats {
+  readonly partitions: PartitionStats;
+  /** Replicas of this node whose log cannot be used. */
+  readonly offlineReplicas: number;
+  /** Replicas of this node in which a read has found damaged records. */
+  readonly damagedReplicas: number;
+  /** The largest lag of a follower on this node behind its leader's high watermark, in records. */
+  readonly followerLagMax: number;
+  readonly isActiveController: boolean;
+  readonly activeBrokers: number;
+  readonly fencedBrokers: number;
+  /** All metadata records below this offset have been applied. */
+  readonly metadataOffset: number;
+  readonly quorum: QuorumStats;
+}
+
+/** Visits every partition, so it is meant for scrapes and not for requests. */
+export function collectStats(components: BrokerComponents): BrokerStats {
+  const { metadata, config } = components;
+  const { image } = metadata;
+  const minIsrOf = (topic: string): number =>
+    Number(topicConfigText(image.configs, config.statics, topic, 'min.insync.replicas') ?? 1);
+  const brokers = [...image.brokers.values()];
+  const fencedBrokers = brokers.filter(({ fenced }) => fenced).length;
+  return {
+    partitions: partitionStats(image.topics, config.nodeId, minIsrOf),
+    ...replicaStats(components),
+    isActiveController: metadata.role.isActive,
+    activeBrokers: brokers.length - fencedBrokers,
+    fencedBrokers,
+    metadataOffset: image.endOffset,
+    quorum: quorumStats(components),
+  };
+}
+
+function replicaStats({
+  replicas,
+  metadata,
+}: BrokerComponents): Pick<BrokerStats, 'offlineReplicas' | 'damagedReplicas' | 'followerLagMax'> {
+  let [offlineReplicas, followerLagMax] = [0, 0];
+  for (const { name, partitions } of metadata.image.topics) {
+    for (const { index } of partitions) {
+      const found = replicas.find(name, index);
+      const error = typeof found === 'string' ? found : found.ended?.code;
+      if (error === 'KAFKA_STORAGE_ERROR') offlineReplicas += 1;
+      else if (typeof found !== 'string') followerLagMax = Math.max(followerLagMax, found.follower?.lag ?? 0);
+    }
+  }
+  const damagedReplicas = [...replicas.partitions()].filter(({ log }) => log.isDamaged === true).length;
+  return { offlineReplicas, damagedReplicas, followerLagMax };
+}
+
+/** A single node has no quorum, and reports its own metadata log. */
+function quorumStats({ quorum, metadata, config }: BrokerComponents): QuorumStats {
+  if (quorum === undefined) {
+    const { endOffset } = metadata.image;
+    const { epoch } = metadata.role;
+    const lagOfVoters = new Map([[config.nodeId, 0]]);
+    return { leaderId: config.nodeId, epoch, highWatermark: endOffset, logEndOffset: endOffset, lagOfVoters };
+  }
+  const { leaderId = -1, epoch, highWatermark, logEndOffset, voterProgress } = quorum.status;
+  const lagOf = (end: number | undefined): number => Math.max(0, logEndOffset - (end ?? 0));
+  const lagOfVoters = new Map(voterProgress.map((voter) => [voter.id, lagOf(voter.logEndOffset)]));
+  return { leaderId, epoch, highWatermark, logEndOffset, lagOfVoters };
+}

@@ -1,0 +1,57 @@
+import { ApiError } from '@trunkline/kernel';
+import type { CreateTopics as MakeTopics, MetadataManager, NewTopic } from '@trunkline/metadata';
+import { CreateTopics, errorName } from '@trunkline/protocol';
+import type { PeerRequest } from '../peers/peers.js';
+import type { Forwarding } from '../handlers/controller/forwarding.js';
+import type { ActiveController } from './active-controller.js';
+
+type CreateTopicsResult = { readonly topics: readonly { name: string; errorCode: number; errorMessage: string | null }[] };
+
+const VERSION = CreateTopics.versions[1];
+/** The timeout in the forwarded request. */
+const TIMEOUT_MS = 10_000;
+
+/** The context of a request that this broker sends on its own behalf. */
+const OWN = {
+  apiVersion: VERSION,
+  correlationId: 0,
+  clientId: null,
+  clientHost: '/127.0.0.1',
+  listenerName: '',
+  connectionId: -1,
+  closed: new AbortController().signal,
+};
+
+/** Creates topics for this broker through the active controller, and waits for the change to reach all brokers. */
+export function createTopicsViaController(
+  metadata: MetadataManager,
+  active: ActiveController,
+  forwarding: Forwarding,
+): MakeTopics {
+  return async (wanted) => {
+    if (metadata.role.isActive) {
+      const outcomes = await metadata.submit((controller) => controller.createTopics(wanted));
+      await active.waitForPropagation();
+      return outcomes;
+    }
+    const response = (await forwarding.forward(CreateTopics, requestOf(wanted), OWN)) as CreateTopicsResult;
+    return response.topics.map(({ name, errorCode, errorMessage }) => ({
+      name,
+      error: errorCode === 0 ? undefined : new ApiError(errorName(errorCode), errorMessage ?? ''),
+    }));
+  };
+}
+
+function requestOf(wanted: readonly NewTopic[]): PeerRequest<typeof CreateTopics> {
+  return {
+    topics: wanted.map(({ name, partitionCount, replicationFactor, assignments, configs }) => ({
+      name,
+      numPartitions: partitionCount,
+      replicationFactor,
+      assignments,
+      configs,
+    })),
+    timeoutMs: TIMEOUT_MS,
+    validateOnly: false,
+  };
+}

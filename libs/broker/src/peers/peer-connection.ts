@@ -1,0 +1,278 @@
+import { type Address, ApiError, type Clock, type Link, type Network, type NodeId, type Random, type Timer, asError, systemCode, ExponentialBackoff } from '@trunkline/kernel';
+import { ApiVersions, type Decoded, correlationIdOf, decodeResponse, encodeRequest } from '@trunkline/protocol';
+import { ResponseAssembler } from './response-assembler.js';
+import { API_VERSIONS_VERSION, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
+import { PeerGone, PeerSilent } from './peers.js';
+import { PendingRequest } from './pending-request.js';
+
+/** Limits of one connection to a node. */
+export interface PeerLimits {
+  /** Pending requests, including those that wait for the connection. */
+  readonly pendingRequestsMax: number;
+  /** Unsent bytes above which the next request waits. */
+  readonly outboundBytesMax: number;
+  /** The size of one response. */
+  readonly responseBytesMax: number;
+  /** The timeout for connecting, and for the ApiVersions exchange. */
+  readonly connectMsMax: number;
+  /** The initial and the maximum backoff after a failed connection. */
+  readonly reconnectMs: number;
+  readonly reconnectMsMax: number;
+}
+
+export const PEER_LIMITS: PeerLimits = Object.freeze({
+  pendingRequestsMax: 256,
+  outboundBytesMax: 4 * 1024 * 1024,
+  responseBytesMax: 104_857_600,
+  connectMsMax: 2_000,
+  reconnectMs: 20,
+  reconnectMsMax: 500,
+});
+
+export interface PeerConnectionOptions {
+  readonly nodeId: NodeId;
+  /** The node's current address, or undefined if it is unknown. */
+  readonly address: () => Address | undefined;
+  readonly clientId: string;
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly limits: PeerLimits;
+  /** Called when a connection closes or cannot be established. */
+  readonly lost: (refused: boolean) => void;
+}
+
+interface Sent {
+  readonly pending: PendingRequest;
+  readonly version: number;
+  readonly correlationId: number;
+}
+
+/**
+ * One connection to one node. Requests are pipelined, and responses arrive in request order.
+ *
+ * It connects on demand. A response that is late, malformed or out of order closes the connection, because later
+ * responses could no longer be matched to their requests.
+ */
+export class PeerConnection {
+  readonly #options: PeerConnectionOptions;
+  readonly #backoff: ExponentialBackoff;
+  #waiting: PendingRequest[] = [];
+  #sent: Sent[] = [];
+  #link: Link | undefined;
+  #assembler: ResponseAssembler;
+  #versions: PeerVersions | undefined;
+  #connecting = false;
+  #nextConnectMs = -Infinity;
+  #correlationId = 0;
+  #deadline: { readonly atMs: number; readonly timer: Timer } | undefined;
+  #reconnect: Timer | undefined;
+  #closed = false;
+
+  constructor(options: PeerConnectionOptions) {
+    this.#options = options;
+    const { random, limits } = options;
+    this.#backoff = new ExponentialBackoff({ initialMs: limits.reconnectMs, maxMs: limits.reconnectMsMax, jitter: 'proportional-ceil' }, random);
+    this.#assembler = this.#newAssembler();
+  }
+
+  /** Queues a request. The request always settles eventually. */
+  send(pending: PendingRequest): void {
+    const { limits, nodeId } = this.#options;
+    if (this.#closed) return pending.reject(new PeerGone(nodeId, 'cannot be contacted: this node is shutting down', false));
+    if (this.#waiting.length + this.#sent.length >= limits.pendingRequestsMax) {
+      const why = `${limits.pendingRequestsMax} requests to node ${nodeId} are already pending`;
+      return pending.reject(new ApiError('THROTTLING_QUOTA_EXCEEDED', why));
+    }
+    this.#waiting.push(pending);
+    this.#watchDeadline(pending.deadlineMs);
+    if (this.#versions !== undefined) this.#flush();
+    else if (this.#link === undefined) this.#connectSoon();
+  }
+
+  /** Closes the connection, and rejects pending requests. */
+  close(): void {
+    this.#closed = true;
+    this.#reconnect?.cancel();
+    this.#deadline?.timer.cancel();
+    this.#deadline = undefined;
+    const link = this.#link;
+    this.#reset();
+    this.#rejectAll(new PeerGone(this.#options.nodeId, 'cannot be contacted: this node is shutting down', false));
+    link?.end();
+  }
+
+  #connectSoon(): void {
+    if (this.#connecting || this.#reconnect !== undefined || this.#closed) return;
+    const { clock } = this.#options;
+    const waitMs = this.#nextConnectMs - clock.monotonicMs();
+    if (waitMs <= 0) return void this.#connect();
+    this.#reconnect = clock.after(waitMs, () => {
+      this.#reconnect = undefined;
+      if (this.#waiting.length > 0) void this.#connect();
+    });
+  }
+
+  /** Never rejects. */
+  async #connect(): Promise<void> {
+    const { address, network, limits } = this.#options;
+    const where = address();
+    if (where === undefined) return this.#notConnected(new Error('its address is unknown'));
+    this.#connecting = true;
+    const assembler = this.#assembler; // Each connection has its own assembler.
+    let link: Link;
+    try {
+      link = await network.connect(where, limits.connectMsMax, { borrows: true, room: () => assembler.unfilled });
+    } catch (reason) {
+      this.#connecting = false;
+      return this.#notConnected(asError(reason), systemCode(reason) === 'ECONNREFUSED');
+    }
+    this.#connecting = false;
+    this.#opened(link);
+  }
+
+  #notConnected(reason: Error, refused = false): void {
+    const { nodeId, clock, lost } = this.#options;
+    this.#nextConnectMs = clock.monotonicMs() + this.#backoff.next();
+    this.#rejectAll(new PeerGone(nodeId, `cannot be reached: ${reason.message}`, refused, { cause: reason }));
+    if (!this.#closed) lost(refused);
+  }
+
+  #opened(link: Link): void {
+    const { clock, limits } = this.#options;
+    link.open({
+      data: (bytes) => {
+        if (this.#link === link) this.#received(bytes);
+      },
+      drained: () => {
+        if (this.#link === link && this.#versions !== undefined) this.#flush();
+      },
+      closed: (reason) => {
+        if (this.#link === link) this.#disconnect(`closed the connection${reason === undefined ? '' : `: ${reason.message}`}`);
+      },
+    });
+    if (this.#closed) return link.destroy();
+    this.#link = link;
+    const deadlineMs = clock.monotonicMs() + limits.connectMsMax;
+    const handshake = new PendingRequest(
+      ApiVersions,
+      VERSIONS_REQUEST,
+      deadlineMs,
+      limits.connectMsMax,
+      (response) => this.#onApiVersions(response as Decoded<(typeof ApiVersions)['response']>),
+      () => {}, // A failure closes the connection.
+    );
+    this.#write(handshake, API_VERSIONS_VERSION);
+    this.#watchDeadline(deadlineMs);
+  }
+
+  #onApiVersions(response: Decoded<(typeof ApiVersions)['response']>): void {
+    this.#backoff.reset();
+    this.#versions = new PeerVersions(this.#options.nodeId, response);
+    this.#flush();
+  }
+
+  #flush(): void {
+    const { outboundBytesMax } = this.#options.limits;
+    let taken = 0;
+    for (const pending of this.#waiting) {
+      if (this.#link === undefined || this.#link.pendingBytes > outboundBytesMax) break;
+      taken += 1;
+      if (!pending.settled) this.#writeNewest(pending);
+    }
+    this.#waiting.splice(0, taken);
+  }
+
+  #writeNewest(pending: PendingRequest): void {
+    try {
+      this.#write(pending, this.#versions!.of(pending.api));
+    } catch (reason) {
+      pending.reject(asError(reason)); // No common version can encode it. Nothing was written.
+    }
+  }
+
+  #write(pending: PendingRequest, version: number): void {
+    const correlationId = this.#correlationId;
+    const header = { correlationId, clientId: this.#options.clientId };
+    const chunks = encodeRequest(pending.api, version, header, pending.request as never);
+    this.#correlationId = (correlationId + 1) | 0;
+    this.#sent.push({ pending, version, correlationId });
+    this.#link!.write(chunks);
+  }
+
+  #received(bytes: Uint8Array): void {
+    const link = this.#link;
+    try {
+      for (const frame of this.#assembler.push(bytes)) {
+        this.#onResponse(frame);
+        if (this.#link !== link) return; // The response's callback may have closed the connection.
+      }
+    } catch (reason) {
+      this.#disconnect(`sent a malformed response: ${asError(reason).message}`);
+    }
+  }
+
+  #onResponse(frame: Uint8Array): void {
+    const first = this.#sent[0];
+    const correlationId = correlationIdOf(frame);
+    if (first === undefined || first.correlationId !== correlationId) {
+      throw new Error(`got correlation id ${correlationId}, expected ${first?.correlationId ?? 'none'}`);
+    }
+    const response: unknown = decodeResponse(first.pending.api, first.version, frame).body;
+    this.#sent.shift();
+    first.pending.resolve(response);
+  }
+
+  #disconnect(why: string): void {
+    const { nodeId, clock, lost } = this.#options;
+    const link = this.#link;
+    this.#reset();
+    link?.destroy();
+    this.#nextConnectMs = clock.monotonicMs() + this.#backoff.next();
+    this.#rejectAll(new PeerGone(nodeId, why, false));
+    if (!this.#closed) lost(false);
+  }
+
+  #reset(): void {
+    this.#link = undefined;
+    this.#versions = undefined;
+    this.#assembler = this.#newAssembler();
+  }
+
+  #newAssembler(): ResponseAssembler {
+    const memoryFor = (bytes: number): Uint8Array => this.#sent[0]?.pending.into?.(bytes) ?? new Uint8Array(bytes);
+    return new ResponseAssembler(this.#options.limits.responseBytesMax, memoryFor);
+  }
+
+  #rejectAll(reason: Error): void {
+    const all = [...this.#sent.splice(0).map(({ pending }) => pending), ...this.#waiting.splice(0)];
+    for (const pending of all) pending.reject(reason);
+  }
+
+  /** Keeps one timer for all requests, set to the earliest deadline. */
+  #watchDeadline(atMs: number): void {
+    if (this.#deadline !== undefined && this.#deadline.atMs <= atMs) return;
+    this.#deadline?.timer.cancel();
+    const { clock } = this.#options;
+    const timer = clock.after(Math.max(0, atMs - clock.monotonicMs()), () => this.#checkDeadlines());
+    this.#deadline = { atMs, timer };
+  }
+
+  #checkDeadlines(): void {
+    this.#deadline = undefined;
+    const nowMs = this.#options.clock.monotonicMs();
+    const timeout = this.#sent.find(({ pending }) => pending.deadlineMs <= nowMs && !pending.settled);
+    for (const pending of this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs)) this.#timeOut(pending);
+    this.#waiting = this.#waiting.filter(({ settled }) => !settled);
+    if (timeout !== undefined) {
+      this.#timeOut(timeout.pending);
+      this.#disconnect(`did not respond for ${timeout.pending.timeoutMs} ms`);
+    }
+    const open = [...this.#sent.map(({ pending }) => pending), ...this.#waiting].filter(({ settled }) => !settled);
+    if (open.length > 0) this.#watchDeadline(Math.min(...open.map(({ deadlineMs }) => deadlineMs)));
+  }
+
+  #timeOut(pending: PendingRequest): void {
+    pending.reject(new PeerSilent(this.#options.nodeId, pending.api.name, pending.timeoutMs));
+  }
+}

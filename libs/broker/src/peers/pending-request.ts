@@ -1,0 +1,39 @@
+import type { AnyApi } from '@trunkline/protocol';
+
+/** A pending request to a node. Only its first outcome counts. */
+export class PendingRequest {
+  #settled = false;
+  /** Removes the listener from the caller's abort signal. */
+  unwatch: (() => void) | undefined;
+  /** Supplies the caller's response buffer. Cleared when the request settles. */
+  into: ((bytes: number) => Uint8Array) | undefined;
+
+  constructor(
+    readonly api: AnyApi,
+    readonly request: unknown,
+    readonly deadlineMs: number,
+    readonly timeoutMs: number,
+    private readonly onResponse: (response: unknown) => void,
+    private readonly onError: (reason: Error) => void,
+  ) {}
+
+  get settled(): boolean {
+    return this.#settled;
+  }
+
+  resolve(response: unknown): void {
+    if (this.#settle()) this.onResponse(response);
+  }
+
+  reject(reason: Error): void {
+    if (this.#settle()) this.onError(reason);
+  }
+
+  #settle(): boolean {
+    if (this.#settled) return false;
+    this.#settled = true;
+    this.into = undefined;
+    this.unwatch?.();
+    return true;
+  }
+}

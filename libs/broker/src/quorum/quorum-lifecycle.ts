@@ -1,0 +1,66 @@
+import type { Disk } from '@trunkline/kernel';
+import { joinMsMax } from '../node/join-cluster.js';
+import { metadataDirOf } from '../node/create-metadata-log.js';
+import type { CloseStack } from '../close-stack.js';
+import type { BrokerComponents } from '../components.js';
+import { StartFault } from '../start-fault.js';
+import { verifyDirectoryId } from './wiped-disk.js';
+import { resignLeadership } from './resign-leadership.js';
+import { VoterAutoJoin } from './voter-auto-join.js';
+
+export interface QuorumLifecycleOptions {
+  readonly components: BrokerComponents;
+  readonly disk: Disk;
+  readonly closeStack: CloseStack;
+  /** Called when the metadata replica has failed permanently. */
+  readonly onEnded: ((reason: StartFault) => void) | undefined;
+}
+
+/** The resignation timeout, in election timeouts. A successor starts its election immediately. */
+const RESIGN_ELECTIONS = 2;
+/** The number of fetch timeouts after which a silent voter counts as gone. */
+const QUIET_FETCHES = 2;
+
+/** Makes this node resign at shutdown, and shut down if its metadata replica fails. */
+export function watchQuorum({ components, closeStack, onEnded }: QuorumLifecycleOptions): void {
+  const { quorum, metadata, clock, config, logger } = components;
+  if (quorum === undefined) return;
+  const limitMs = RESIGN_ELECTIONS * config.integer('controller.quorum.election.timeout.ms');
+  closeStack.add(() => resignLeadership({ quorum, metadata, clock, limitMs }));
+  quorum.onFailed = ({ message }) => {
+    onEnded?.(new StartFault(message));
+    closeStack.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
+  };
+}
+
+/** Waits until this node may join the quorum under its directory id. Rejects as {@link verifyDirectoryId} does. */
+export async function verifyOwnDirectoryId(components: BrokerComponents): Promise<void> {
+  const { quorum, config, metadata, peers, clock, logger } = components;
+  if (quorum === undefined) return;
+  const { nodeId, cluster } = config;
+  const { clusterId } = metadata.image;
+  const voters = cluster.voters.map((voter) => voter.nodeId);
+  await verifyDirectoryId({ nodeId, clusterId, quorum, voters, peers, clock, logger, limitMs: joinMsMax(config) });
+}
+
+/** Lets a voter with a blank disk replace its former self in the voter set, unless auto-join is disabled. */
+export async function startAutoJoin({ components, disk, closeStack }: QuorumLifecycleOptions): Promise<void> {
+  const { quorum, config, metadata, controllerChannel: channel, clock, logger } = components;
+  const { isController, voters, controllerListener: name } = config.cluster;
+  if (quorum === undefined || !isController || !config.flag('controller.quorum.auto.join.enable')) return;
+  const { self } = quorum.status;
+  const autoJoin = new VoterAutoJoin({
+    clusterId: metadata.image.clusterId,
+    self,
+    listeners: voters.flatMap(({ nodeId, host, port }) => (nodeId === self.id ? [{ name, host, port }] : [])),
+    status: () => quorum.status,
+    channel,
+    disk,
+    dir: metadataDirOf(config),
+    clock,
+    logger,
+    quietMs: QUIET_FETCHES * config.integer('controller.quorum.fetch.timeout.ms'),
+  });
+  closeStack.add(async () => autoJoin.close());
+  await autoJoin.start();
+}
