@@ -211,15 +211,23 @@ export class Broker {
   }
 }
 
-type CreateBroker = (components: BrokerComponents, server: Server, addresses: readonly BoundListener[], closeStack: CloseStack, defer: Defer) => Broker;
+type CreateBroker = (
+  components: BrokerComponents,
+  server: Server,
+  addresses: readonly BoundListener[],
+  closeStack: CloseStack,
+  defer: Defer,
+) => Broker;
 
 async function start(options: BrokerOptions, closeStack: CloseStack, create: CreateBroker): Promise<Broker> {
   const { config, network, clock, logger } = options;
   for (const warning of config.warnings ?? []) logger.warn(warning);
   const handlers = options.handlers ?? HANDLERS;
-  const { components, dataPath, links } = await openComponents(options, handlers, closeStack).catch((error: unknown) => {
-    throw error instanceof StartFault ? error : directoryError(config.dataDir, error);
-  });
+  const { components, dataPath, links } = await openComponents(options, handlers, closeStack).catch(
+    (error: unknown) => {
+      throw error instanceof StartFault ? error : directoryError(config.dataDir, error);
+    },
+  );
   const { delayed, groups, metrics } = components;
   const onDefect = options.onDefect ?? throwLater;
   const router = new Router({
@@ -280,7 +288,11 @@ interface OpenComponents {
   readonly links: ClusterLinks;
 }
 
-async function openComponents(options: BrokerOptions, handlers: readonly AnyHandler[], closeStack: CloseStack): Promise<OpenComponents> {
+async function openComponents(
+  options: BrokerOptions,
+  handlers: readonly AnyHandler[],
+  closeStack: CloseStack,
+): Promise<OpenComponents> {
   const { config, disk, network, clock, random, logger, crc32c, compression } = options;
   const { dataDir: dir, nodeId, cluster } = config;
   await lockDirectory(disk, dir, closeStack);
@@ -301,7 +313,8 @@ async function openComponents(options: BrokerOptions, handlers: readonly AnyHand
     metadata,
     peers,
     voters: () => cluster.voters.map((voter) => voter.nodeId),
-    local: (api, request) => handleLocally(handlers, defined(here.components, 'the components have been created'), api, request),
+    local: (api, request) =>
+      handleLocally(handlers, defined(here.components, 'the components have been created'), api, request),
     clock,
     random,
   });
@@ -399,7 +412,11 @@ function endPointsOf(addresses: readonly BoundListener[]): readonly Endpoint[] {
 }
 
 /** Registers a single-node broker with its own controller, and arranges for its shutdown to be recorded. */
-async function register(components: BrokerComponents, addresses: readonly BoundListener[], closeStack: CloseStack): Promise<void> {
+async function register(
+  components: BrokerComponents,
+  addresses: readonly BoundListener[],
+  closeStack: CloseStack,
+): Promise<void> {
   const { metadata, config, random, directories } = components;
   const { brokerEpoch } = await metadata.submit((controller) =>
     controller.registerBroker({

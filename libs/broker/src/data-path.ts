@@ -176,7 +176,8 @@ export class DataPath {
     const { config, controllerChannel } = this.options;
     const request = { brokerId: config.nodeId, brokerEpoch: this.#epoch };
     const response = await controllerChannel.ask(AllocateProducerIds, request, ALLOCATE_MS_MAX);
-    if (response.errorCode !== 0) throw new ApiError(errorName(response.errorCode), 'the controller did not allocate producer ids');
+    if (response.errorCode !== 0)
+      throw new ApiError(errorName(response.errorCode), 'the controller did not allocate producer ids');
     return { first: response.producerIdStart, size: BigInt(response.producerIdLen) };
   }
 
@@ -237,7 +238,8 @@ export class DataPath {
         const replicas = metadata.image.topics.byId(topicId as Uuid)?.partitions[partition]?.replicas;
         return replicas?.includes(config.nodeId) === true;
       });
-      for (const dir of strays) logger.warn('set aside a stray partition that is no longer assigned to this broker', { dir });
+      for (const dir of strays)
+        logger.warn('set aside a stray partition that is no longer assigned to this broker', { dir });
     } catch (reason) {
       logger.error(`could not scan for stray partitions: ${asError(reason).message}`);
     }

@@ -25,7 +25,8 @@ const DIRECTORY_ERRORS: Readonly<Record<string, string>> = {
 /** Explains why a data directory could not be opened. */
 export function directoryError(dir: string, reason: unknown): StartFault {
   const response = DIRECTORY_ERRORS[systemCode(reason) ?? ''];
-  if (response !== undefined) return new StartFault(`the data directory ${dir} cannot be used: ${response}`, { cause: reason });
+  if (response !== undefined)
+    return new StartFault(`the data directory ${dir} cannot be used: ${response}`, { cause: reason });
   const why = reason instanceof ApiError ? reason.detail : String(reason);
   return new StartFault(`the data directory ${dir} cannot be used: ${why}`, { cause: reason });
 }
@@ -33,7 +34,9 @@ export function directoryError(dir: string, reason: unknown): StartFault {
 /** The node's directory belongs to cluster `own`, but the configured voters belong to another cluster. */
 export function clusterMismatchError(nodeId: NodeId, own: string): StartFault {
   const why = `its data directory belongs to cluster ${own}, but the voters belong to another cluster`;
-  return new StartFault(`the cluster rejected node ${nodeId}: ${why}; use another directory, or correct controller.quorum.voters`);
+  return new StartFault(
+    `the cluster rejected node ${nodeId}: ${why}; use another directory, or correct controller.quorum.voters`,
+  );
 }
 
 /** Explains why a listener could not be bound. */
@@ -53,7 +56,9 @@ export function listenerError(name: string, address: Address, reason: unknown): 
       });
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return new StartFault(`cannot listen on ${where}: the host name cannot be resolved; ${choose}`, { cause: reason });
+      return new StartFault(`cannot listen on ${where}: the host name cannot be resolved; ${choose}`, {
+        cause: reason,
+      });
     default:
       return new StartFault(`cannot listen on ${where}: ${String(reason)}; ${choose}`, { cause: reason });
   }

@@ -35,7 +35,13 @@ export async function createTopic(send: SendRequest, name: string, numPartitions
   if (topics[0]!.errorCode !== 0) throw new Error(`${name}: ${errorName(topics[0]!.errorCode)}`);
 }
 
-export async function produce(send: SendRequest, name: string, index: number, value: string, acks = -1): Promise<string> {
+export async function produce(
+  send: SendRequest,
+  name: string,
+  index: number,
+  value: string,
+  acks = -1,
+): Promise<string> {
   const records = buildBatch([{ value: utf8(value), timestampMs: Date.now() }], { crc32c, codecs: compression });
   const topicData = [{ name, partitionData: [{ index, records }] }];
   const response = await send(Produce, 9, { transactionalId: null, acks, timeoutMs: 5_000, topicData });

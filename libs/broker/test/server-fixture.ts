@@ -79,7 +79,17 @@ export class ServerFixture {
     const results = new MemoryBudget(all.queuedResponseBytesMax);
     const scheduler = new Scheduler(clock, (run) => void this.deferred.push(run));
     const { socketsMax } = limits;
-    this.server = new Server({ router, limits: all, metrics, network, clock, logger, responses: results, scheduler, socketsMax });
+    this.server = new Server({
+      router,
+      limits: all,
+      metrics,
+      network,
+      clock,
+      logger,
+      responses: results,
+      scheduler,
+      socketsMax,
+    });
     if (serving) this.server.serve();
   }
 

@@ -33,7 +33,9 @@ export function startNode(id: number, args: readonly string[]): NodeProcess {
       if (line.startsWith('ready ')) resolve();
     });
     createInterface({ input: child.stderr! }).on('line', (line) => process.stderr.write(`node ${id}: ${line}\n`));
-    void exited.then((status) => reject(new NodeExitError(`node ${id} exited with ${status} before it was ready; see its output above`)));
+    void exited.then((status) =>
+      reject(new NodeExitError(`node ${id} exited with ${status} before it was ready; see its output above`)),
+    );
   });
   ready.catch(() => {}); // Prevents an unhandled rejection; callers that await it still see the error.
   return { id, pid: child.pid ?? -1, ready, exited, kill: (signal) => void child.kill(signal) };

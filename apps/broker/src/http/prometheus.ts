@@ -87,7 +87,11 @@ export class Prometheus {
 
   /** Every node reports these from its own copy of the metadata. */
   #cluster({ components, metrics }: Broker): void {
-    this.#gauge('trunkline_clock_skew_ms', 'Lead of this clock over the active controller’s', () => metrics.clockSkewMs);
+    this.#gauge(
+      'trunkline_clock_skew_ms',
+      'Lead of this clock over the active controller’s',
+      () => metrics.clockSkewMs,
+    );
     const controller = 'kafka_controller_kafkacontroller';
     const topics = (): typeof components.metadata.image.topics => components.metadata.image.topics;
     this.#gauge(`${controller}_globaltopiccount`, 'Topics', () => topics().size);
@@ -104,7 +108,11 @@ export class Prometheus {
       ],
     ]);
     const unclean = 'kafka_controller_controllerstats_uncleanleaderelections_total';
-    this.#counter(unclean, 'Elections of a leader that may lack acknowledged records', () => components.events.uncleanElections);
+    this.#counter(
+      unclean,
+      'Elections of a leader that may lack acknowledged records',
+      () => components.events.uncleanElections,
+    );
   }
 
   /** Metrics of the partitions that this node leads and of the replicas that it hosts. */
@@ -113,15 +121,35 @@ export class Prometheus {
     this.#gauges(manager, [
       ['partitioncount', 'Replicas hosted on this broker', ({ partitions }) => partitions.held],
       ['leadercount', 'Partitions led by this broker', ({ partitions }) => partitions.led],
-      ['underreplicatedpartitions', 'Led partitions with replicas out of sync', ({ partitions }) => partitions.underReplicated],
-      ['underminisrpartitioncount', 'Led partitions below min.insync.replicas', ({ partitions }) => partitions.underMinIsr],
-      ['atminisrpartitioncount', 'Led partitions exactly at min.insync.replicas', ({ partitions }) => partitions.atMinIsr],
+      [
+        'underreplicatedpartitions',
+        'Led partitions with replicas out of sync',
+        ({ partitions }) => partitions.underReplicated,
+      ],
+      [
+        'underminisrpartitioncount',
+        'Led partitions below min.insync.replicas',
+        ({ partitions }) => partitions.underMinIsr,
+      ],
+      [
+        'atminisrpartitioncount',
+        'Led partitions exactly at min.insync.replicas',
+        ({ partitions }) => partitions.atMinIsr,
+      ],
       ['reassigningpartitions', 'Led partitions being reassigned', ({ partitions }) => partitions.reassigning],
       ['offlinereplicacount', 'Hosted replicas whose log is unusable', (stats) => stats.offlineReplicas],
       ['damagedreplicacount', 'Hosted replicas in which a read found damage', (stats) => stats.damagedReplicas],
     ]);
-    this.#counter(`${manager}_isrshrinks_total`, 'ISR shrinks of partitions led by this broker', () => events.isrShrinks);
-    this.#counter(`${manager}_isrexpands_total`, 'ISR expansions of partitions led by this broker', () => events.isrExpands);
+    this.#counter(
+      `${manager}_isrshrinks_total`,
+      'ISR shrinks of partitions led by this broker',
+      () => events.isrShrinks,
+    );
+    this.#counter(
+      `${manager}_isrexpands_total`,
+      'ISR expansions of partitions led by this broker',
+      () => events.isrExpands,
+    );
     const topics = 'kafka_server_brokertopicmetrics';
     this.#counter(`${topics}_replicationbytesin_total`, 'Bytes replicated from leaders', () => flows.follower.bytes);
     this.#counter(`${topics}_replicationbytesout_total`, 'Bytes replicated to followers', () => flows.leader.bytes);
@@ -138,7 +166,11 @@ export class Prometheus {
       ['log_end_offset', 'End offset of the local metadata log', ({ quorum }) => quorum.logEndOffset],
     ]);
     this.#gauges('kafka_server_broker_metadata_metrics', [
-      ['last_applied_record_offset', 'Last metadata offset that this node has applied', (stats) => stats.metadataOffset - 1],
+      [
+        'last_applied_record_offset',
+        'Last metadata offset that this node has applied',
+        (stats) => stats.metadataOffset - 1,
+      ],
     ]);
     const lag = 'trunkline_quorum_voter_lag_records';
     const lags = (): ReadonlyMap<number, number> => this.#stats.quorum.lagOfVoters;

@@ -83,7 +83,11 @@ function validateVoters(
     throw new ClusterConfigError('controller.quorum.voters', text, why);
   }
   if (named && !isController) {
-    throw new ClusterConfigError('process.roles', roles.join(','), 'must include controller, because controller.quorum.voters names this node');
+    throw new ClusterConfigError(
+      'process.roles',
+      roles.join(','),
+      'must include controller, because controller.quorum.voters names this node',
+    );
   }
   if (voters.length === 0 && !(isController && roles.includes('broker'))) {
     const why = 'must be broker,controller when controller.quorum.voters is empty';
@@ -93,7 +97,8 @@ function validateVoters(
 
 function validateListenerName(key: string, name: string, listeners: readonly ListenerConfig[]): void {
   const names = listeners.map((listener) => listener.name);
-  if (!names.includes(name)) throw new ClusterConfigError(key, name, `must be one of the listeners: ${names.join(', ')}`);
+  if (!names.includes(name))
+    throw new ClusterConfigError(key, name, `must be one of the listeners: ${names.join(', ')}`);
 }
 
 function parseVoter(text: string): QuorumVoter {

@@ -115,7 +115,11 @@ function parseProtocols(text: string): ReadonlyMap<string, string> {
     if (pair.trim() === '') continue;
     const [name = '', protocol] = pair.split(':').map((part) => part.trim().toUpperCase());
     if (protocol === undefined || protocol === '') {
-      throw new ListenerConfigError('listener.security.protocol.map', text, 'must have the form NAME:PROTOCOL,NAME:PROTOCOL');
+      throw new ListenerConfigError(
+        'listener.security.protocol.map',
+        text,
+        'must have the form NAME:PROTOCOL,NAME:PROTOCOL',
+      );
     }
     protocols.set(name, protocol);
   }

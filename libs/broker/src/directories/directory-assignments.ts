@@ -87,7 +87,13 @@ export class DirectoryAssignments {
 
   /** Assignments from the same tick are sent in one request. */
   #next(): void {
-    if (this.#isInFlight || this.#retryTimer !== undefined || this.#closed || !this.#started || this.#waiting.size === 0)
+    if (
+      this.#isInFlight ||
+      this.#retryTimer !== undefined ||
+      this.#closed ||
+      !this.#started ||
+      this.#waiting.size === 0
+    )
       return;
     this.#isInFlight = true;
     queueMicrotask(() => void this.#send());
@@ -96,15 +102,21 @@ export class DirectoryAssignments {
   async #send(): Promise<void> {
     const sent = [...this.#waiting].slice(0, ASSIGNMENTS_MAX);
     const { controller, nodeId: brokerId, brokerEpoch, clock } = this.options;
-    const request = { brokerId, brokerEpoch: brokerEpoch(), directories: directoriesOf(sent.map(([, assignment]) => assignment)) };
+    const request = {
+      brokerId,
+      brokerEpoch: brokerEpoch(),
+      directories: directoriesOf(sent.map(([, assignment]) => assignment)),
+    };
     let isAccepted = sent.length === 0;
     try {
-      if (!isAccepted) isAccepted = (await controller.ask(AssignReplicasToDirs, request, REQUEST_TIMEOUT_MS)).errorCode === 0;
+      if (!isAccepted)
+        isAccepted = (await controller.ask(AssignReplicasToDirs, request, REQUEST_TIMEOUT_MS)).errorCode === 0;
     } catch {
       // The request may or may not have been applied. Repeating it is harmless.
     }
     // A per-replica error (topic deleted, replica reassigned) is permanent, so it is not retried.
-    if (isAccepted) for (const [key, assignment] of sent) if (this.#waiting.get(key) === assignment) this.#waiting.delete(key);
+    if (isAccepted)
+      for (const [key, assignment] of sent) if (this.#waiting.get(key) === assignment) this.#waiting.delete(key);
     this.#isInFlight = false;
     if (isAccepted || this.#closed) return this.#next();
     this.#retryTimer = clock.after(RETRY_MS, () => {
@@ -115,7 +127,9 @@ export class DirectoryAssignments {
 }
 
 /** Groups assignments as AssignReplicasToDirs lists them. */
-export function directoriesOf(assignments: readonly Assignment[]): PeerRequest<typeof AssignReplicasToDirs>['directories'] {
+export function directoriesOf(
+  assignments: readonly Assignment[],
+): PeerRequest<typeof AssignReplicasToDirs>['directories'] {
   const directories = new Map<Uuid, Map<Uuid, { partitionIndex: number }[]>>();
   for (const { directory, topicId, partitionIndex } of assignments) {
     const topics = directories.get(directory) ?? new Map<Uuid, { partitionIndex: number }[]>();

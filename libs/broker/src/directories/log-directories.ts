@@ -71,7 +71,13 @@ export class LogDirectories implements LogStore {
     const config = { tailBudgetBytes, ...options.config };
     for (const { path, id } of found) {
       const onLogFailed = (reason: Error): void => later.store?.failed(directory, reason);
-      const managerOptions = { ...options, config, dir: path, onLogFailed, ...(!isSingle && { onVolumeLost: onLogFailed }) };
+      const managerOptions = {
+        ...options,
+        config,
+        dir: path,
+        onLogFailed,
+        ...(!isSingle && { onVolumeLost: onLogFailed }),
+      };
       const logs = id === undefined ? undefined : await openLogs(managerOptions, isSingle);
       const directory: LogDirectory = { path, id, logs, failure: undefined };
       all.push(directory);
@@ -219,7 +225,11 @@ export class LogDirectories implements LogStore {
   async #open(identity: LogIdentity, config: LogConfig, assigned: Uuid): Promise<OpenedReplica> {
     const found = await this.#find(identity);
     const isOneOffline = this.online.length < this.all.length;
-    const { complete, future, obsolete, orphaned, isUnavailable } = resolveReplicaLocation(found, assigned, isOneOffline);
+    const { complete, future, obsolete, orphaned, isUnavailable } = resolveReplicaLocation(
+      found,
+      assigned,
+      isOneOffline,
+    );
     if (isUnavailable) throw offlineError(identity);
     for (const { logs } of orphaned) await logs.leaveAside(identity);
     if (complete.length === 0) return this.#create(identity, config, assigned, isOneOffline);
@@ -239,7 +249,12 @@ export class LogDirectories implements LogStore {
   }
 
   /** Creates a replica in the requested directory, or else in the emptiest. Tries the next one if that disk fails. */
-  async #create(identity: LogIdentity, config: LogConfig, assigned: Uuid, isOneOffline: boolean): Promise<OpenedReplica> {
+  async #create(
+    identity: LogIdentity,
+    config: LogConfig,
+    assigned: Uuid,
+    isOneOffline: boolean,
+  ): Promise<OpenedReplica> {
     const isAssigned = !RESERVED_IDS.has(assigned);
     if (isAssigned && isOneOffline && !this.online.some(({ id }) => id === assigned)) throw offlineError(identity);
     const key = keyOf(identity);

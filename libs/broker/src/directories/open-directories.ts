@@ -67,7 +67,10 @@ async function openOne({ config, disk, random, identity, closeStack }: OpenDirec
   await lockDirectory(disk, path, closeStack);
   if ((await disk.list(path)).includes(METADATA_DIR)) {
     const why = `it holds a metadata log, and this node keeps its own in ${config.dataDir}`;
-    throw directoryError(path, new ApiError('KAFKA_STORAGE_ERROR', `${why}; list it first in log.dirs, or set it as metadata.log.dir`));
+    throw directoryError(
+      path,
+      new ApiError('KAFKA_STORAGE_ERROR', `${why}; list it first in log.dirs, or set it as metadata.log.dir`),
+    );
   }
   const { directoryId } = await metaProperties(disk, path, identity.nodeId, random, identity.clusterId);
   return directoryId;

@@ -13,7 +13,11 @@ function settled(found: string, assigned: string, isOneOffline = false): string 
     const [name = '', mark] = each.split(':');
     return { at: directory(name), mark: mark as ReplicaMark };
   });
-  const { complete, future, obsolete, orphaned, isUnavailable } = resolveReplicaLocation(replicas, assigned as Uuid, isOneOffline);
+  const { complete, future, obsolete, orphaned, isUnavailable } = resolveReplicaLocation(
+    replicas,
+    assigned as Uuid,
+    isOneOffline,
+  );
   const names = (all: readonly OnlineDirectory[]): string => all.map(({ path }) => path).join(' ');
   const response = [
     complete.length > 0 && `use ${names(complete)}`,

@@ -33,7 +33,11 @@ const NOTHING: ReplicaLocation = { complete: [], future: undefined, obsolete: []
  * `assigned` is the directory last reported to the controller. It decides between two complete copies, one of which was
  * temporarily removed from `log.dirs`. `isOneOffline` means that an offline directory may hold more data.
  */
-export function resolveReplicaLocation(found: readonly FoundReplica[], assigned: Uuid, isOneOffline: boolean): ReplicaLocation {
+export function resolveReplicaLocation(
+  found: readonly FoundReplica[],
+  assigned: Uuid,
+  isOneOffline: boolean,
+): ReplicaLocation {
   const marked = (wanted: ReplicaMark): OnlineDirectory[] =>
     found.filter(({ mark }) => mark === wanted).map(({ at }) => at);
   const [complete, futures, replaced] = [marked('whole'), marked('future'), marked('replaced')];

@@ -41,7 +41,10 @@ async function setUp(coldBatches: number) {
     const identity = { topic, topicId: 'aaaaaaaaaaaaaaaaaaaaaA' as Uuid, partition: 0 };
     const logOptions = { disk, clock, crc32c, compression, logger: silentLogger, clean: false };
     const log = await PartitionLog.open({ ...logOptions, dir: `/data/${topic}-0`, identity, config: CONFIG });
-    return Partition.open({ topic, topicId: identity.topicId, index: 0, log, config: CONFIG, context: CONTEXT }, LEADER);
+    return Partition.open(
+      { topic, topicId: identity.topicId, index: 0, log, config: CONFIG, context: CONTEXT },
+      LEADER,
+    );
   };
   const before = await open('a');
   for (let left = coldBatches; left > 0; left--) before.append(batch(), undefined);
@@ -66,7 +69,9 @@ async function setUp(coldBatches: number) {
     bytesMax = 1_000_000,
   ) => {
     const all = { maxWaitMs: 60_000, minBytes: 1, bytesMax: 1_000_000, reader: CONSUMER, ...params };
-    const fetched = request.map(([topic, offset]) => new FetchPartition(topic, ZERO_UUID, 0, paramsOf(offset, bytesMax)));
+    const fetched = request.map(
+      ([topic, offset]) => new FetchPartition(topic, ZERO_UUID, 0, paramsOf(offset, bytesMax)),
+    );
     const find = (of: FetchPartition) => partitions.get(of.topic ?? '') ?? ('UNKNOWN_TOPIC_OR_PARTITION' as const);
     return new DelayedFetch(fetched, all, { find, delayed, memory }, connection).run();
   };

@@ -70,7 +70,9 @@ export class FetchSession {
   }
 
   /** Selects the results that an incremental response must include, and marks them as sent. */
-  selectChanged<Result extends PartitionFetchResult & { readonly of: FetchPartition }>(results: readonly Result[]): readonly Result[] {
+  selectChanged<Result extends PartitionFetchResult & { readonly of: FetchPartition }>(
+    results: readonly Result[],
+  ): readonly Result[] {
     const changed = results.filter((response) => response.of.mustSend(response));
     for (const response of changed) {
       response.of.markSent(response);

@@ -22,7 +22,9 @@ export interface FetchContext {
   readonly error: SessionErrorName;
   readonly partitions: readonly FetchPartition[];
   /** Call it once, with the results in the order of `partitions`. */
-  finish<Result extends PartitionFetchResult & { readonly of: FetchPartition }>(results: readonly Result[]): SessionResponse<Result>;
+  finish<Result extends PartitionFetchResult & { readonly of: FetchPartition }>(
+    results: readonly Result[],
+  ): SessionResponse<Result>;
 }
 
 export interface FetchSessionLimits {
@@ -118,7 +120,8 @@ export class FetchSessions {
       error: 'NONE',
       partitions: session.partitions,
       finish: (results) => {
-        if (session.epoch !== epoch) return { error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: session.id, included: [] };
+        if (session.epoch !== epoch)
+          return { error: 'INVALID_FETCH_SESSION_EPOCH', sessionId: session.id, included: [] };
         return { error: 'NONE', sessionId: session.id, included: session.selectChanged(results) };
       },
     };

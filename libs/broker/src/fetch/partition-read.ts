@@ -203,7 +203,10 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     const { fetchOffset, lastFetchedEpoch } = this.of;
     const end = log.endOffsetForEpoch(epoch(lastFetchedEpoch));
     if (end === undefined || fetchOffset < log.startOffset) {
-      throw new ApiError('OFFSET_OUT_OF_RANGE', `${name} has no leader epoch ${lastFetchedEpoch} at offset ${fetchOffset}`);
+      throw new ApiError(
+        'OFFSET_OUT_OF_RANGE',
+        `${name} has no leader epoch ${lastFetchedEpoch} at offset ${fetchOffset}`,
+      );
     }
     if (end.epoch >= lastFetchedEpoch && end.endOffset >= fetchOffset) return false;
     this.diverging = { epoch: end.epoch, endOffset: end.endOffset };

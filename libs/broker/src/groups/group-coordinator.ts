@@ -112,7 +112,10 @@ export class GroupCoordinator {
     const { clock, config } = this.#options;
     const silentMs = config.integer('broker.session.timeout.ms');
     if (shard.partition.replication?.isFollowed(clock.monotonicMs(), silentMs) === false) {
-      throw new ApiError('NOT_COORDINATOR', `no follower has fetched for ${silentMs} ms; another node may be the coordinator`);
+      throw new ApiError(
+        'NOT_COORDINATOR',
+        `no follower has fetched for ${silentMs} ms; another node may be the coordinator`,
+      );
     }
     return shard.runtime;
   }
@@ -158,7 +161,8 @@ export class GroupCoordinator {
         throw new ApiError('COORDINATOR_NOT_AVAILABLE', asError(reason).message, { cause: reason });
       });
     }
-    if (this.#topic === undefined) throw new ApiError('COORDINATOR_NOT_AVAILABLE', `${OFFSETS_TOPIC} does not exist yet`);
+    if (this.#topic === undefined)
+      throw new ApiError('COORDINATOR_NOT_AVAILABLE', `${OFFSETS_TOPIC} does not exist yet`);
     return this.#topic;
   }
 

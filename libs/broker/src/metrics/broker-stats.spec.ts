@@ -30,7 +30,14 @@ async function produce(name: string): Promise<string> {
   return errorName(responses[0]!.partitionResponses[0]!.errorCode);
 }
 
-const NO_PROBLEMS = { underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0, offline: 0, withoutPreferredLeader: 0 };
+const NO_PROBLEMS = {
+  underReplicated: 0,
+  underMinIsr: 0,
+  atMinIsr: 0,
+  reassigning: 0,
+  offline: 0,
+  withoutPreferredLeader: 0,
+};
 
 describe('the stats of a cluster', () => {
   it('reflect lost brokers and their replicas, and their return', async () => {

@@ -1,4 +1,13 @@
-import { ApiError, type Address, type Clock, type Logger, type NodeId, type Timer, asError, sleep } from '@trunkline/kernel';
+import {
+  ApiError,
+  type Address,
+  type Clock,
+  type Logger,
+  type NodeId,
+  type Timer,
+  asError,
+  sleep,
+} from '@trunkline/kernel';
 import {
   type BrokerHeartbeat,
   type BrokerHeartbeatAnswer,
@@ -105,7 +114,10 @@ export class ActiveController {
   #active(): BrokerLiveness {
     if (this.#liveness !== undefined) return this.#liveness;
     const { leaderId } = this.#options.metadata.role;
-    throw new ApiError('NOT_CONTROLLER', leaderId === -1 ? 'no active controller is known' : `the active controller is node ${leaderId}`);
+    throw new ApiError(
+      'NOT_CONTROLLER',
+      leaderId === -1 ? 'no active controller is known' : `the active controller is node ${leaderId}`,
+    );
   }
 
   #roleChanged(): void {

@@ -1,4 +1,13 @@
-import { ApiError, type Clock, type Logger, type NodeId, type Timer, type Uuid, asError, sleep } from '@trunkline/kernel';
+import {
+  ApiError,
+  type Clock,
+  type Logger,
+  type NodeId,
+  type Timer,
+  type Uuid,
+  asError,
+  sleep,
+} from '@trunkline/kernel';
 import { type BrokerImage, type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkline/metadata';
 import { BrokerHeartbeat, BrokerRegistration, errorName } from '@trunkline/protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
@@ -42,7 +51,8 @@ const REGISTRATION_TIMEOUT_MS = 5_000;
 /** Longer than the first controller election takes. After this, the node logs what it is waiting for. */
 export const FIRST_WARNING_MS = 5_000;
 const WARNING_INTERVAL_MS = 15_000;
-export const NEEDS_MAJORITY = 'a majority of the voters (controller.quorum.voters) must be running and able to reach each other';
+export const NEEDS_MAJORITY =
+  'a majority of the voters (controller.quorum.voters) must be running and able to reach each other';
 /** Longer than an election, and short enough not to delay the shutdown of a whole cluster. */
 const LEADERLESS_MS_MAX = 1_000;
 
@@ -211,9 +221,7 @@ export class BrokerLifecycle {
     const notify = (): void => {
       const { leaderId, epoch } = metadata.role;
       const leader = leaderId === -1 ? 'none' : `node ${leaderId}`;
-      logger.warn(
-        `no active controller yet; ${NEEDS_MAJORITY}; last known leader of epoch ${epoch}: ${leader}`,
-      );
+      logger.warn(`no active controller yet; ${NEEDS_MAJORITY}; last known leader of epoch ${epoch}: ${leader}`);
       timer = clock.after(WARNING_INTERVAL_MS, notify);
     };
     let timer = clock.after(FIRST_WARNING_MS, notify);

@@ -61,7 +61,10 @@ export class ClockSkewMonitor {
 
   #schedule(): void {
     if (this.#isClosed) return;
-    this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => void this.#check(REQUEST_TIMEOUT_MS).then(() => this.#schedule()));
+    this.#timer = this.#options.clock.after(
+      CHECK_INTERVAL_MS,
+      () => void this.#check(REQUEST_TIMEOUT_MS).then(() => this.#schedule()),
+    );
   }
 
   /**

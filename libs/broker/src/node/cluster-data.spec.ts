@@ -102,7 +102,9 @@ describe('records on three brokers', () => {
     await damage(log);
     await cluster.restart(3);
     await until('3 is in sync again', async () => (await describeAt(1)).isr.join() === '1,2,3');
-    expect(reported).toContainEqual(expect.stringMatching(/^t-0 is being replicated again from node 1: .*t-0.* is damaged/));
+    expect(reported).toContainEqual(
+      expect.stringMatching(/^t-0 is being replicated again from node 1: .*t-0.* is damaged/),
+    );
     expect(reported).not.toContainEqual(expect.stringMatching(/replicated again.*Restore the file/)); // No manual restore is needed.
     await cluster.crash(1);
     await cluster.crash(2);

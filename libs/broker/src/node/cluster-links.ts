@@ -1,4 +1,13 @@
-import { type Address, type Clock, type Network, type NodeId, type Random, asError, systemCode, sleep } from '@trunkline/kernel';
+import {
+  type Address,
+  type Clock,
+  type Network,
+  type NodeId,
+  type Random,
+  asError,
+  systemCode,
+  sleep,
+} from '@trunkline/kernel';
 import { type MetadataImage, endPointOf } from '@trunkline/metadata';
 import { DescribeCluster } from '@trunkline/protocol';
 import type { Voter } from '@trunkline/raft';

@@ -186,7 +186,9 @@ describe('a node that cannot join', () => {
   it('is rejected if its directory belongs to another cluster', async () => {
     cluster = await startTestCluster({ nodes: 2 });
     await cluster.stopNode(2);
-    await expect(cluster.restart(2, { clusterId: 'AnotherAnotherAnotherA' })).rejects.toThrow(/is configured for cluster/);
+    await expect(cluster.restart(2, { clusterId: 'AnotherAnotherAnotherA' })).rejects.toThrow(
+      /is configured for cluster/,
+    );
     expect(await brokersAt(1)).toEqual([1]);
   });
 

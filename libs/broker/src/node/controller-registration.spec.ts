@@ -89,7 +89,9 @@ describe('registerController', () => {
     const fixture = new Fixture(await ControllerFixture.open());
     fixture.leaderId = NO_LEADER;
     fixture.clusterId = 'another';
-    await expect(fixture.register()).rejects.toThrow(/its data directory belongs to cluster c, but the voters belong to another cluster/);
+    await expect(fixture.register()).rejects.toThrow(
+      /its data directory belongs to cluster c, but the voters belong to another cluster/,
+    );
     expect(fixture.known).toBeUndefined();
   });
 });

@@ -5,7 +5,9 @@ import type { PeerRequest } from '../peers/peers.js';
 import type { Forwarding } from '../handlers/controller/forwarding.js';
 import type { ActiveController } from './active-controller.js';
 
-type CreateTopicsResult = { readonly topics: readonly { name: string; errorCode: number; errorMessage: string | null }[] };
+type CreateTopicsResult = {
+  readonly topics: readonly { name: string; errorCode: number; errorMessage: string | null }[];
+};
 
 const VERSION = CreateTopics.versions[1];
 /** The timeout in the forwarded request. */

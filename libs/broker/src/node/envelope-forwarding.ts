@@ -38,7 +38,8 @@ export class EnvelopeForwarding implements Forwarding {
       clientHostAddress: addressBytes(clientHost),
     };
     const { errorCode, responseData } = await this.channel.ask(Envelope, envelope, limitOf(request));
-    if (errorCode !== 0) throw new ApiError(errorName(errorCode), 'the active controller rejected the forwarded request');
+    if (errorCode !== 0)
+      throw new ApiError(errorName(errorCode), 'the active controller rejected the forwarded request');
     if (responseData === null) throw new ApiError('UNKNOWN_SERVER_ERROR', 'the active controller returned no response');
     return decodeResponse(api, apiVersion, responseData).body;
   }

@@ -30,7 +30,15 @@ export async function joinCluster(options: JoinClusterOptions): Promise<void> {
   const { config, clock, logger, metrics, controllerChannel: channel } = components;
   const { nodeId, cluster } = config;
   const skewMsMax = config.integer('trunkline.clock.skew.max.ms');
-  const monitor = new ClockSkewMonitor({ nodeId, channel, clock, logger, metrics, skewMsMax, joinMsMax: joinMsMax(config) });
+  const monitor = new ClockSkewMonitor({
+    nodeId,
+    channel,
+    clock,
+    logger,
+    metrics,
+    skewMsMax,
+    joinMsMax: joinMsMax(config),
+  });
   closeStack.add(async () => monitor.close());
   if (!cluster.isBroker) {
     // A controller-only node does not wait for a leader, because the election may be waiting for this node.

@@ -59,7 +59,7 @@ it('returns no offset before it is committed, and does not block metadata update
   expect(await shown(next)).toBe('COORDINATOR_LOAD_IN_PROGRESS');
 
   cluster.heal();
-  expect(await until('all have it', async () => [await shown(next)].find((reported) => typeof reported === 'bigint'))).toBe(
-    10n,
-  );
+  expect(
+    await until('all have it', async () => [await shown(next)].find((reported) => typeof reported === 'bigint')),
+  ).toBe(10n);
 });

@@ -48,7 +48,9 @@ class Fixture {
 
   beat(offset = 5n, lane = 'test'): Promise<number> {
     const request = { ...BEAT, currentMetadataOffset: offset };
-    return this.peers.ask(ONE, BrokerHeartbeat, request, { ...OPTIONS, lane }).then(({ throttleTimeMs }) => throttleTimeMs);
+    return this.peers
+      .ask(ONE, BrokerHeartbeat, request, { ...OPTIONS, lane })
+      .then(({ throttleTimeMs }) => throttleTimeMs);
   }
 }
 

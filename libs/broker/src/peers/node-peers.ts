@@ -28,7 +28,12 @@ export class NodePeers implements Peers {
     this.#options = options;
   }
 
-  ask<A extends AnyApi>(nodeId: NodeId, api: A, request: PeerRequest<A>, options: PeerRequestOptions): Promise<PeerResponse<A>> {
+  ask<A extends AnyApi>(
+    nodeId: NodeId,
+    api: A,
+    request: PeerRequest<A>,
+    options: PeerRequestOptions,
+  ): Promise<PeerResponse<A>> {
     const { timeoutMs, lane, signal, into } = options;
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) return reject(aborted(nodeId));

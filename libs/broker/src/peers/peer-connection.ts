@@ -1,4 +1,16 @@
-import { type Address, ApiError, type Clock, type Link, type Network, type NodeId, type Random, type Timer, asError, systemCode, ExponentialBackoff } from '@trunkline/kernel';
+import {
+  type Address,
+  ApiError,
+  type Clock,
+  type Link,
+  type Network,
+  type NodeId,
+  type Random,
+  type Timer,
+  asError,
+  systemCode,
+  ExponentialBackoff,
+} from '@trunkline/kernel';
 import { ApiVersions, type Decoded, correlationIdOf, decodeResponse, encodeRequest } from '@trunkline/protocol';
 import { ResponseAssembler } from './response-assembler.js';
 import { API_VERSIONS_VERSION, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
@@ -72,14 +84,18 @@ export class PeerConnection {
   constructor(options: PeerConnectionOptions) {
     this.#options = options;
     const { random, limits } = options;
-    this.#backoff = new ExponentialBackoff({ initialMs: limits.reconnectMs, maxMs: limits.reconnectMsMax, jitter: 'proportional-ceil' }, random);
+    this.#backoff = new ExponentialBackoff(
+      { initialMs: limits.reconnectMs, maxMs: limits.reconnectMsMax, jitter: 'proportional-ceil' },
+      random,
+    );
     this.#assembler = this.#newAssembler();
   }
 
   /** Queues a request. The request always settles eventually. */
   send(pending: PendingRequest): void {
     const { limits, nodeId } = this.#options;
-    if (this.#closed) return pending.reject(new PeerGone(nodeId, 'cannot be contacted: this node is shutting down', false));
+    if (this.#closed)
+      return pending.reject(new PeerGone(nodeId, 'cannot be contacted: this node is shutting down', false));
     if (this.#waiting.length + this.#sent.length >= limits.pendingRequestsMax) {
       const why = `${limits.pendingRequestsMax} requests to node ${nodeId} are already pending`;
       return pending.reject(new ApiError('THROTTLING_QUOTA_EXCEEDED', why));
@@ -148,7 +164,8 @@ export class PeerConnection {
         if (this.#link === link && this.#versions !== undefined) this.#flush();
       },
       closed: (reason) => {
-        if (this.#link === link) this.#disconnect(`closed the connection${reason === undefined ? '' : `: ${reason.message}`}`);
+        if (this.#link === link)
+          this.#disconnect(`closed the connection${reason === undefined ? '' : `: ${reason.message}`}`);
       },
     });
     if (this.#closed) return link.destroy();

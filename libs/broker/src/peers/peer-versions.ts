@@ -20,7 +20,8 @@ export class PeerVersions {
     private readonly nodeId: NodeId,
     response: Decoded<(typeof ApiVersions)['response']>,
   ) {
-    for (const { apiKey, minVersion, maxVersion } of response.apiKeys) this.#ranges.set(apiKey, [minVersion, maxVersion]);
+    for (const { apiKey, minVersion, maxVersion } of response.apiKeys)
+      this.#ranges.set(apiKey, [minVersion, maxVersion]);
   }
 
   /** The highest version of an API that both nodes support. Throws ApiError UNSUPPORTED_VERSION if there is none. */

@@ -35,7 +35,12 @@ export interface Peers {
    * common, and THROTTLING_QUOTA_EXCEEDED if too many requests are pending. `request` must not change until the call
    * settles.
    */
-  ask<A extends AnyApi>(nodeId: NodeId, api: A, request: PeerRequest<A>, options: PeerRequestOptions): Promise<PeerResponse<A>>;
+  ask<A extends AnyApi>(
+    nodeId: NodeId,
+    api: A,
+    request: PeerRequest<A>,
+    options: PeerRequestOptions,
+  ): Promise<PeerResponse<A>>;
   /**
    * Registers a listener for connections that close or cannot be established. `refused` means that the port was closed.
    */

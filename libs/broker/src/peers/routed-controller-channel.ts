@@ -1,4 +1,11 @@
-import { ApiError, type Clock, type NodeId, type Random, ExponentialBackoff, type BackoffPolicy } from '@trunkline/kernel';
+import {
+  ApiError,
+  type Clock,
+  type NodeId,
+  type Random,
+  ExponentialBackoff,
+  type BackoffPolicy,
+} from '@trunkline/kernel';
 import type { ControllerRole } from '@trunkline/metadata';
 import { AddRaftVoter, AlterPartition, type AnyApi, Envelope, RemoveRaftVoter, errorCode } from '@trunkline/protocol';
 import { withTimeout } from '../handlers/with-timeout.js';

@@ -70,7 +70,10 @@ async function isSameNode(peers: NodePeers, options: DuplicateNodeOptions): Prom
     preVote: true,
   });
   try {
-    const response = await peers.ask(nodeId, voteCodec.api, request, { timeoutMs: REQUEST_TIMEOUT_MS, lane: 'own-address' });
+    const response = await peers.ask(nodeId, voteCodec.api, request, {
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      lane: 'own-address',
+    });
     return voteCodec.readResponse(response, options).errorCode === 'INVALID_REQUEST';
   } catch {
     return false; // Nothing listens, or it does not support Vote.

@@ -35,7 +35,10 @@ const others = (id: number): readonly number[] => [1, 2, 3].filter((each) => eac
 
 /** The id of the active controller. */
 function active(): Promise<number> {
-  return until('a controller is active', () => cluster!.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id);
+  return until(
+    'a controller is active',
+    () => cluster!.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id,
+  );
 }
 
 describe('three voters', () => {
@@ -190,7 +193,9 @@ describe('a node that does not belong to the quorum', () => {
     const { epoch } = cluster.node(leader).broker.components.metadata.role;
     const foreignNode = others(leader)[0]!;
     const odd = cluster.restart(foreignNode, { formattedFor: 'AnotherAnotherAnotherA' });
-    await expect(odd).rejects.toThrow(/belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/);
+    await expect(odd).rejects.toThrow(
+      /belongs to cluster AnotherAnotherAnotherA, but the voters belong to another cluster/,
+    );
     expect(await create(leader, 'undisturbed')).toBe(0);
     expect(cluster.node(leader).broker.components.metadata.role).toMatchObject({ isActive: true, epoch });
   });

@@ -20,7 +20,10 @@ async function topicsAt(node: number): Promise<readonly string[]> {
 }
 
 const active = (): Promise<number> =>
-  until('a controller is active', () => cluster!.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id);
+  until(
+    'a controller is active',
+    () => cluster!.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id,
+  );
 
 describe('a quorum', () => {
   it('of dedicated controllers manages broker-only nodes', async () => {

@@ -33,7 +33,10 @@ describe('a single node', () => {
     const response = await broker.send(DescribeQuorum, version, { topics });
     const { nodeId } = broker.broker.components.config;
     expect(response.errorCode).toBe(0);
-    expect(response.topics[0]!.partitions[0]).toMatchObject({ leaderId: nodeId, currentVoters: [{ replicaId: nodeId }] });
+    expect(response.topics[0]!.partitions[0]).toMatchObject({
+      leaderId: nodeId,
+      currentVoters: [{ replicaId: nodeId }],
+    });
   });
 
   it('accepts no voters, and does not vote', async () => {

@@ -32,7 +32,8 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-const active = (): number | undefined => cluster.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id;
+const active = (): number | undefined =>
+  cluster.running.find(({ broker }) => broker.components.metadata.role.isActive)?.id;
 
 async function create(node: number, name: string): Promise<void> {
   const topic = { name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };

@@ -28,7 +28,10 @@ class Quorum implements ControllerChannel {
     return this.#respond(api, request as { readonly voterId: number; readonly voterDirectoryId: string }) as never;
   }
 
-  #respond(api: AnyApi, { voterId, voterDirectoryId }: { readonly voterId: number; readonly voterDirectoryId: string }) {
+  #respond(
+    api: AnyApi,
+    { voterId, voterDirectoryId }: { readonly voterId: number; readonly voterDirectoryId: string },
+  ) {
     if (api.key === DescribeQuorum.key) return this.#describe();
     this.requests.push(`${api.key === AddRaftVoter.key ? 'add' : 'remove'} ${voterId} ${voterDirectoryId}`);
     const { errorCode } = this;

@@ -30,7 +30,9 @@ const REQUEST_TIMEOUT_MS = 2_000;
 const ADD_MS = 10_000;
 const MARKER = 'taking-a-place';
 /** A DescribeQuorum request for the metadata partition. */
-export const DESCRIBE_METADATA_QUORUM = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] };
+export const DESCRIBE_METADATA_QUORUM = {
+  topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }],
+};
 
 /**
  * Returns a voter with a blank disk to the voter set. It is a different replica now, so its former self is removed and
@@ -106,7 +108,11 @@ export class VoterAutoJoin {
   }
 
   async #describe(): Promise<Partition> {
-    const { errorCode, topics } = await this.#options.channel.ask(DescribeQuorum, DESCRIBE_METADATA_QUORUM, REQUEST_TIMEOUT_MS);
+    const { errorCode, topics } = await this.#options.channel.ask(
+      DescribeQuorum,
+      DESCRIBE_METADATA_QUORUM,
+      REQUEST_TIMEOUT_MS,
+    );
     const partition = topics[0]?.partitions[0];
     const code = partition?.errorCode ?? errorCode;
     if (partition === undefined || code !== 0) throw new ApiError(errorName(code), 'could not describe the quorum');

@@ -67,7 +67,7 @@ export class Deadlines {
     this.#armedFor = Infinity;
     const now = this.clock.monotonicMs();
     for (let top = this.#order.peek(); top !== undefined; top = this.#order.peek()) {
-const { key: bucket, atMs: due } = top;
+      const { key: bucket, atMs: due } = top;
       if (due > now && bucket.first !== undefined) break;
       this.#order.pop();
       this.#buckets.delete(due);

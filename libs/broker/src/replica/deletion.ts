@@ -24,7 +24,10 @@ export function deletionStart({ name, topic, highWatermark, config }: DeletableP
   }
   const start = before === WATERMARK ? highWatermark : before;
   if (start >= 0 && start <= highWatermark) return start;
-  throw new ApiError('OFFSET_OUT_OF_RANGE', `offset ${before} is out of range for ${name}, whose high watermark is ${highWatermark}`);
+  throw new ApiError(
+    'OFFSET_OUT_OF_RANGE',
+    `offset ${before} is out of range for ${name}, whose high watermark is ${highWatermark}`,
+  );
 }
 
 /** The partition that a pending deletion watches. */

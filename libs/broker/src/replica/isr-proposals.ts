@@ -83,7 +83,10 @@ export class IsrProposals {
     }
     const topLevelError = response === undefined ? 'REQUEST_TIMED_OUT' : errorName(response.errorCode);
     const outcomes = topLevelError === 'NONE' ? outcomesOf(response!) : new Map<string, IsrOutcome>();
-    const left: IsrOutcome = { kind: 'refused', error: topLevelError === 'NONE' ? 'UNKNOWN_SERVER_ERROR' : topLevelError };
+    const left: IsrOutcome = {
+      kind: 'refused',
+      error: topLevelError === 'NONE' ? 'UNKNOWN_SERVER_ERROR' : topLevelError,
+    };
     let isSettled = true;
     for (const [partition, proposal] of sent) {
       const outcome = outcomes.get(keyOf(partition.topicId, partition.index));

@@ -202,10 +202,7 @@ export class Partition implements IsrProposer {
     const replication = this.#replication;
     const follower = replication?.follower(position.replica);
     if (replication === undefined || follower === undefined || follower.isStale(position.brokerEpoch)) {
-      throw new ApiError(
-        'NOT_LEADER_OR_FOLLOWER',
-        `node ${position.replica} is not a current replica of ${this.name}`,
-      );
+      throw new ApiError('NOT_LEADER_OR_FOLLOWER', `node ${position.replica} is not a current replica of ${this.name}`);
     }
     const { startOffset } = follower;
     replication.fetched(position, this.#context.monotonicMs(), this.log.startOffset);

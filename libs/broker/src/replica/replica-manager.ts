@@ -198,7 +198,8 @@ export class ReplicaManager {
   /** Like {@link find}, but throws ApiError UNKNOWN_TOPIC_OR_PARTITION or KAFKA_STORAGE_ERROR. */
   mustFind(topic: string, index: number): Partition {
     const found = this.find(topic, index);
-    if (typeof found === 'string') throw new ApiError(found, `partition ${topic}-${index} is not available on this broker`);
+    if (typeof found === 'string')
+      throw new ApiError(found, `partition ${topic}-${index} is not available on this broker`);
     return found;
   }
 
@@ -223,7 +224,8 @@ export class ReplicaManager {
       const tasks: (() => Promise<void>)[] = [];
       for (const [id, hosted] of this.#byId) {
         for (const partition of this.#image?.topics.byId(id)?.partitions ?? []) {
-          if (hosted.partitions[partition.index] !== undefined) tasks.push(() => this.#updatePartition(hosted, partition));
+          if (hosted.partitions[partition.index] !== undefined)
+            tasks.push(() => this.#updatePartition(hosted, partition));
         }
       }
       await runLimited(OPEN_CONCURRENCY, tasks);
@@ -342,7 +344,13 @@ export class ReplicaManager {
   ): Promise<Partition> {
     const { index } = current;
     const identity = { topic: name, topicId: id, partition: index };
-    const log = await openReplicaLog(this.options, { identity, config, state: current, isHeld: this.#isHeld, previous });
+    const log = await openReplicaLog(this.options, {
+      identity,
+      config,
+      state: current,
+      isHeld: this.#isHeld,
+      previous,
+    });
     log.onDamaged = () => this.onFault?.();
     const knownWatermark = previous?.served?.highWatermark ?? this.options.logs.knownWatermark(identity);
     const options = { topic: name, topicId: id, index, log, config, context: this.#context };

@@ -187,7 +187,10 @@ describe('a partition with three replicas', () => {
     await until('it knows that it leads', async () => (await latest(1)) !== 'NOT_LEADER_OR_FOLLOWER');
     expect(await latest(1)).toBe('OFFSET_NOT_AVAILABLE');
     await Promise.all([2, 3].map((node) => cluster!.restart(node)));
-    await until('the watermark has reached the new epoch', async () => (await latest((await partitionAt(1)).leaderId)) === 2);
+    await until(
+      'the watermark has reached the new epoch',
+      async () => (await latest((await partitionAt(1)).leaderId)) === 2,
+    );
   });
 
   it('deletes records on all replicas before it responds', async () => {

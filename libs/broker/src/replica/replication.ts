@@ -74,7 +74,9 @@ export class Replication {
       if (this.#closed) return;
       void replicas
         .writeWatermarks()
-        .catch((reason: unknown) => logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message }))
+        .catch((reason: unknown) =>
+          logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message }),
+        )
         .finally(() => {
           if (!this.#closed) this.#scheduleCheckpoint();
         });

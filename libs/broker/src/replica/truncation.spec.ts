@@ -132,7 +132,10 @@ class Scenario {
         crc32c,
       );
       const after = partition.log.endOffset;
-      const what = divergentEpoch < 0 ? `watermark ${partitionRead.highWatermark}` : `epoch ${divergentEpoch} ends at ${endOffset}`;
+      const what =
+        divergentEpoch < 0
+          ? `watermark ${partitionRead.highWatermark}`
+          : `epoch ${divergentEpoch} ends at ${endOffset}`;
       const then = after < before ? 'truncates to' : after > before ? 'advances to' : 'stays at';
       return [`${leader} -> ${name} ${what}`, `${name} ${then} ${after}`];
     };

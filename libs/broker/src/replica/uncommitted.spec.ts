@@ -19,7 +19,10 @@ describe('appends above the watermark', () => {
         const response: number[] = [];
         let expected = 0;
         let watermark = 0;
-        const waiter = (next: number) => ({ committed: () => void response.push(next), failed: () => response.push(-1) });
+        const waiter = (next: number) => ({
+          committed: () => void response.push(next),
+          failed: () => response.push(-1),
+        });
         for (const step of acts) {
           const end = appends.at(-1)?.next ?? 0;
           if (step.kind === 'append') {

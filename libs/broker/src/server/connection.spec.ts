@@ -29,7 +29,13 @@ describe('a connection', () => {
     const fixture = new ServerFixture();
     const link = fixture.connect();
     link.send(
-      concatBytes([fixture.find('a'), fixture.find('b'), fixture.find('c'), fixture.heartbeatFrame(), fixture.find('d')]),
+      concatBytes([
+        fixture.find('a'),
+        fixture.find('b'),
+        fixture.find('c'),
+        fixture.heartbeatFrame(),
+        fixture.find('d'),
+      ]),
     );
     expect(fixture.waiting.map(({ key }) => key)).toEqual(['a', 'b', 'c']);
     await fixture.respond('c');

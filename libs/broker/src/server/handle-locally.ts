@@ -42,5 +42,9 @@ export async function handleLocally<A extends AnyApi>(
     if (!(reason instanceof ApiError)) throw reason;
     response = handler.failed(requested, reason, context);
   }
-  return decodeBody(api.response, version, concatBytes(encodeBody(api.response, version, response as never))) as PeerResponse<A>;
+  return decodeBody(
+    api.response,
+    version,
+    concatBytes(encodeBody(api.response, version, response as never)),
+  ) as PeerResponse<A>;
 }

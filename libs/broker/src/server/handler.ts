@@ -37,7 +37,11 @@ export interface ApiHandler<A extends AnyApi> {
    * Handles a request, synchronously or with a promise. Hot paths are synchronous, so an append and the fetches that it
    * wakes take one tick. The connection writes responses in request order.
    */
-  handle(request: RequestOf<A>, components: BrokerComponents, context: RequestContext): HandlerResponse<A> | Promise<HandlerResponse<A>>;
+  handle(
+    request: RequestOf<A>,
+    components: BrokerComponents,
+    context: RequestContext,
+  ): HandlerResponse<A> | Promise<HandlerResponse<A>>;
   /**
    * Builds the response for an ApiError thrown by `handle`. Most APIs have one error code, and some one per partition.
    */

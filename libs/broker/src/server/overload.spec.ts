@@ -142,7 +142,12 @@ describe('the event loop', () => {
 describe('the connection limit', () => {
   it('counts only sockets against the descriptors', () => {
     const fixture = new ServerFixture({ socketsMax: 1 });
-    const links = [fixture.connect(IN_PROCESS_HOST), fixture.connect(), fixture.connect(), fixture.connect(IN_PROCESS_HOST)];
+    const links = [
+      fixture.connect(IN_PROCESS_HOST),
+      fixture.connect(),
+      fixture.connect(),
+      fixture.connect(IN_PROCESS_HOST),
+    ];
     expect(links.map(({ ended }) => ended)).toEqual([undefined, undefined, 'destroy', undefined]);
     expect(fixture.lines.join()).toContain('raise ulimit -n');
   });

@@ -204,7 +204,8 @@ export class Router {
 
   #encode({ received: { api, apiVersion, correlationId } }: Call, response: unknown): Outcome {
     if (response === NO_RESPONSE) return NONE;
-    if (response === CLOSE_CONNECTION) return { kind: 'close', why: `${api.name} failed, and the client expects no response` };
+    if (response === CLOSE_CONNECTION)
+      return { kind: 'close', why: `${api.name} failed, and the client expects no response` };
     return responseOutcome(encodeResponse(api, apiVersion, correlationId, response as ResponseOf<AnyApi>));
   }
 

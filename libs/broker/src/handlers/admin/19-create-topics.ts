@@ -49,7 +49,12 @@ function newTopicOf({ name, numPartitions, replicationFactor, assignments, confi
   return { name, partitionCount: numPartitions, replicationFactor, assignments, configs };
 }
 
-function buildResponse(outcome: CreateTopicOutcome, topic: TopicRequest, components: BrokerComponents, apiVersion: number): TopicResponse {
+function buildResponse(
+  outcome: CreateTopicOutcome,
+  topic: TopicRequest,
+  components: BrokerComponents,
+  apiVersion: number,
+): TopicResponse {
   const { name, error, topicId, partitionCount, replicationFactor } = outcome;
   if (error !== undefined) return errorResult(name, error, apiVersion);
   return {
@@ -67,7 +72,10 @@ function errorResult(name: string, error: ApiError, apiVersion: number): TopicRe
 }
 
 /** The effective configs of the new topic, sorted by name as in Kafka. */
-function configsOf({ configs }: TopicRequest, { metadata, config }: BrokerComponents): NonNullable<TopicResponse['configs']> {
+function configsOf(
+  { configs }: TopicRequest,
+  { metadata, config }: BrokerComponents,
+): NonNullable<TopicResponse['configs']> {
   const own: ConfigMap = new Map(configs.map(({ name, value }) => [name, value ?? '']));
   return topicEntries(own, metadata.image.configs, config.statics)
     .map(({ name, value, readOnly, source, sensitive }) => ({

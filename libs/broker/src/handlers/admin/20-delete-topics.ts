@@ -93,7 +93,9 @@ function targetOf(name: string | null, topicId: Uuid, isDuplicate: boolean): Pic
       ? { target: { name }, fault: undefined }
       : invalid('Specify either the topic name or the topic id, not both');
   }
-  return topicId === ZERO_UUID ? invalid('Specify a topic name or a topic id') : { target: { topicId }, fault: undefined };
+  return topicId === ZERO_UUID
+    ? invalid('Specify a topic name or a topic id')
+    : { target: { topicId }, fault: undefined };
 }
 
 function encodeError(error: ApiError | undefined, apiVersion: number): ReturnType<typeof adminError> {

@@ -58,7 +58,8 @@ function describe(resource: ResourceRequest, describing: Describing): ResourceRe
   const { request, components, budget } = describing;
   const build = (): Configs => {
     const key = configsKey(resource, components);
-    const all = describing.configs.get(key) ?? entriesOf(resource, components).map((entry) => configResult(entry, request));
+    const all =
+      describing.configs.get(key) ?? entriesOf(resource, components).map((entry) => configResult(entry, request));
     describing.configs.set(key, all);
     const wanted = new Set(configurationKeys);
     return wanted.size === 0 ? all : all.filter(({ name }) => wanted.has(name));
@@ -98,7 +99,10 @@ function configResult(entry: ConfigEntry, request: DescribeConfigsRequest): Reso
   };
 }
 
-function entriesOf({ resourceType, resourceName }: ResourceRequest, components: BrokerComponents): readonly ConfigEntry[] {
+function entriesOf(
+  { resourceType, resourceName }: ResourceRequest,
+  components: BrokerComponents,
+): readonly ConfigEntry[] {
   const { metadata, config } = components;
   const { configs } = metadata.image;
   switch (resourceType) {

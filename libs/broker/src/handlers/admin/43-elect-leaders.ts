@@ -26,7 +26,11 @@ export const electLeaders = handler<typeof ElectLeaders>({
     requireAtMost(topicPartitions?.reduce((sum, { partitions }) => sum + partitions.length, 0) ?? 0, CHANGED_MAX);
     const partitions = topicPartitions ?? undefined;
     const work = metadata.submit((controller) => controller.electLeaders({ type, partitions }));
-    return { throttleTimeMs: 0, errorCode: 0, replicaElectionResults: grouped(await withTimeout(clock, timeoutMs, work)) };
+    return {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      replicaElectionResults: grouped(await withTimeout(clock, timeoutMs, work)),
+    };
   },
   failed: (request, error, { apiVersion }) => ({
     throttleTimeMs: 0,

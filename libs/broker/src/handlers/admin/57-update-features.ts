@@ -40,7 +40,8 @@ function updateOf(update: UpdateFeaturesRequest['featureUpdates'][number], apiVe
   const { feature, maxVersionLevel, allowDowngrade, upgradeType } = update;
   const old = allowDowngrade ? 'safe-downgrade' : 'upgrade';
   const kind = apiVersion >= UPGRADE_TYPE_FROM ? KINDS[upgradeType] : old;
-  if (kind === undefined) throw new ApiError('INVALID_REQUEST', `Feature ${feature}: unknown upgrade type ${upgradeType}`);
+  if (kind === undefined)
+    throw new ApiError('INVALID_REQUEST', `Feature ${feature}: unknown upgrade type ${upgradeType}`);
   return { feature, level: maxVersionLevel, kind };
 }
 

@@ -24,7 +24,10 @@ export const alterPartition = handler<typeof AlterPartition>({
     return {
       throttleTimeMs: 0,
       errorCode: 0,
-      topics: response.topics.map(({ topicId, partitions }) => ({ topicId, partitions: partitions.map(buildResponse) })),
+      topics: response.topics.map(({ topicId, partitions }) => ({
+        topicId,
+        partitions: partitions.map(buildResponse),
+      })),
     };
   },
   failed: (_request, error) => ({ throttleTimeMs: 0, errorCode: errorCode(error.code), topics: [] }),

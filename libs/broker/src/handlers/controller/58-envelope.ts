@@ -30,7 +30,8 @@ export function envelope(handlers: readonly AnyHandler[]): AnyHandler {
     between: 'nodes',
     overlaps: true,
     handle: async ({ requestData, clientHostAddress }, components, context) => {
-      if (!components.metadata.role.isActive) throw new ApiError('NOT_CONTROLLER', 'this node is not the active controller');
+      if (!components.metadata.role.isActive)
+        throw new ApiError('NOT_CONTROLLER', 'this node is not the active controller');
       const received = readable(() => decodeRequestHeader(requestData));
       const target = inner.get(received.api.key);
       if (target === undefined) throw new ApiError('INVALID_REQUEST', `${received.api.name} cannot be forwarded`);

@@ -67,7 +67,11 @@ function wantedTopics({ topics }: MetadataRequest, apiVersion: number): readonly
 }
 
 /** The names of missing topics that may be auto-created. */
-function creatable(wanted: readonly Wanted[], request: MetadataRequest, components: BrokerComponents): readonly string[] {
+function creatable(
+  wanted: readonly Wanted[],
+  request: MetadataRequest,
+  components: BrokerComponents,
+): readonly string[] {
   const { topics } = components.metadata.image;
   if (!request.allowAutoTopicCreation || !components.config.flag('auto.create.topics.enable')) return [];
   return wanted.flatMap(({ name, topicId }) =>
@@ -79,7 +83,10 @@ function isAutoCreatable(name: string): boolean {
   return topicNameFault(name) === undefined && (name === OFFSETS_TOPIC || !INTERNAL_TOPICS.has(name));
 }
 
-async function create(names: readonly string[], { autoTopics }: BrokerComponents): Promise<ReadonlyMap<string, ApiError>> {
+async function create(
+  names: readonly string[],
+  { autoTopics }: BrokerComponents,
+): Promise<ReadonlyMap<string, ApiError>> {
   if (names.includes(OFFSETS_TOPIC)) await autoTopics.createOffsetsTopic();
   return autoTopics.create(names.filter((name) => name !== OFFSETS_TOPIC));
 }

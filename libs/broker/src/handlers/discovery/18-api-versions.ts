@@ -50,7 +50,10 @@ function rangesOf(handlers: readonly AnyHandler[]): ResponseOf<typeof ApiVersion
     .toSorted((left, right) => left.apiKey - right.apiKey);
 }
 
-function features({ metadata: { image } }: BrokerComponents, apiVersion: number): Partial<ResponseOf<typeof ApiVersions>> {
+function features(
+  { metadata: { image } }: BrokerComponents,
+  apiVersion: number,
+): Partial<ResponseOf<typeof ApiVersions>> {
   const supported = SUPPORTED_FEATURES.filter((one) => one.minSupportedVersion > 0 || apiVersion >= ZERO_LEVELS_FROM);
   return {
     supportedFeatures: supported.map(({ name, minSupportedVersion, maxSupportedVersion }) => ({

@@ -23,8 +23,16 @@ export const describeCluster = handler<typeof DescribeCluster>({
       clusterAuthorizedOperations: CLUSTER_OPERATIONS,
     };
     const response =
-      request.endpointType === CONTROLLERS ? controllers(components, listenerName) : brokers(request, components, listenerName);
-    return { throttleTimeMs: 0, errorCode: 0, clusterId: components.metadata.image.clusterId, ...response, ...operations };
+      request.endpointType === CONTROLLERS
+        ? controllers(components, listenerName)
+        : brokers(request, components, listenerName);
+    return {
+      throttleTimeMs: 0,
+      errorCode: 0,
+      clusterId: components.metadata.image.clusterId,
+      ...response,
+      ...operations,
+    };
   },
   failed: (_request, error) => ({
     throttleTimeMs: 0,
@@ -37,7 +45,11 @@ export const describeCluster = handler<typeof DescribeCluster>({
 
 type Endpoints = Pick<ResponseOf<typeof DescribeCluster>, 'endpointType' | 'controllerId' | 'brokers'>;
 
-function brokers(request: DescribeClusterRequest, { metadata, random }: BrokerComponents, listenerName: string): Endpoints {
+function brokers(
+  request: DescribeClusterRequest,
+  { metadata, random }: BrokerComponents,
+  listenerName: string,
+): Endpoints {
   if (request.endpointType !== BROKERS) {
     throw new ApiError('UNSUPPORTED_ENDPOINT_TYPE', `Unknown endpoint type ${request.endpointType}`);
   }
@@ -54,7 +66,10 @@ function brokers(request: DescribeClusterRequest, { metadata, random }: BrokerCo
 
 function controllers({ metadata, quorum, config: { cluster } }: BrokerComponents, listenerName: string): Endpoints {
   if (quorum === undefined || !cluster.isController || listenerName !== cluster.controllerListener) {
-    throw new ApiError('MISMATCHED_ENDPOINT_TYPE', 'This is a broker listener; send the request to a controller listener');
+    throw new ApiError(
+      'MISMATCHED_ENDPOINT_TYPE',
+      'This is a broker listener; send the request to a controller listener',
+    );
   }
   const all = [...metadata.image.controllers.values()].flatMap((controller) => {
     const { id: brokerId } = controller;

@@ -59,7 +59,8 @@ export const describeTopicPartitions = handler<typeof DescribeTopicPartitions>({
 /** The requested names, deduplicated and sorted. */
 function namesOf({ topics, cursor }: DescribeTopicPartitionsRequest, image: MetadataImage): readonly string[] {
   const requested = topics.length === 0 ? Array.from(image.topics, ({ name }) => name) : topics.map(({ name }) => name);
-  const names = topics.length === 0 && cursor !== null ? requested.filter((name) => name >= cursor.topicName) : requested;
+  const names =
+    topics.length === 0 && cursor !== null ? requested.filter((name) => name >= cursor.topicName) : requested;
   return [...new Set(names)].toSorted();
 }
 

@@ -57,7 +57,12 @@ function queriesOf({ groupId, topics, groups }: OffsetFetchRequest, apiVersion: 
   return [{ groupId, topics: topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null }];
 }
 
-function fetchGroup(params: GroupQuery, components: BrokerComponents, apiVersion: number, budget: ResponseBudget): GroupResponse {
+function fetchGroup(
+  params: GroupQuery,
+  components: BrokerComponents,
+  apiVersion: number,
+  budget: ResponseBudget,
+): GroupResponse {
   try {
     const { machine } = components.groups.shardOf(params.groupId);
     const { image } = components.metadata;
@@ -98,7 +103,8 @@ function allOffsets(machine: GroupShard, groupId: string, image: MetadataImage, 
     const topicId = image.topics.byName(name)?.id;
     if (topicId === undefined && apiVersion >= TOPIC_ID_SINCE) continue;
     const partitions: PartitionResponse[] = [];
-    for (const [index, stored] of offsets) if (belongsTo(stored, topicId)) partitions.push(committedResult(index, stored));
+    for (const [index, stored] of offsets)
+      if (belongsTo(stored, topicId)) partitions.push(committedResult(index, stored));
     if (partitions.length > 0) topics.push({ name, topicId: topicId ?? ZERO_UUID, partitions });
   }
   return topics;

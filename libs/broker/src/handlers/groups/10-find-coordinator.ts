@@ -46,7 +46,12 @@ function keysOf({ coordinatorKeys }: FindCoordinatorRequest): readonly string[] 
   return coordinatorKeys;
 }
 
-async function find(key: string, keyType: number, components: BrokerComponents, listenerName: string): Promise<Coordinator> {
+async function find(
+  key: string,
+  keyType: number,
+  components: BrokerComponents,
+  listenerName: string,
+): Promise<Coordinator> {
   try {
     if (keyType !== KEY_TYPES.group) throw new ApiError('INVALID_REQUEST', notServed(keyType));
     const { nodeId, host, port } = await components.groups.find(key, listenerName);

@@ -37,7 +37,12 @@ export const describeGroups = handler({
   failed: (request, error) => ({ groups: request.groups.map((groupId) => errorResult(groupId, error)) }),
 });
 
-function describe(groupId: string, withOperations: boolean, { groups }: BrokerComponents, apiVersion: number): Described {
+function describe(
+  groupId: string,
+  withOperations: boolean,
+  { groups }: BrokerComponents,
+  apiVersion: number,
+): Described {
   try {
     const { machine, now } = groups.shardOf(groupId);
     const group = machine.describe(groupId, now);

@@ -75,12 +75,20 @@ function errorInEachPartition({ topics }: DescribeQuorumRequest, code: string): 
   };
 }
 
-function buildResponse(partition: Partition, nodes: NonNullable<ResponseBody['nodes']>, apiVersion: number): ResponseBody {
+function buildResponse(
+  partition: Partition,
+  nodes: NonNullable<ResponseBody['nodes']>,
+  apiVersion: number,
+): ResponseBody {
   const { currentVoters, observers } = partition;
   const isNew = apiVersion >= DIRECTORY_IDS_FROM;
   const response = isNew
     ? partition
-    : { ...partition, currentVoters: currentVoters.map(withoutDirectoryId), observers: observers.map(withoutDirectoryId) };
+    : {
+        ...partition,
+        currentVoters: currentVoters.map(withoutDirectoryId),
+        observers: observers.map(withoutDirectoryId),
+      };
   return {
     errorCode: 0,
     errorMessage: null,

@@ -96,7 +96,11 @@ export const produce = handler({
     const pending = new PendingProduce();
     const requested = request.topicData.filter(({ partitionData }) => partitionData.length > 0);
     const responses = requested.map(({ name, topicId, partitionData }): TopicOutcome => {
-      return { name, topicId, partitionResponses: partitionData.map(({ index }) => new PartitionOutcome(index, pending)) };
+      return {
+        name,
+        topicId,
+        partitionResponses: partitionData.map(({ index }) => new PartitionOutcome(index, pending)),
+      };
     });
     const state: ProduceState = {
       request,
@@ -157,7 +161,11 @@ function respond(state: ProduceState): HandlerResponse<typeof Produce> | Promise
 }
 
 /** The error of the request as a whole, if any. As in Kafka, it is reported for each partition. */
-function requestError({ transactionalId, topicData }: ProduceRequest, { delayed }: BrokerComponents, context: RequestContext) {
+function requestError(
+  { transactionalId, topicData }: ProduceRequest,
+  { delayed }: BrokerComponents,
+  context: RequestContext,
+) {
   if (transactionalId === null) {
     for (const { partitionData } of topicData) {
       if (partitionData.some(({ records }) => records !== null && isTransactionalAt(records, 0))) {
@@ -281,7 +289,12 @@ interface ErrorContext extends ProduceState {
   readonly endpoints: NodeEndpoints;
 }
 
-function encodeError(row: PartitionOutcome, error: string, { name, topicId }: TopicOutcome, errorContext: ErrorContext): void {
+function encodeError(
+  row: PartitionOutcome,
+  error: string,
+  { name, topicId }: TopicOutcome,
+  errorContext: ErrorContext,
+): void {
   const { components, context, endpoints } = errorContext;
   const { apiVersion, listenerName } = context;
   const hidden = apiVersion <= NO_STORAGE_ERROR_UNTIL && error === 'KAFKA_STORAGE_ERROR';

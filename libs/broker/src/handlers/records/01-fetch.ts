@@ -108,7 +108,11 @@ interface ResponseContext {
   readonly replica: FetchingReplica | undefined;
 }
 
-function buildResponse(fetching: FetchContext, reads: readonly PartitionRead[], responseContext: ResponseContext): FetchResponse {
+function buildResponse(
+  fetching: FetchContext,
+  reads: readonly PartitionRead[],
+  responseContext: ResponseContext,
+): FetchResponse {
   const { error, sessionId, included } = fetching.finish(reads);
   if (error !== 'NONE') return sessionError(error, sessionId);
   const { components, replica } = responseContext;
@@ -122,7 +126,11 @@ function buildResponse(fetching: FetchContext, reads: readonly PartitionRead[], 
       topic = { topic: of.topic ?? '', topicId: of.topicId, partitions: [] };
       responses.push(topic);
     }
-    topic.partitions.push(code === 0 ? successResponse(partitionRead, responseContext) : errorResponse(partitionRead, responseContext, endpoints));
+    topic.partitions.push(
+      code === 0
+        ? successResponse(partitionRead, responseContext)
+        : errorResponse(partitionRead, responseContext, endpoints),
+    );
     if (replica === undefined) metrics.bytesOut += sizeBytes;
     else if (partition !== undefined) replica.flow.moved(partition, sizeBytes);
     if (code !== 0) metrics.failedFetchRequests += 1;
@@ -144,7 +152,11 @@ function successResponse(partitionRead: PartitionRead, { request }: ResponseCont
   };
 }
 
-function errorResponse(partitionRead: PartitionRead, responseContext: ResponseContext, to: NodeEndpoints): PartitionResponse {
+function errorResponse(
+  partitionRead: PartitionRead,
+  responseContext: ResponseContext,
+  to: NodeEndpoints,
+): PartitionResponse {
   const { of, errorCode: code } = partitionRead;
   const { apiVersion, listenerName } = responseContext.context;
   const hidden = apiVersion <= NO_STORAGE_ERROR_UNTIL && code === ERROR_CODES.KAFKA_STORAGE_ERROR.code;

@@ -88,7 +88,8 @@ async function listOne(params: PartitionRequest, requested: RequestScope): Promi
   const { partitionIndex } = params;
   const { apiVersion } = requested;
   try {
-    if (requested.isDuplicate) throw new ApiError('INVALID_REQUEST', `${requested.name}-${partitionIndex} is listed twice`);
+    if (requested.isDuplicate)
+      throw new ApiError('INVALID_REQUEST', `${requested.name}-${partitionIndex} is listed twice`);
     const sentinel = sentinelOf(params.timestamp, apiVersion);
     const partition = requested.components.replicas.mustFind(requested.name, partitionIndex);
     partition.mustLead(params.currentLeaderEpoch);

@@ -101,7 +101,10 @@ function writeEpochResponse(response: Leadership, context: CodecContext) {
 }
 
 /** Both responses have the same shape. */
-function readEpochResponse(reported: PeerResponse<typeof BeginQuorumEpoch> | PeerResponse<typeof EndQuorumEpoch>, context: CodecContext): Leadership {
+function readEpochResponse(
+  reported: PeerResponse<typeof BeginQuorumEpoch> | PeerResponse<typeof EndQuorumEpoch>,
+  context: CodecContext,
+): Leadership {
   if (reported.errorCode !== 0) return bareLeadership(reported.errorCode);
   return readLeadership(onlyPartition(reported.topics, isNamedMetadata), reported.nodeEndpoints, context);
 }

@@ -4,7 +4,13 @@ import { DEFAULT_LOG_CONFIG } from '@trunkline/log';
 import { crc32c } from '@trunkline/platform';
 import { type Decoded, Fetch } from '@trunkline/protocol';
 import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk, until } from '@trunkline/testing';
-import { type PeerRequestOptions, type PeerRequest, PeerGone, type Peers, type PeerResponse } from '../../peers/peers.js';
+import {
+  type PeerRequestOptions,
+  type PeerRequest,
+  PeerGone,
+  type Peers,
+  type PeerResponse,
+} from '../../peers/peers.js';
 import { Partition } from '../partition.js';
 import { replicationSettings } from '../replication-settings.js';
 import { ReplicaFlow } from '../throttle/replica-flow.js';

@@ -1,4 +1,12 @@
-import { ApiError, asError, type Clock, type Crc32c, type Logger, type NodeId, backoffDelayMs } from '@trunkline/kernel';
+import {
+  ApiError,
+  asError,
+  type Clock,
+  type Crc32c,
+  type Logger,
+  type NodeId,
+  backoffDelayMs,
+} from '@trunkline/kernel';
 import { errorName, Fetch } from '@trunkline/protocol';
 import type { Peers, PeerResponse } from '../../peers/peers.js';
 import type { ReplicationSettings } from '../replication-settings.js';
@@ -141,7 +149,10 @@ export class FetchLoop {
     return true;
   }
 
-  async #request(requests: ReadonlyMap<string, FollowerFetchRequest>, delayMs: number | undefined): Promise<FetchResponse> {
+  async #request(
+    requests: ReadonlyMap<string, FollowerFetchRequest>,
+    delayMs: number | undefined,
+  ): Promise<FetchResponse> {
     const { nodeId, brokerEpoch, peers, clock, settings } = this.context;
     if (this.#abort.signal.aborted) this.#abort = new AbortController();
     this.#isInFlight = true;

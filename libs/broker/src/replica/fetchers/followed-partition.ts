@@ -78,7 +78,8 @@ export class FollowedPartition {
     crc32c: Crc32c,
   ): void | Promise<void> {
     const { epoch: divergentEpoch, endOffset } = divergingEpoch;
-    if (divergentEpoch >= 0) return this.role.diverged({ epoch: epoch(divergentEpoch), endOffset: clampedOffset(endOffset) });
+    if (divergentEpoch >= 0)
+      return this.role.diverged({ epoch: epoch(divergentEpoch), endOffset: clampedOffset(endOffset) });
     const response = {
       highWatermark: clampedOffset(highWatermark),
       logStartOffset: clampedOffset(logStartOffset),
@@ -97,7 +98,7 @@ export class FollowedPartition {
   /** Backs off exponentially. Returns whether this is the first failure in a row. */
   failed(nowMs: number, backoffMsMax: number): boolean {
     this.#failures += 1;
-this.retryAtMs = nowMs + backoffDelayMs({ initialMs: INITIAL_BACKOFF_MS, maxMs: backoffMsMax }, this.#failures);
+    this.retryAtMs = nowMs + backoffDelayMs({ initialMs: INITIAL_BACKOFF_MS, maxMs: backoffMsMax }, this.#failures);
     this.#keepsUp = false;
     return this.#failures === 1;
   }

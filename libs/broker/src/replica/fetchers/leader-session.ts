@@ -37,7 +37,9 @@ export class LeaderSession {
   /** Builds the next request from the parameters of all partitions. */
   next(requests: ReadonlyMap<string, FollowerFetchRequest>): SessionPart {
     const isNew = this.#epoch === 0;
-    const request = isNew ? [...requests] : [...requests].filter(([key, params]) => !isSame(params, this.#sent.get(key)));
+    const request = isNew
+      ? [...requests]
+      : [...requests].filter(([key, params]) => !isSame(params, this.#sent.get(key)));
     const forgotten = isNew ? [] : [...this.#sent].filter(([key]) => !requests.has(key));
     this.#sent = new Map(requests);
     const [sessionId, sessionEpoch] = [this.#id, this.#epoch];

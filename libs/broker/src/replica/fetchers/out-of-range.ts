@@ -19,15 +19,20 @@ export interface ListOffsetsOptions {
  * Handles OFFSET_OUT_OF_RANGE on a follower. If the leader's log ends before this one (after an unclean election), this
  * log is truncated. If it starts after this one ends, this log restarts there. Otherwise the condition has passed.
  */
-export async function handleOutOfRange({ partition, role }: FollowedPartition, options: ListOffsetsOptions): Promise<void> {
+export async function handleOutOfRange(
+  { partition, role }: FollowedPartition,
+  options: ListOffsetsOptions,
+): Promise<void> {
   const listOffset = async (timestamp: bigint) => {
     const { nodeId, peers, timeoutMs } = options;
     const params = { partitionIndex: partition.index, currentLeaderEpoch: role.leaderEpoch, timestamp };
     const request = { replicaId: nodeId, topics: [{ name: partition.topic, partitions: [params] }] };
     const { topics } = await peers.ask(role.leaderId, ListOffsets, request, { timeoutMs, lane: CONNECTION });
     const found = topics[0]?.partitions[0];
-    if (found === undefined) throw new ApiError('INVALID_REQUEST', `ListOffsets returned no result for ${partition.name}`);
-    if (found.errorCode !== 0) throw new ApiError(errorName(found.errorCode), `could not list the offsets of ${partition.name}`);
+    if (found === undefined)
+      throw new ApiError('INVALID_REQUEST', `ListOffsets returned no result for ${partition.name}`);
+    if (found.errorCode !== 0)
+      throw new ApiError(errorName(found.errorCode), `could not list the offsets of ${partition.name}`);
     return clampedOffset(found.offset);
   };
   const end = await listOffset(LATEST);

@@ -48,7 +48,9 @@ async function readDamaged(node: number): Promise<void> {
 async function expectRepaired(node: number, damaged: Uint8Array): Promise<void> {
   const kept = await until('the damaged log is a stray', async () => (await partition.directories(node, '-stray'))[0]);
   expect(await readFile(join(kept, FIRST_SEGMENT))).toEqual(damaged);
-  expect(cluster.node(node).broker.components.replicas.partition('t', 0)?.log.endOffset).toBe(partition.acknowledged.length);
+  expect(cluster.node(node).broker.components.replicas.partition('t', 0)?.log.endOffset).toBe(
+    partition.acknowledged.length,
+  );
   await until('it is in sync', () => partition.state.isr.some((id) => id === node));
   await until('it serves every record', async () => {
     expect(await valuesOf(partition.at(node), 't', 0)).toEqual(partition.acknowledged);
