@@ -74,7 +74,7 @@ export const CLIENTS = [
       {
         file: 'libs/bus/src/calls/inbox.ts',
         find: 'const receiver = this.#receivers.get(id);',
-        replace: 'const receiver = this.#receivers.values().next().value;',
+        replace: 'const receiver = this.#receivers.values()[0];',
       },
     ],
   },
