@@ -345,14 +345,8 @@ async function openComponents(
   const { replicas, directories, delayed, fetches, flows, producerIds } = dataPath;
   const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);
   const platform = { config, clock, random, logger, crc32c, compression, scheduler };
-  const groups = await GroupCoordinator.open({
-    ...platform,
-    metadata,
-    autoTopics,
-    replicas,
-    runId: options.runId,
-    stateBytesMax: limits.groupStateBytesMax,
-  });
+  const groupOptions = { runId: options.runId, stateBytesMax: limits.groupStateBytesMax };
+  const groups = await GroupCoordinator.open({ ...platform, ...groupOptions, metadata, autoTopics, replicas });
   closeStack.add(async () => groups.close());
   const node = { peers, controllerChannel, activeController, forwarding, quorum };
   const data = { directoryId, directories, replicas, delayed, fetches, flows, producerIds, groups };

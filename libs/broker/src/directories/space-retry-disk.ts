@@ -22,7 +22,7 @@ export function spaceWaitLimitMs({ quorum }: Pick<BrokerComponents, 'quorum'>): 
  * safe because it puts the same bytes at the same position. A failed sync is never repeated.
  */
 export class SpaceRetryDisk implements Disk {
-  /** How long an operation may wait; asked before each retry. The default lets a start on a full disk fail immediately. */
+  /** How long an operation may wait; called before each retry. The default lets a start on a full disk fail immediately. */
   waitLimitMs: () => number = () => 0;
   #waiting = 0;
 

@@ -10,7 +10,7 @@ export interface ParkedFetch {
 
 /**
  * Bounds the partitions that all parked fetches watch together. Over the limit, the fetches that have waited longest
- * are answered early, which the protocol allows at any time.
+ * complete early, which the protocol allows at any time.
  */
 export class ParkedFetches {
   readonly #fetches = new Set<ParkedFetch>();

@@ -139,7 +139,7 @@ interface ProduceState {
   readonly responses: readonly TopicOutcome[];
   readonly codecs: DecompressionBudget;
   readonly rejection: ApiError | undefined;
-  /** The position in `asked` of the next batch to append. */
+  /** The position in `requested` of the next batch to append. */
   topicAt: number;
   partitionAt: number;
 }
