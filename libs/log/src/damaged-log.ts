@@ -1,11 +1,11 @@
 import { ApiError } from '@trunkline/kernel';
 
 /**
- * A log holds what cannot have been written so, or lacks what was on disk: it does not open, and nothing of it is cut away
- * (C57, C70). Whoever has other replicas may copy it anew from them.
+ * A log contains data that cannot have been written that way, or lacks data that was durable. The log does not open,
+ * and nothing is truncated. If other replicas exist, the caller can replicate it again from them.
  */
 export class DamagedLog extends ApiError<'KAFKA_STORAGE_ERROR'> {
-  /** `advice`: for where no replica is made anew. */
+  /** `advice` tells an operator how to repair the log when no other replica can replace it. */
   constructor(
     readonly damage: string,
     advice?: string,

@@ -1,17 +1,18 @@
 import { systemCode } from '@trunkline/kernel';
-import { SegmentDamage } from './batch-check.js';
+import { SegmentDamage } from './segment/batch-check.js';
 import { DamagedLog } from './damaged-log.js';
 
 /**
- * A failure of one log that says nothing against the others on its disk. `shortage`: there was no space, quota or file
- * descriptor, and the log can be reopened later. `damage`: its files are wrong, and it can be replaced from another replica.
+ * A failure that affects one log and does not implicate the others on its disk. `shortage`: space, quota or file
+ * descriptors ran out, and the log can be reopened later. `damage`: its files are corrupt, and it can be replaced from
+ * another replica.
  */
 export type LogFault = 'shortage' | 'damage';
 
 const SHORTAGE_CODES: ReadonlySet<string | undefined> = new Set(['ENOSPC', 'EDQUOT', 'EMFILE', 'ENFILE']);
 const CAUSES_MAX = 8;
 
-/** The fault behind an error or its causes; undefined for any other error, such as EIO. */
+/** Classifies an error by itself and its causes. Returns undefined for any other kind of error, such as EIO. */
 export function logFaultOf(error: unknown): LogFault | undefined {
   let cause = error;
   for (let depth = 0; depth < CAUSES_MAX && typeof cause === 'object' && cause !== null; depth++) {

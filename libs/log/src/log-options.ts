@@ -1,18 +1,18 @@
 import type { Clock, Compression, Crc32c, Disk, Logger, Offset, Uuid } from '@trunkline/kernel';
-import type { DiskRoom } from './disk-room.js';
+import type { DiskSpaceTracker } from './manager/disk-space-tracker.js';
 import type { LogConfig } from './log.js';
-import type { ProducerBudget } from './producer-budget.js';
-import type { TailBudget } from './tail-cache.js';
+import type { ProducerBudget } from './producers/producer-budget.js';
+import type { TailBudget } from './partition/tail-cache.js';
 
-/** Which partition's data a directory holds. Kept in `partition.metadata`; foreign data is refused (C49, C60). */
+/** Identifies the partition in a log directory. It is stored in `partition.metadata` and checked on open. */
 export interface LogIdentity {
   readonly topic: string;
   readonly topicId: Uuid;
   readonly partition: number;
 }
 
-/** What a log takes from the world. */
-export interface LogWorld {
+/** The ports and shared resources that a log needs. */
+export interface LogDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly crc32c: Crc32c;
@@ -22,26 +22,26 @@ export interface LogWorld {
   readonly producerBudget?: ProducerBudget;
 }
 
-export interface LogOptions extends LogWorld {
-  /** The log's own directory; made when it is missing. */
+export interface LogOptions extends LogDependencies {
+  /** The log's directory, which is created if it is missing. */
   readonly dir: string;
   readonly identity: LogIdentity;
   readonly config: LogConfig;
-  /** The last stop was clean: only the tail is looked at. */
+  /** Whether the last shutdown was clean, in which case only the tail is checked. */
   readonly clean: boolean;
-  /** What the caches of all logs may hold together; left out: 16 MiB for this one. */
+  /** The memory budget shared by the tail caches of all logs. Default: 16 MiB for this log alone. */
   readonly tailBudget?: TailBudget;
-  /** Bytes of newest batches that this log keeps in memory at most; left out: 8 MiB. */
+  /** The size limit of this log's tail cache. Default: 8 MiB. */
   readonly tailBytesMax?: number;
-  /** The room on the directory's volume; left out: nobody looks. */
-  readonly room?: DiskRoom;
-  /** Hears once, after `onFailed` of the log itself, that a write or sync failed. */
+  /** Tracks the free space on the directory's volume. Default: free space is not checked. */
+  readonly room?: DiskSpaceTracker;
+  /** Called once when a write or sync has failed, after the log's own `onFailed`. */
   readonly onLogFailed?: (reason: Error) => void;
-  /** For a log that is made now: where it begins. Left out: 0. */
+  /** The start offset of a newly created log. Default: 0. */
   readonly startOffset?: Offset;
 }
 
-/** Settings that suit a topic nobody has configured: Kafka's defaults, and `group-commit`. */
+/** The default log settings: Kafka's defaults, with the flush mode `group-commit`. */
 export const DEFAULT_LOG_CONFIG: LogConfig = Object.freeze({
   segmentBytesMax: 1024 ** 3,
   segmentMs: 7 * 24 * 3600 * 1000,

@@ -2,115 +2,129 @@ import type { Epoch, Offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
 
 /**
- * When an append counts as done.
+ * Determines when an append counts as durable.
  *
- * `group-commit`: after the fdatasync that covers it; appends that wait share one. Survives `kill -9` and power loss.
- * `interval`: written to the page cache; synced every `flush.interval.ms`. May lose that much on power loss.
- * `os`: written to the page cache; the system writes back when it likes. May lose seconds on power loss.
+ * - `group-commit`: after an fdatasync, which concurrent appends share. Survives `kill -9` and power loss.
+ * - `interval`: once it is in the page cache, which is synced periodically. A power loss can lose one interval.
+ * - `os`: once it is in the page cache, which the operating system writes back. A power loss can lose seconds.
  */
 export type FlushMode = 'group-commit' | 'interval' | 'os';
 
-/** What an append came to. */
+/** The result of an append. */
 export interface AppendInfo {
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
-  /** Milliseconds since 1970 for `LogAppendTime`, else -1. */
+  /** The append time in milliseconds since 1970 for `LogAppendTime`, otherwise -1. */
   readonly logAppendTimeMs: number;
   readonly logStartOffset: Offset;
-  /** The batch was here already (idempotent producer): nothing was written, the offsets are the first ones. */
+  /**
+   * Whether an idempotent producer already sent this batch. Nothing was written, and the offsets are the original ones.
+   */
   readonly duplicate: boolean;
 }
 
 /**
- * A partition's log on disk. It knows nothing of leaders, watermarks or ISR.
+ * A partition's log on disk. It is independent of leaders, high watermarks and the ISR.
  *
- * Appends are synchronous: checks, offsets and producer state happen in the call, the bytes reach the file at the end
- * of the same turn of the event loop (one write for all appends of that turn), and `durableEnd` moves, and
- * `onDurable` is called, once the flush mode is satisfied. So the order of calls is the order of the log, no lane is
- * needed, and a parked fetch can be answered in the turn of the append.
+ * Appends are synchronous: validation, offset assignment and producer state updates happen in the call. All appends of
+ * one event-loop tick reach the file in one write at the end of that tick. Once the flush mode is satisfied,
+ * `durableEnd` advances and `onDurable` is called. The order of calls is therefore the order of the log, appends need
+ * no queue, and a delayed fetch can complete in the tick of the append.
  */
 export interface Log {
   readonly startOffset: Offset;
-  /** Next to be written. */
+  /** The next offset to be written. */
   readonly endOffset: Offset;
-  /** Everything below it is done as `flush` wants it. Acknowledge, and show to readers, only what is below. */
+  /**
+   * Everything below this offset satisfies the flush mode. Only those records may be acknowledged or shown to
+   * consumers.
+   */
   readonly durableEnd: Offset;
-  /** Bytes of all segments. */
+  /** The total size of all segments. */
   readonly sizeBytes: number;
-  /** A read has found damaged records that are still in the log. */
+  /** Whether a read has found damaged records that are still in the log. */
   readonly isDamaged?: boolean;
   /** Called whenever a read finds damaged records. One listener. */
   onDamaged?: (() => void) | undefined;
-  /** Called synchronously after each move of `durableEnd`. One listener. */
+  /** Called synchronously each time `durableEnd` advances. One listener. */
   onDurable: ((durableEnd: Offset) => void) | undefined;
-  /** Called once, when a write or sync failed: the log takes no more appends (KAFKA_STORAGE_ERROR) and reads are refused. */
+  /** Called once when a write or sync fails. Appends and reads then fail with KAFKA_STORAGE_ERROR. */
   onFailed: ((reason: Error) => void) | undefined;
 
-  /** Nothing at or behind this goes by retention, because other replicas may lack it; left out: what is durable here may. */
+  /** Retention keeps everything from this offset on, because other replicas may lack it. Default: `durableEnd`. */
   replicatedEnd: (() => Offset) | undefined;
 
   /**
-   * Assigns offsets and the leader epoch, checks sequences of idempotent producers (KIP-98), and appends. The batch was
-   * validated before; its bytes belong to the log from here on. Throws ApiError: OUT_OF_ORDER_SEQUENCE_NUMBER,
-   * INVALID_PRODUCER_EPOCH, RECORD_LIST_TOO_LARGE, KAFKA_STORAGE_ERROR ...
+   * Checks the sequence of an idempotent producer (KIP-98), assigns offsets and the leader epoch, and appends. The
+   * batch must already be validated, and the log takes ownership of its bytes. Throws an ApiError such as
+   * OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, RECORD_LIST_TOO_LARGE or KAFKA_STORAGE_ERROR.
    */
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo;
   /**
-   * Appends the leader's batches byte for byte. They begin at `endOffset` or, in a compacted log, after it. Sequences and
-   * sizes are not checked again: that was the leader's job (KAFKA-6003). Throws ApiError KAFKA_STORAGE_ERROR, and
-   * CORRUPT_MESSAGE for a gap in a log that is not compacted.
+   * Appends the leader's batches byte for byte. They start at `endOffset` or, in a compacted log, after it. Sequences
+   * and sizes are not checked again, because the leader checked them (KAFKA-6003). Throws ApiError KAFKA_STORAGE_ERROR,
+   * or CORRUPT_MESSAGE for a gap in a log that is not compacted.
    *
-   * Their memory is only lent: the caller may write to it again once `durableEnd` has passed them.
+   * The log only borrows the batches' memory: the caller may reuse it once `durableEnd` has passed them.
    */
   appendAsFollower(batches: readonly RecordBatch[]): AppendInfo;
   /**
-   * Whole batches as chunks of bytes, from the one that contains `from` up to, not including, the one that contains
-   * `until`; at most `bytesMax`, but at least one batch if there is one and `atLeastOne`. Synchronous when the tail
-   * cache holds them. `bytes` may hold several batches a chunk. What is not durable yet is read, too: it is for `until` to
-   * say who may see it. The result ends before a damaged batch. Throws ApiError OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE if the
-   * first batch is damaged, and KAFKA_STORAGE_ERROR if the disk cannot be read.
+   * Reads complete batches, from the one that contains `from` up to the last that starts before `until`. The result has
+   * at most `bytesMax` bytes, except that `atLeastOne` always allows the first batch. A chunk may hold several batches.
+   * The call is synchronous if the tail cache holds them.
+   *
+   * Records that are not durable yet are read too, so the caller limits visibility with `until`. The result ends before
+   * a damaged batch. Throws ApiError OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE if the first batch is damaged, or
+   * KAFKA_STORAGE_ERROR if the disk cannot be read.
    */
   read(from: Offset, until: Offset, bytesMax: number, atLeastOne: boolean): LogRead | Promise<LogRead>;
-  /** The first record at or after `timestampMs` below `until`, looked up inside (compressed) batches. */
+  /**
+   * Finds the first record below `until` with a timestamp of at least `timestampMs`, also inside compressed batches.
+   */
   offsetForTime(timestampMs: number, until: Offset): Promise<TimedOffset | undefined>;
-  /** The record with the largest timestamp (KIP-734). */
+  /** Finds the record with the largest timestamp (KIP-734). */
   offsetForMaxTimestamp(): Promise<TimedOffset | undefined>;
-  /** KIP-101/279: the largest epoch <= `epoch` and where it ends; undefined when nothing is known of it. */
+  /**
+   * Returns the largest epoch at or below `epoch` and its end offset (KIP-101, KIP-279), or undefined if it is unknown.
+   */
   endOffsetForEpoch(epoch: Epoch): { readonly epoch: Epoch; readonly endOffset: Offset } | undefined;
-  /** The epoch under which `at` was, or will be, written. */
+  /** Returns the leader epoch in which `at` was or will be written. */
   epochForOffset(at: Offset): Epoch | undefined;
-  /** Persists the start of a leader's reign before it serves (KAFKA-7415). */
+  /** Persists the start of a leader epoch. A leader calls it before serving requests (KAFKA-7415). */
   beginEpoch(epoch: Epoch, startOffset: Offset): Promise<void>;
   /**
-   * Forgets everything from the batch that holds `offset` on, for good when it resolves. Nothing may be appended
-   * meanwhile: who truncates is a follower.
+   * Removes the batch that contains `offset` and everything after it. Durable when it resolves. Only followers
+   * truncate, and nothing may be appended until it resolves.
    */
   truncateTo(offset: Offset): Promise<void>;
   /**
-   * Forgets everything and goes on at `offset`: at or behind the end, or anywhere when the log is empty. For a follower
-   * whose leader does not have any more what comes next here.
+   * Removes all records and continues at `offset`, which must be at or after the end offset unless the log is empty. A
+   * follower calls it when the leader no longer has the records that it needs next.
    */
   restartAt(offset: Offset): Promise<void>;
-  /** DeleteRecords and retention: moves the start forward, removes whole segments behind it. Durable when it resolves. */
+  /**
+   * Advances the start offset for DeleteRecords or retention, and removes the segments before it. Durable when it
+   * resolves.
+   */
   advanceStartOffset(offset: Offset): Promise<void>;
-  /** Producers with state here, for DescribeProducers. */
+  /** Lists the producers that have state in this log, for DescribeProducers. */
   activeProducers(): readonly ActiveProducer[];
-  /** Applies new topic configs from here on. */
+  /** Applies changed topic settings. */
   reconfigure(config: LogConfig): void;
-  /** Resolves when everything appended before the call is on disk for good, whatever the flush mode. */
+  /** Resolves when everything appended before the call has been synced, regardless of the flush mode. */
   flush(): Promise<Offset>;
-  /** Removes what time and size say may go, whole segments only. Returns the segments removed. */
+  /** Removes the segments that exceed the retention time or size. Returns the number of segments removed. */
   applyRetention(nowMs: number): Promise<number>;
   /** Rejects all further appends and reads, as after a failed write. */
   fail?(reason: Error): void;
   close(): Promise<void>;
 }
 
-/** Batches that were read. `bytes` may be views on shared memory: send them, never write into them. */
+/** The result of a read. The chunks may be views of shared memory and must not be modified. */
 export interface LogRead {
   readonly chunks: readonly Uint8Array[];
   readonly sizeBytes: number;
-  /** One behind the last record read; `from` itself when nothing was. */
+  /** The offset after the last record read, or `from` if nothing was read. */
   readonly nextOffset: Offset;
 }
 
@@ -120,18 +134,18 @@ export interface TimedOffset {
   readonly leaderEpoch: Epoch;
 }
 
-/** What the log remembers of an idempotent or transactional producer. */
+/** The state of an idempotent or transactional producer in a log. */
 export interface ActiveProducer {
   readonly producerId: bigint;
   readonly producerEpoch: number;
   readonly lastSequence: number;
   readonly lastTimestampMs: number;
   readonly coordinatorEpoch: number;
-  /** First offset of its open transaction, or -1. */
+  /** The first offset of its open transaction, or -1. */
   readonly currentTxnStartOffset: number;
 }
 
-/** A topic's settings as far as its logs care. Kafka's names in the comments; units in the names. */
+/** The topic settings that affect a log. The comments give the corresponding Kafka names. */
 export interface LogConfig {
   /** segment.bytes */
   readonly segmentBytesMax: number;
@@ -141,13 +155,13 @@ export interface LogConfig {
   readonly indexBytesMax: number;
   /** index.interval.bytes */
   readonly indexIntervalBytes: number;
-  /** retention.ms; -1: for ever */
+  /** retention.ms; -1: no limit */
   readonly retentionMs: number;
   /** retention.bytes; -1: no limit */
   readonly retentionBytes: number;
-  /** cleanup.policy holds `delete` */
+  /** Whether cleanup.policy includes `delete`. */
   readonly deletes: boolean;
-  /** cleanup.policy holds `compact` (kept, not yet acted upon) */
+  /** Whether cleanup.policy includes `compact`. The log then allows offset gaps, but does not run compaction. */
   readonly compacts: boolean;
   /** message.timestamp.type */
   readonly timestampType: 'CreateTime' | 'LogAppendTime';

@@ -1,0 +1,47 @@
+import type { Offset } from '@trunkline/kernel';
+import { formatCheckpoint, replaceFile } from '../files/checkpoint-file.js';
+import type { EpochCache } from './epoch-cache.js';
+import { EPOCH_FILE, fileName, RECOVERY_FILE, START_FILE, SUFFIX } from '../files/log-files.js';
+import type { LogOptions } from '../log-options.js';
+import { encodeStartCheckpoint } from '../files/start-checkpoint.js';
+
+/** Writes a log's checkpoint and snapshot files. Each is replaced atomically and durably. */
+export class LogCheckpoints {
+  #epochsChanged = false;
+
+  constructor(
+    private readonly options: Pick<LogOptions, 'disk' | 'dir' | 'crc32c'>,
+    private readonly epochs: EpochCache,
+    /** Everything below this offset is known to be durable. */
+    public recoveryPoint: Offset,
+  ) {}
+
+  /** Marks the epoch checkpoint on disk as outdated. */
+  epochsChanged(): void {
+    this.#epochsChanged = true;
+  }
+
+  /** Writes the epochs if they changed. */
+  async writeEpochs(): Promise<void> {
+    if (!this.#epochsChanged) return;
+    this.#epochsChanged = false;
+    await this.#replace(EPOCH_FILE, this.epochs.encode());
+  }
+
+  async writeStart(start: Offset): Promise<void> {
+    await this.#replace(START_FILE, encodeStartCheckpoint(start, this.options.crc32c));
+  }
+
+  async writeRecoveryPoint(end: Offset): Promise<void> {
+    await this.#replace(RECOVERY_FILE, formatCheckpoint([String(end)]));
+    this.recoveryPoint = end;
+  }
+
+  async writeSnapshot(at: Offset, snapshot: Uint8Array): Promise<void> {
+    await this.#replace(fileName(at, SUFFIX.producers), snapshot);
+  }
+
+  #replace(name: string, bytes: Uint8Array): Promise<void> {
+    return replaceFile(this.options.disk, this.options.dir, name, bytes);
+  }
+}

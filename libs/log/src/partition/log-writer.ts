@@ -1,0 +1,308 @@
+import { ApiError, asError, type Clock, type Offset, soon } from '@trunkline/kernel';
+import type { DiskSpaceTracker } from '../manager/disk-space-tracker.js';
+import type { FlushMode } from '../log.js';
+import type { Segment } from '../segment/segment.js';
+import type { ByteSlice } from './tail-cache.js';
+
+/** Writes up to this size are synchronous, in the tick of the append. Larger ones use the thread pool. */
+const SYNCHRONOUS_BYTES_MAX = 256 * 1024;
+/** During a sync, up to this many bytes are held back, so that they share one write and one sync afterwards. */
+const HOLD_BYTES = 64 * 1024;
+/**
+ * A synchronous write that takes longer than this blocks the event loop and suggests a throttled disk. Writes then use
+ * the thread pool for a period that doubles each time the disk is slow again. The first period is short, because on a
+ * busy machine the scheduler occasionally causes the same delay, and a write through the thread pool costs ten times as
+ * much.
+ */
+const SLOW_WRITE_MS = 4;
+const SLOW_PERIOD_MS_MIN = 20;
+const SLOW_PERIOD_MS_MAX = 1000;
+/** The limit on bytes waiting to be written. Appends beyond it are rejected. */
+export const PENDING_BYTES_MAX = 128 * 1024 * 1024;
+
+interface PendingWrite {
+  readonly segment: Segment;
+  readonly position: number;
+  readonly slices: ByteSlice[];
+  bytes: number;
+  nextOffset: Offset;
+}
+
+interface Waiter {
+  readonly target: Offset;
+  resolve(end: Offset): void;
+  reject(reason: Error): void;
+}
+
+export interface LogWriterOptions {
+  readonly clock: Clock;
+  /** Receives the sizes of queued, written and dropped data. */
+  readonly diskSpace?: DiskSpaceTracker | undefined;
+  readonly mode: FlushMode;
+  readonly flushIntervalMs: number;
+  readonly end: Offset;
+  onDurable(durableEnd: Offset): void;
+  onFailed(reason: Error): void;
+}
+
+/**
+ * Writes appended batches to disk, with one write per event-loop tick and the syncs that the flush mode requires.
+ *
+ * Writes happen in append order, and a segment is synced before any later segment counts as synced. A failed write or
+ * sync is never retried, because the kernel may have dropped the dirty pages and marked them clean.
+ */
+export class LogWriter {
+  #mode: FlushMode;
+  #flushIntervalMs: number;
+  #queue: PendingWrite[] = [];
+  #pendingBytes = 0;
+  #scheduled = false;
+  #writing = false;
+  #syncing = false;
+  #lastWrite: Promise<void> | undefined;
+  #lastSync: Promise<void> | undefined;
+  #written: Offset;
+  #synced: Offset;
+  #durable: Offset;
+  #dirty: Segment[] = [];
+  #waiters: Waiter[] = [];
+  #intervalDue = false;
+  #intervalTimer: { cancel(): void } | undefined;
+  #slowUntilMs = 0;
+  #slowPeriodMs = SLOW_PERIOD_MS_MIN;
+  #failed: Error | undefined;
+
+  constructor(private readonly options: LogWriterOptions) {
+    this.#mode = options.mode;
+    this.#flushIntervalMs = options.flushIntervalMs;
+    this.#written = options.end;
+    this.#synced = options.end;
+    this.#durable = options.end;
+  }
+
+  get durableEnd(): Offset {
+    return this.#durable;
+  }
+  /** Everything below this offset has been written to the file. */
+  get writtenEnd(): Offset {
+    return this.#written;
+  }
+  /** Everything below this offset has been synced. */
+  get syncedEnd(): Offset {
+    return this.#synced;
+  }
+  get failed(): Error | undefined {
+    return this.#failed;
+  }
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+
+  configure(mode: FlushMode, flushIntervalMs: number): void {
+    this.#mode = mode;
+    this.#flushIntervalMs = flushIntervalMs;
+    this.#advance();
+  }
+
+  /** Queues a batch. It is written at the end of this tick, or after the write in flight. */
+  enqueue(segment: Segment, position: number, slice: ByteSlice, nextOffset: Offset): void {
+    const bytes = slice.end - slice.start;
+    const last = this.#queue.at(-1);
+    if (last !== undefined && last.segment === segment) {
+      appendSlice(last.slices, slice);
+      last.bytes += bytes;
+      last.nextOffset = nextOffset;
+    } else this.#queue.push({ segment, position, slices: [slice], bytes, nextOffset });
+    this.#pendingBytes += bytes;
+    this.options.diskSpace?.queued(bytes);
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    soon(() => {
+      this.#scheduled = false;
+      this.#drain();
+    });
+  }
+
+  /** Resolves when everything below `target` has been synced. Rejects if the log has failed. */
+  async flush(target: Offset): Promise<Offset> {
+    if (this.#failed !== undefined) throw storageError(this.#failed);
+    if (this.#synced >= target) return this.#synced;
+    const done = new Promise<Offset>((resolve, reject) => this.#waiters.push({ target, resolve, reject }));
+    this.#drain();
+    this.#startSync();
+    return done;
+  }
+
+  /** Resets the offsets after a truncation, which syncs everything that remains. No write may be pending. */
+  truncated(end: Offset): void {
+    this.#written = end;
+    this.#synced = end;
+    this.#durable = end;
+    this.#dirty = [];
+  }
+
+  /** Cancels the flush timer. */
+  stop(): void {
+    this.#intervalTimer?.cancel();
+    this.#intervalTimer = undefined;
+  }
+
+  /** Stops all writes, syncs and callbacks, and rejects pending flushes with `reason`. */
+  abandon(reason: Error): void {
+    if (this.#failed !== undefined) return;
+    this.#failed = reason;
+    this.#queue = [];
+    this.options.diskSpace?.dropped(this.#pendingBytes);
+    this.#pendingBytes = 0;
+    this.stop();
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    for (const waiter of waiters) waiter.reject(storageError(reason));
+  }
+
+  /** Resolves when the write and the sync that were running at a failure have returned. */
+  async settled(): Promise<void> {
+    await Promise.all([this.#lastWrite, this.#lastSync]);
+  }
+
+  fail(reason: Error): void {
+    if (this.#failed !== undefined) return;
+    this.abandon(reason);
+    this.options.onFailed(reason);
+  }
+
+  #drain(force = false): void {
+    if (this.#writing || this.#failed !== undefined) return;
+    const holds = this.#syncing && this.#mode === 'group-commit' && this.#pendingBytes < HOLD_BYTES;
+    if (holds && !force) return;
+    while (this.#queue.length > 0) {
+      const write = this.#queue[0]!;
+      const file = write.segment.openFile;
+      if (file === undefined || write.bytes > SYNCHRONOUS_BYTES_MAX || this.#isSlow()) {
+        this.#writing = true;
+        this.#lastWrite = this.#drainAsync();
+        return;
+      }
+      this.#queue.shift();
+      const before = this.options.clock.monotonicMs();
+      try {
+        file.writeNow(write.position, write.slices.map(viewOf));
+      } catch (reason) {
+        this.fail(asError(reason));
+        return;
+      }
+      const after = this.options.clock.monotonicMs();
+      if (after - before > SLOW_WRITE_MS) this.#recordSlowWrite(after);
+      this.#completeWrite(write);
+    }
+  }
+
+  async #drainAsync(): Promise<void> {
+    try {
+      while (this.#queue.length > 0 && this.#failed === undefined) {
+        const write = this.#queue.shift()!;
+        const file = await write.segment.ready();
+        await file.write(write.position, write.slices.map(viewOf));
+        this.#completeWrite(write);
+      }
+    } catch (reason) {
+      this.fail(asError(reason));
+    }
+    this.#writing = false;
+  }
+
+  #recordSlowWrite(nowMs: number): void {
+    const isAgain = this.#slowUntilMs !== 0 && nowMs < this.#slowUntilMs + this.#slowPeriodMs;
+    this.#slowPeriodMs = isAgain ? Math.min(this.#slowPeriodMs * 2, SLOW_PERIOD_MS_MAX) : SLOW_PERIOD_MS_MIN;
+    this.#slowUntilMs = nowMs + this.#slowPeriodMs;
+  }
+
+  #isSlow(): boolean {
+    return this.#slowUntilMs !== 0 && this.options.clock.monotonicMs() < this.#slowUntilMs;
+  }
+
+  #completeWrite(write: PendingWrite): void {
+    if (this.#failed !== undefined) return;
+    this.#pendingBytes -= write.bytes;
+    this.options.diskSpace?.written(write.bytes);
+    this.#written = write.nextOffset;
+    if (this.#dirty.at(-1) !== write.segment) this.#dirty.push(write.segment);
+    this.#advance();
+  }
+
+  /** Advances the durable offset or starts a sync, as the flush mode requires, after a write or a mode change. */
+  #advance(): void {
+    if (this.#mode === 'group-commit') this.#startSync();
+    else this.#advanceDurable(this.#written);
+    if (this.#waiters.length > 0) this.#startSync();
+    if (this.#mode === 'interval' && this.#synced < this.#written && this.#intervalTimer === undefined) {
+      this.#intervalTimer = this.options.clock.after(this.#flushIntervalMs, () => {
+        this.#intervalTimer = undefined;
+        this.#intervalDue = true;
+        this.#startSync();
+      });
+    }
+  }
+
+  #startSync(): void {
+    if (this.#syncing || !this.#wantsSync()) return;
+    this.#syncing = true;
+    this.#lastSync = this.#syncLoop();
+  }
+
+  #wantsSync(): boolean {
+    if (this.#failed !== undefined || this.#synced >= this.#written) return false;
+    return this.#mode === 'group-commit' || this.#waiters.length > 0 || this.#intervalDue;
+  }
+
+  async #syncLoop(): Promise<void> {
+    while (this.#wantsSync()) {
+      const target = this.#written;
+      const segments = this.#dirty;
+      this.#dirty = [];
+      this.#intervalDue = false;
+      try {
+        for (const segment of segments) await segment.sync();
+      } catch (reason) {
+        this.fail(asError(reason));
+        break;
+      }
+      if (this.#failed !== undefined) break;
+      this.#synced = target;
+      this.#advanceDurable(target);
+      this.#resolveWaiters();
+      this.#drain(true);
+    }
+    this.#syncing = false;
+  }
+
+  #advanceDurable(end: Offset): void {
+    if (end <= this.#durable) return;
+    this.#durable = end;
+    this.options.onDurable(end);
+  }
+
+  #resolveWaiters(): void {
+    if (this.#waiters.length === 0) return;
+    const done = this.#waiters.filter(({ target }) => target <= this.#synced);
+    this.#waiters = this.#waiters.filter(({ target }) => target > this.#synced);
+    for (const waiter of done) waiter.resolve(this.#synced);
+  }
+}
+
+/** Appends a slice, merging it with the previous one if they are adjacent in memory. */
+function appendSlice(slices: ByteSlice[], slice: ByteSlice): void {
+  const last = slices[slices.length - 1]!;
+  if (last.chunk === slice.chunk && last.end === slice.start) {
+    slices[slices.length - 1] = { chunk: last.chunk, start: last.start, end: slice.end };
+  } else slices.push(slice);
+}
+
+function viewOf({ chunk, start, end }: ByteSlice): Uint8Array {
+  return start === 0 && end === chunk.byteLength ? chunk : chunk.subarray(start, end);
+}
+
+/** Wraps the cause of a log failure in the error that callers receive. */
+export function storageError(reason: Error): ApiError {
+  return new ApiError('KAFKA_STORAGE_ERROR', reason.message, { cause: reason });
+}
