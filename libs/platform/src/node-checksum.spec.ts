@@ -11,7 +11,7 @@ describe('crc32c', () => {
     ['', 0x00000000],
     ['a', 0xc1d04330],
     ['123456789', 0xe3069283],
-  ])('of %j is the published one', (text, sum) => {
+  ])('of %j matches the published value', (text, sum) => {
     expect(crc32c(Buffer.from(text))).toBe(sum);
     expect(crc32cInJs(Buffer.from(text))).toBe(sum);
   });
@@ -28,7 +28,7 @@ describe('crc32c', () => {
     );
   });
 
-  itUnless(whyFileMissing(vectors), 'equals every vector', () => {
+  itUnless(whyFileMissing(vectors), 'matches every test vector', () => {
     const rows = readFileSync(vectors, 'utf8').trim().split('\n');
     for (const row of rows) {
       const { data, crc32c: sum } = JSON.parse(row) as { data: string; crc32c: number };

@@ -1,13 +1,13 @@
 import { createRequire } from 'node:module';
 import type { Crc32c } from '@trunkline/kernel';
 
-/** Below this many bytes the call into native code costs more than the sum itself (244 against 317 ns at 100 bytes). */
+/** Below this size, calling native code costs more than computing the checksum in JavaScript. */
 const NATIVE_FROM_BYTES = 256;
 
-const POLYNOMIAL = 0x82f63b78; // Castagnoli's, bits reversed.
+const POLYNOMIAL = 0x82f63b78; // The Castagnoli polynomial, bit-reversed.
 const TABLES = 8;
 
-function makeTable(): Uint32Array {
+function buildTable(): Uint32Array {
   const table = new Uint32Array(256 * TABLES);
   for (let byte = 0; byte < 256; byte++) {
     let sum = byte;
@@ -21,9 +21,9 @@ function makeTable(): Uint32Array {
   return table;
 }
 
-const table = makeTable();
+const table = buildTable();
 
-/** CRC-32C in JavaScript, eight bytes a step ("slicing by 8", Kounavis and Berry 2005). Any length, some 0.5 GB/s. */
+/** CRC-32C in JavaScript, eight bytes per step ("slicing by 8", Kounavis and Berry 2005). */
 export const crc32cInJs: Crc32c = (bytes) => {
   let sum = 0xffffffff;
   let at = 0;
@@ -45,19 +45,19 @@ export const crc32cInJs: Crc32c = (bytes) => {
 
 let native: Crc32c | undefined;
 
-/** Loaded with the first larger sum, so that a start does not wait for it. Without the package: JavaScript, 5 times slower. */
+/** Loads the native implementation on first use, so that startup does not wait for it. Falls back to JavaScript. */
 function loadNative(): Crc32c {
   try {
     const loaded: { crc32c(bytes: Uint8Array): number } = createRequire(import.meta.url)('@node-rs/crc32');
     const sum: Crc32c = (bytes) => loaded.crc32c(bytes);
     if (sum(Uint8Array.of(0x61)) === 0xc1d04330) return sum;
   } catch {
-    // The package is optional: a platform without a prebuilt binary computes in JavaScript.
+    // The package is optional, and some platforms have no prebuilt binary.
   }
   return crc32cInJs;
 }
 
-/** CRC-32C by the quicker implementation for the size: JavaScript below 256 bytes, else native code when it is there. */
+/** CRC-32C, computed in JavaScript below 256 bytes and otherwise in native code, if that is available. */
 export const crc32c: Crc32c = (bytes) => {
   if (bytes.length < NATIVE_FROM_BYTES) return crc32cInJs(bytes);
   native ??= loadNative();

@@ -3,7 +3,7 @@ import { nodeClock } from './node-clock.js';
 import { nodeRandom } from './node-random.js';
 
 describe('the clock', () => {
-  it('runs later, never inside the call, and not after a cancel', async () => {
+  it('runs a timer asynchronously, and not after it is cancelled', async () => {
     const ran: string[] = [];
     nodeClock.after(2, () => ran.push('cancelled')).cancel();
     await new Promise<void>((resolve) => {
@@ -17,7 +17,7 @@ describe('the clock', () => {
     expect(ran).toEqual(['ran']);
   });
 
-  it('waits for a delay that is longer than a timer of Node takes', async () => {
+  it('supports delays above the limit of Node timers', async () => {
     const ran: string[] = [];
     const far = nodeClock.after(2 ** 33, () => ran.push('far'));
     const never = nodeClock.after(Infinity, () => ran.push('never'));
@@ -27,7 +27,7 @@ describe('the clock', () => {
     never.cancel();
   });
 
-  it('tells milliseconds that never go back', () => {
+  it('has a monotonic time that never decreases', () => {
     let before = nodeClock.monotonicMs();
     for (let n = 0; n < 1000; n++) {
       const now = nodeClock.monotonicMs();
@@ -38,8 +38,8 @@ describe('the clock', () => {
   });
 });
 
-describe('the dice', () => {
-  it('fall on every number below the limit, about as often', () => {
+describe('the random source', () => {
+  it('returns every number below the limit about equally often', () => {
     const counts = [0, 0, 0, 0, 0];
     for (let n = 0; n < 10_000; n++) counts[nodeRandom.below(5)]! += 1;
     for (const count of counts) expect(count).toBeGreaterThan(1700);
@@ -48,7 +48,7 @@ describe('the dice', () => {
     for (const limit of [0, -1, 1.5, 2 ** 32 + 1, NaN]) expect(() => nodeRandom.below(limit)).toThrow('does not hold');
   });
 
-  it('give ids that are different, of version 4, and never begin with a dash', () => {
+  it('generates unique version 4 UUIDs that never start with a dash', () => {
     const ids = new Set(Array.from({ length: 2000 }, () => nodeRandom.uuid()));
     expect(ids.size).toBe(2000);
     for (const id of ids) {

@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 
-/** The longest delay a Node timer takes; a longer one would run at once. */
+/** The longest delay that a Node timer supports. A longer one would fire immediately. */
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Node's clock and timers. Timers do not keep the process alive; delays beyond 24 days are waited for in pieces. */
+/** Node's clock and timers. Timers do not keep the process alive. Delays above 24 days use a chain of timers. */
 export const nodeClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),

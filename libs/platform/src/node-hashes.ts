@@ -1,7 +1,7 @@
 import { createHash, createHmac, pbkdf2 } from 'node:crypto';
 
 const HASH_BYTES = { sha256: 32, sha512: 64 } as const;
-/** Key derivations at once: each takes a thread of libuv's pool, which files and DNS need too. */
+/** The limit on concurrent key derivations. Each occupies a libuv thread, which file I/O and DNS also need. */
 const DERIVING_MAX = 2;
 
 type Algorithm = keyof typeof HASH_BYTES;
@@ -10,9 +10,9 @@ let deriving = 0;
 const waiting: (() => void)[] = [];
 
 /**
- * The hashes of SASL/SCRAM by node:crypto (fills the port `ScramHashes` of @trunkline/client).
+ * The SASL/SCRAM hashes, from `node:crypto`. Implements the `ScramHashes` port of `@trunkline/client`.
  *
- * `pbkdf2` runs beside the event loop, two at a time.
+ * `pbkdf2` runs in the thread pool, at most two calls at a time.
  */
 export const nodeScramHashes = {
   hash: (algorithm: Algorithm, bytes: Uint8Array): Uint8Array =>

@@ -3,16 +3,18 @@ import type { Logger, LogFields } from '@trunkline/kernel';
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 const LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error'];
 
-/** Plain lines on stderr: time, level, message, then fields as `key=value`. Loads nothing. */
+/** Logs plain lines to stderr: time, level, message, then fields as `key=value`. It needs no other module. */
 export function stderrLogger(level: LogLevel = 'info'): Logger {
   const line = (at: LogLevel) => (message: string, fields?: LogFields) => {
     if (LEVELS.indexOf(at) < LEVELS.indexOf(level)) return;
-    process.stderr.write(`${new Date().toISOString()} ${at.toUpperCase().padEnd(5)} ${message}${shown(fields)}\n`);
+    process.stderr.write(
+      `${new Date().toISOString()} ${at.toUpperCase().padEnd(5)} ${message}${formatFields(fields)}\n`,
+    );
   };
   return { debug: line('debug'), info: line('info'), warn: line('warn'), error: line('error') };
 }
 
-function shown(fields: LogFields = {}): string {
+function formatFields(fields: LogFields = {}): string {
   let text = '';
   for (const [key, value] of Object.entries(fields)) {
     if (value === undefined) continue;

@@ -4,14 +4,14 @@ import { invariant, type Random, type Uuid } from '@trunkline/kernel';
 const POOL_BYTES = 4096;
 const RANGE = 2 ** 32;
 
-/** The system's random numbers, drawn in blocks of 4 KB: one call into OpenSSL serves some hundred dice. */
+/** The system's random source, read in blocks of 4 KB so that one call into OpenSSL serves hundreds of values. */
 class NodeRandom implements Random {
   #pool = Buffer.alloc(0);
   #used = 0;
 
   below(limit: number): number {
-    invariant(Number.isInteger(limit) && limit >= 1 && limit <= RANGE, 'a limit of dice is a whole number up to 2^32');
-    const fairMax = RANGE - (RANGE % limit); // Above it the lower results would come more often.
+    invariant(Number.isInteger(limit) && limit >= 1 && limit <= RANGE, 'a random limit is an integer from 1 to 2^32');
+    const fairMax = RANGE - (RANGE % limit); // Larger values would bias the result toward low numbers.
     for (;;) {
       const drawn = this.#take(4).readUInt32BE(0);
       if (drawn < fairMax) return drawn % limit;
