@@ -17,7 +17,7 @@ describe('a builder', () => {
     expect(batch.checksumHolds(crc32c)).toBe(true);
   });
 
-  it('stamps a built batch anew, and leaves the old bytes alone', () => {
+  it('restamps a built batch without changing the original bytes', () => {
     const builder = new BatchBuilder({ crc32c });
     builder.append(null, utf8('a'), [], 5);
     const first = builder.build(stamp);
@@ -28,7 +28,7 @@ describe('a builder', () => {
     expect(first).toEqual(before);
   });
 
-  it('never takes more than recordBytesMax for a record', () => {
+  it('never uses more than recordBytesMax for a record', () => {
     const field = fc.option(fc.uint8Array({ maxLength: 300 }));
     const headers = fc.array(fc.record({ key: fc.string({ unit: 'grapheme', maxLength: 20 }), value: field }), {
       maxLength: 5,
@@ -46,7 +46,7 @@ describe('a builder', () => {
 });
 
 describe('a slab', () => {
-  it('keeps batches that are built side by side apart', () => {
+  it('keeps concurrently built batches separate', () => {
     const slab = new BatchSlab();
     const values = Array.from({ length: 40 }, (_, n) => `${n}`.repeat(1 + (n % 7) * 300));
     const builders = values.map(() => new BatchBuilder({ crc32c, slab }));
@@ -60,14 +60,14 @@ describe('a slab', () => {
     }
   });
 
-  it('uses again what the last batch did not need', () => {
+  it('reuses the space that the last batch did not need', () => {
     const slab = new BatchSlab();
     const first = slab.keep(slab.take(512), 100);
     const second = slab.take(512);
     expect(second.byteOffset).toBe(first.byteOffset + 100);
   });
 
-  it('does not use again what lies before another piece', () => {
+  it('does not reuse space before a later allocation', () => {
     const slab = new BatchSlab();
     const first = slab.take(512);
     const second = slab.take(512);

@@ -6,41 +6,41 @@ import type { RecordHeader } from './record.js';
 import { ATTRIBUTES, BATCH, BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES, MAGIC } from './record-batch.js';
 import { sizeOfVarint, sizeOfVarlong, writeVarint, writeVarlong } from './varint.js';
 
-/** A record to be written. What is left out is null, or empty for headers. */
+/** A record to write. The key and value default to null, and the headers to none. */
 export interface NewRecord {
   readonly key?: Uint8Array | null;
   readonly value?: Uint8Array | null;
   readonly headers?: readonly RecordHeader[];
-  /** Milliseconds since 1970; left out: -1, none. */
+  /** Milliseconds since 1970. Default: -1, meaning no timestamp. */
   readonly timestampMs?: number;
-  /** Left out: the record's place in the batch. Only a compacted batch has gaps. */
+  /** Default: the record's index in the batch. Only a compacted batch has gaps. */
   readonly offsetDelta?: number;
 }
 
 export interface BatchOptions {
   readonly crc32c: Crc32c;
-  /** Default `none`; the others need `codecs`. */
+  /** Default: `none`. The other types need `codecs`. */
   readonly compression?: CompressionType;
   readonly codecs?: Compression;
-  /** Default 0: the log assigns it. */
+  /** Default: 0, because the log assigns it. */
   readonly baseOffset?: number;
-  /** Default -1: the log assigns it. */
+  /** Default: -1, because the log assigns it. */
   readonly leaderEpoch?: number;
-  /** Default -1n: neither idempotent nor transactional. */
+  /** Default: -1n, for a producer that is neither idempotent nor transactional. */
   readonly producerId?: bigint;
   readonly producerEpoch?: number;
   readonly baseSequence?: number;
   readonly isTransactional?: boolean;
   readonly isControl?: boolean;
-  /** Given: a batch of `LogAppendTime`, as a log would have stamped it. */
+  /** Builds a `LogAppendTime` batch with this time, as a log would. */
   readonly appendTimeMs?: number;
   /** Default: the last record's offset delta. */
   readonly lastOffsetDelta?: number;
-  /** Given: where small batches take their memory from. */
+  /** The allocator for small batches. Default: each batch allocates its own buffer. */
   readonly slab?: BatchSlab;
 }
 
-/** Who writes a batch, and the sequence of its first record (KIP-98). */
+/** The producer of a batch, and the sequence of its first record (KIP-98). */
 export interface ProducerStamp {
   readonly producerId: bigint;
   readonly producerEpoch: number;
@@ -48,16 +48,16 @@ export interface ProducerStamp {
 }
 
 const INITIAL_BYTES = 512;
-/** A batch that outgrows its first bytes is seldom done then. */
+/** A batch that outgrows its initial buffer usually keeps growing. */
 const GROWN_BYTES_MIN = 4_096;
-/** Size, attributes, time, place, the lengths of key and value, the count of headers. */
+/** The size, attributes, timestamp delta, offset delta, key and value lengths, and header count. */
 const RECORD_OVERHEAD_BYTES_MAX = 5 + 1 + 10 + 5 + 5 + 5 + 5;
 const HEADER_OVERHEAD_BYTES_MAX = 10;
 const UTF8_BYTES_MAX = 3;
 const NO_HEADERS: readonly RecordHeader[] = [];
 const NO_NAMES: readonly Uint8Array[] = [];
 
-/** Gathers records and writes them as one batch. Use it once: `build` ends it. */
+/** Collects records and encodes them as one batch. A builder cannot be reused after `build`. */
 export class BatchBuilder {
   #bytes: Uint8Array<ArrayBuffer>;
   #end: number = BATCH_HEADER_BYTES;
@@ -74,7 +74,7 @@ export class BatchBuilder {
     return this.#count;
   }
 
-  /** Bytes of the batch so far, before compression. */
+  /** The current size of the batch, before compression. */
   get sizeBytes(): number {
     return this.#end;
   }
@@ -84,7 +84,7 @@ export class BatchBuilder {
     return this;
   }
 
-  /** As `add`, for hot paths: nothing is allocated for a record without headers. */
+  /** Like `add`, for hot paths: it allocates nothing for a record without headers. */
   append(
     key: Uint8Array | null,
     value: Uint8Array | null,
@@ -100,13 +100,13 @@ export class BatchBuilder {
     this.#count += 1;
   }
 
-  /** The batch's bytes, with its checksum. They belong to the caller. A stamp stands in for that of the options. */
+  /** Returns the batch with its checksum. The caller owns the bytes. `stamp` overrides the producer in the options. */
   build(stamp: Partial<ProducerStamp> = this.options): Uint8Array {
     const type = this.options.compression ?? 'none';
     let batch = this.options.slab?.keep(this.#bytes, this.#end) ?? this.#bytes.subarray(0, this.#end);
     if (type !== 'none') {
       const codecs = this.options.codecs;
-      if (codecs === undefined) throw new TypeError(`a batch in ${type} needs codecs`);
+      if (codecs === undefined) throw new TypeError(`the codecs option is required to build a ${type} batch`);
       const packed = codecs.compress(type, batch.subarray(BATCH.records));
       batch = new Uint8Array(BATCH_HEADER_BYTES + packed.byteLength);
       batch.set(packed, BATCH.records);
@@ -170,7 +170,9 @@ export class BatchBuilder {
   }
 }
 
-/** The same batch under another stamp, as new bytes: the old ones may still wait in a socket's queue. No record is read. */
+/**
+ * Copies a batch with another producer stamp, without decoding records. The original may still be queued on a socket.
+ */
 export function restamped(batch: Uint8Array, stamp: ProducerStamp, crc32c: Crc32c): Uint8Array {
   const bytes = new Uint8Array(batch);
   writeStamp(bytes, stamp.producerId, stamp.producerEpoch, stamp.baseSequence);
@@ -184,7 +186,7 @@ function writeStamp(batch: Uint8Array, producerId: bigint, producerEpoch: number
   writeInt32(batch, BATCH.baseSequence, baseSequence);
 }
 
-/** The most bytes that a record can take in a batch, its place and time whatever they are. */
+/** An upper bound on a record's encoded size, for any offset and timestamp. */
 export function recordBytesMax(
   key: Uint8Array | null,
   value: Uint8Array | null,
@@ -198,7 +200,7 @@ export function recordBytesMax(
   return bytes;
 }
 
-/** One batch of these records. Not for hot paths of the broker, which never writes records anew. */
+/** Builds one batch from records. The broker's produce path does not use it, because it never re-encodes records. */
 export function buildBatch(records: readonly NewRecord[], options: BatchOptions): Uint8Array {
   const builder = new BatchBuilder(options);
   for (const record of records) builder.add(record);

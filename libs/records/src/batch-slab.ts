@@ -1,18 +1,18 @@
 const SLAB_BYTES = 64 * 1024;
-/** Longer memory is allocated alone: a slab would be spent by a few of them. */
+/** Larger buffers are allocated separately, because a few of them would use up a slab. */
 const SHARED_BYTES_MAX = 8 * 1024;
 
 /**
- * Memory for many small batches that live shortly: taking a piece of a slab costs a tenth of an allocation.
+ * An allocator for many small, short-lived batches. Slicing a slab costs a tenth of an allocation.
  *
- * A slab stays alive as long as any piece of it, so it is not for batches that are kept. What was handed out is never
- * handed out again, but for the unused end that its taker gave back.
+ * A slab stays in memory as long as any slice of it does, so it is unsuitable for long-lived batches. Memory is never
+ * handed out twice, except for an unused end that `keep` has returned.
  */
 export class BatchSlab {
   #slab = new Uint8Array(0);
   #at = 0;
 
-  /** `length` bytes of undefined content. */
+  /** Allocates `length` bytes with unspecified content. */
   take(length: number): Uint8Array<ArrayBuffer> {
     if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
     if (this.#slab.length - this.#at < length) {
@@ -24,7 +24,7 @@ export class BatchSlab {
     return this.#slab.subarray(from, from + length);
   }
 
-  /** The first `used` bytes of what was taken; the rest is free again if nothing was taken after it. */
+  /** Returns the first `used` bytes of an allocation, and frees the rest if it was the latest one. */
   keep(piece: Uint8Array<ArrayBuffer>, used: number): Uint8Array<ArrayBuffer> {
     const isLast = piece.buffer === this.#slab.buffer && piece.byteOffset + piece.byteLength === this.#at;
     if (isLast) this.#at = piece.byteOffset + used;

@@ -11,9 +11,9 @@ import { readInt32, writeInt32 } from './big-endian.js';
 import { ATTRIBUTES, BATCH, BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES, MAGIC, RecordBatch } from './record-batch.js';
 import { type Walk, walkRecords } from './record-walk.js';
 
-/** A topic's rules for what producers send. Kafka's names in the comments; units in the names. */
+/** A topic's rules for produced batches. The comments give the corresponding Kafka settings. */
 export interface ProduceRules {
-  /** max.message.bytes: a batch as it is sent */
+  /** max.message.bytes: the limit on a batch as it is sent. */
   readonly messageBytesMax: number;
   /** message.timestamp.type */
   readonly timestampType: 'CreateTime' | 'LogAppendTime';
@@ -21,29 +21,31 @@ export interface ProduceRules {
   readonly timestampBeforeMaxMs: number;
   /** message.timestamp.after.max.ms */
   readonly timestampAfterMaxMs: number;
-  /** cleanup.policy holds `compact`: every record needs a key */
+  /** Whether cleanup.policy includes `compact`, which requires a key in every record. */
   readonly compacts: boolean;
-  /** compression.type; `producer` leaves the bytes as they are */
+  /** compression.type; `producer` keeps the producer's codec. */
   readonly compressionType: CompressionType | 'producer';
-  /** What a compressed batch may grow to while it is looked at. */
+  /** The limit on the decompressed size during validation. */
   readonly decompressedBytesMax: number;
-  /** Produce 7 and up know zstd. */
+  /** Whether the request version allows zstd (Produce v7 and later). */
   readonly takesZstd: boolean;
 }
 
-export interface ProduceWorld {
+export interface ProduceContext {
   readonly crc32c: Crc32c;
   readonly compression: Compression;
   readonly nowMs: number;
 }
 
-/** One record that is not taken: its place in the batch, and why. For `RecordErrors` of Produce 8 and up. */
+/** A rejected record's index in its batch and the reason, for `RecordErrors` in Produce v8 and later. */
 export interface RecordError {
   readonly batchIndex: number;
   readonly message: string;
 }
 
-/** A batch that is not taken. `detail` is for `ErrorMessage`; without `recordErrors` the batch as a whole is meant. */
+/**
+ * A rejected batch. `detail` becomes the response's `ErrorMessage`. `recordErrors` is empty if no record is to blame.
+ */
 export class BatchRefused extends ApiError {
   constructor(
     code: string,
@@ -56,62 +58,66 @@ export class BatchRefused extends ApiError {
   }
 }
 
-/** What a producer sent is not one batch that its request may carry: told before the log is asked anything. */
+/**
+ * The request does not contain exactly one batch that its version allows. This is checked before the log is consulted.
+ */
 export class RequestRefused extends BatchRefused {}
 
-/** Bytes of a batch up to its magic: with fewer nobody can say what it is. */
-const TELLING_BYTES = 17;
-/** The smallest message of the old formats; a smaller size is no size. */
+/** The bytes up to and including the magic byte, which are needed to identify the format. */
+const MAGIC_END = 17;
+/** The smallest message of the legacy formats. Any smaller length is invalid. */
 const SIZE_MIN = 14;
 
 /**
- * Judges what a producer sent for one partition, and returns the one batch that may be appended, as a view on `bytes`.
+ * Validates the records that a producer sent for one partition, and returns the batch to append as a view of `bytes`.
  *
- * Changes the bytes in place where the topic wants it (LogAppendTime, a largest timestamp that is not true); makes new
- * ones only when `compression.type` names another codec than the producer’s. Throws ApiError, mostly {@link BatchRefused}:
- * INVALID_RECORD, CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE, INVALID_TIMESTAMP.
+ * It sets the append time and corrects a wrong largest timestamp in place. It copies the batch only if
+ * `compression.type` differs from the producer's codec. Throws an ApiError, usually {@link BatchRefused}:
+ * INVALID_RECORD, CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, UNSUPPORTED_COMPRESSION_TYPE or INVALID_TIMESTAMP.
  */
-export function validateProduced(bytes: Uint8Array | null, rules: ProduceRules, world: ProduceWorld): RecordBatch {
-  const batch = theOneBatch(bytes);
+export function validateProduced(bytes: Uint8Array | null, rules: ProduceRules, context: ProduceContext): RecordBatch {
+  const batch = singleBatch(bytes);
   const compression = compressionOf(batch, rules);
-  checkHeader(batch, rules, world.crc32c);
-  const records = recordsOf(batch, rules, world.compression);
-  const walk = walkOf(batch, records, rules, world.nowMs);
-  refuseRecords(batch, walk, rules);
+  checkHeader(batch, rules, context.crc32c);
+  const records = recordsOf(batch, rules, context.compression);
+  const walk = walkOf(batch, records, rules, context.nowMs);
+  checkRecordErrors(batch, walk, rules);
   const wanted = rules.compressionType === 'producer' ? compression : rules.compressionType;
-  const taken = wanted === compression ? batch : recompressed(batch, records, wanted, rules, world.compression);
-  if (rules.timestampType === 'LogAppendTime') taken.stampAppendTime(world.nowMs, world.crc32c);
-  else if (taken !== batch || walk.maxTimestamp !== batch.maxTimestamp) {
-    taken.setMaxTimestamp(walk.maxTimestamp, world.crc32c);
+  const accepted = wanted === compression ? batch : recompressed(batch, records, wanted, rules, context.compression);
+  if (rules.timestampType === 'LogAppendTime') accepted.stampAppendTime(context.nowMs, context.crc32c);
+  else if (accepted !== batch || walk.maxTimestamp !== batch.maxTimestamp) {
+    accepted.setMaxTimestamp(walk.maxTimestamp, context.crc32c);
   }
-  return taken;
+  return accepted;
 }
 
-/** As Kafka reads it: exactly one whole batch of magic 2; a cut-off one behind it counts as nothing (item 25). */
-function theOneBatch(bytes: Uint8Array | null): RecordBatch {
-  const size = wholeSizeAt(bytes ?? new Uint8Array(0), 0);
+/** Requires exactly one complete batch with magic 2. As in Kafka, a truncated batch after it is ignored. */
+function singleBatch(bytes: Uint8Array | null): RecordBatch {
+  const size = completeSizeAt(bytes ?? new Uint8Array(0), 0);
   if (bytes === null || size === undefined)
-    throw new RequestRefused('INVALID_RECORD', 'the records hold no whole batch');
+    throw new RequestRefused('INVALID_RECORD', 'the records do not contain a complete batch');
   const magic = bytes[BATCH.magic]!;
-  if (magic !== MAGIC) throw new RequestRefused('INVALID_RECORD', `a batch of magic ${magic}; only ${MAGIC} is taken`);
-  if (size < BATCH_HEADER_BYTES) throw refused('CORRUPT_MESSAGE', `a batch of ${size} bytes is less than its header`);
-  if (wholeSizeAt(bytes, size) !== undefined) {
+  if (magic !== MAGIC)
+    throw new RequestRefused('INVALID_RECORD', `unsupported magic ${magic}; only magic ${MAGIC} is accepted`);
+  if (size < BATCH_HEADER_BYTES)
+    throw rejected('CORRUPT_MESSAGE', `a batch of ${size} bytes is smaller than its header`);
+  if (completeSizeAt(bytes, size) !== undefined) {
     throw new RequestRefused(
       'INVALID_RECORD',
-      'the records hold more than one batch; a request carries one a partition',
+      'the records contain more than one batch; a request allows one per partition',
     );
   }
   return RecordBatch.parse(bytes);
 }
 
-function wholeSizeAt(bytes: Uint8Array, at: number): number | undefined {
+function completeSizeAt(bytes: Uint8Array, at: number): number | undefined {
   const left = bytes.byteLength - at;
   if (left < LOG_OVERHEAD_BYTES) return undefined;
   const length = readInt32(bytes, at + BATCH.length);
-  if (length < SIZE_MIN) throw refused('CORRUPT_MESSAGE', `a batch of length ${length}`);
-  if (left < TELLING_BYTES) return undefined;
+  if (length < SIZE_MIN) throw rejected('CORRUPT_MESSAGE', `invalid batch length ${length}`);
+  if (left < MAGIC_END) return undefined;
   const magic = bytes[at + BATCH.magic]!;
-  if (magic > MAGIC) throw refused('CORRUPT_MESSAGE', `a batch of magic ${magic}, which nobody has defined`);
+  if (magic > MAGIC) throw rejected('CORRUPT_MESSAGE', `unknown magic ${magic}`);
   const size = length + LOG_OVERHEAD_BYTES;
   return size > left ? undefined : size;
 }
@@ -119,24 +125,25 @@ function wholeSizeAt(bytes: Uint8Array, at: number): number | undefined {
 function compressionOf(batch: RecordBatch, { takesZstd }: ProduceRules): CompressionType {
   const type = batch.compression;
   if (type === 'zstd' && !takesZstd) {
-    throw new RequestRefused('UNSUPPORTED_COMPRESSION_TYPE', 'zstd is taken from version 7 of Produce on');
+    throw new RequestRefused('UNSUPPORTED_COMPRESSION_TYPE', 'zstd requires Produce version 7 or later');
   }
   return type;
 }
 
 function checkHeader(batch: RecordBatch, { messageBytesMax }: ProduceRules, crc32c: Crc32c): void {
   const { baseOffset, sizeBytes, lastOffsetDelta, recordCount } = batch;
-  if (baseOffset !== 0) throw refused('INVALID_RECORD', `the base offset of a new batch is 0, not ${baseOffset}`);
+  if (baseOffset !== 0)
+    throw rejected('INVALID_RECORD', `the base offset of a produced batch must be 0, got ${baseOffset}`);
   if (sizeBytes > messageBytesMax) {
-    throw refused('MESSAGE_TOO_LARGE', `a batch of ${sizeBytes} bytes; max.message.bytes is ${messageBytesMax}`);
+    throw rejected('MESSAGE_TOO_LARGE', `a batch of ${sizeBytes} bytes exceeds max.message.bytes (${messageBytesMax})`);
   }
-  if (!batch.checksumHolds(crc32c)) throw refused('CORRUPT_MESSAGE', 'the checksum of the batch does not hold');
+  if (!batch.checksumHolds(crc32c)) throw rejected('CORRUPT_MESSAGE', 'batch checksum mismatch');
   if (recordCount <= 0 || lastOffsetDelta + 1 !== recordCount) {
-    throw refused('INVALID_RECORD', `${recordCount} records, and a last offset delta of ${lastOffsetDelta}`);
+    throw rejected('INVALID_RECORD', `invalid record count ${recordCount} for last offset delta ${lastOffsetDelta}`);
   }
-  if (batch.isControl) throw refused('INVALID_RECORD', 'clients may not write control batches');
+  if (batch.isControl) throw rejected('INVALID_RECORD', 'clients may not write control batches');
   if (batch.hasProducerId && batch.baseSequence < 0) {
-    throw refused('INVALID_RECORD', `base sequence ${batch.baseSequence} in a batch with a producer id`);
+    throw rejected('INVALID_RECORD', `invalid base sequence ${batch.baseSequence} in a batch with a producer id`);
   }
 }
 
@@ -145,9 +152,9 @@ function recordsOf(batch: RecordBatch, rules: ProduceRules, codecs: Compression)
     return batch.recordBytes(codecs, rules.decompressedBytesMax);
   } catch (reason) {
     if (reason instanceof ApiError && reason.code === 'UNSUPPORTED_COMPRESSION_TYPE') {
-      throw refused(reason.code, `the broker cannot validate the batch: ${reason.detail}`);
+      throw rejected(reason.code, `the broker cannot validate the batch: ${reason.detail}`);
     }
-    // The checksum holds: a retry would bring the same bytes again, so say something that is not retried.
+    // The checksum is valid, so a retry would send the same bytes. Use an error that is not retriable.
     if (!(reason instanceof ApiError) || reason.code !== 'CORRUPT_MESSAGE') throw reason;
     throw new BatchRefused('INVALID_RECORD', reason.detail, [], { cause: reason });
   }
@@ -167,27 +174,27 @@ function walkOf(batch: RecordBatch, records: Uint8Array, rules: ProduceRules, no
   }
 }
 
-function refuseRecords(batch: RecordBatch, { withoutKey, untimely }: Walk, rules: ProduceRules): void {
+function checkRecordErrors(batch: RecordBatch, { withoutKey, outOfRange }: Walk, rules: ProduceRules): void {
   if (batch.timestampType === 'LogAppendTime') {
-    throw refused('INVALID_TIMESTAMP', 'the append time is the broker’s to set, a producer sends the create time');
+    throw rejected('INVALID_TIMESTAMP', 'a produced batch must use CreateTime; only the broker sets LogAppendTime');
   }
-  if (withoutKey.length === 0 && untimely.length === 0) return;
+  if (withoutKey.length === 0 && outOfRange.length === 0) return;
   const errors: RecordError[] = withoutKey.map((batchIndex) => ({
     batchIndex,
-    message: 'a compacted topic takes no record without a key',
+    message: 'a compacted topic requires a key in every record',
   }));
-  for (const { index, timestampMs } of untimely) {
+  for (const { index, timestampMs } of outOfRange) {
     if (withoutKey.includes(index)) continue;
     const bounds = `${rules.timestampBeforeMaxMs} ms before and ${rules.timestampAfterMaxMs} ms after now`;
     errors.push({ batchIndex: index, message: `timestamp ${timestampMs} is not within ${bounds}` });
   }
   errors.sort((left, right) => left.batchIndex - right.batchIndex);
-  const code = untimely.some(({ index }) => !withoutKey.includes(index)) ? 'INVALID_TIMESTAMP' : 'INVALID_RECORD';
+  const code = outOfRange.some(({ index }) => !withoutKey.includes(index)) ? 'INVALID_TIMESTAMP' : 'INVALID_RECORD';
   const what = code === 'INVALID_TIMESTAMP' ? 'timestamps out of bounds' : 'records without a key';
-  throw new BatchRefused(code, `the batch has ${what}, the first is record ${errors[0]!.batchIndex}`, errors);
+  throw new BatchRefused(code, `the batch has ${what}, starting at record ${errors[0]!.batchIndex}`, errors);
 }
 
-/** The topic wishes for a codec of its own: the one case in which a batch is written anew. */
+/** Recompresses a batch with the topic's codec. This is the only case in which a batch is rewritten. */
 function recompressed(
   batch: RecordBatch,
   records: Uint8Array,
@@ -203,7 +210,10 @@ function recompressed(
   const attributes = BATCH.attributes + 1;
   bytes[attributes] = (bytes[attributes]! & ~ATTRIBUTES.compression) | COMPRESSION_TYPES[type];
   if (bytes.byteLength > messageBytesMax) {
-    throw refused('MESSAGE_TOO_LARGE', `${bytes.byteLength} bytes in ${type}; max.message.bytes is ${messageBytesMax}`);
+    throw rejected(
+      'MESSAGE_TOO_LARGE',
+      `the batch is ${bytes.byteLength} bytes with compression ${type}, which exceeds max.message.bytes (${messageBytesMax})`,
+    );
   }
   return RecordBatch.parse(bytes);
 }
@@ -214,10 +224,10 @@ function compressed(records: Uint8Array, type: Exclude<CompressionType, 'none'>,
   } catch (reason) {
     if (systemCode(reason) !== 'CODEC_MISSING') throw reason;
     const detail = `the broker cannot apply the topic's compression.type: ${asError(reason).message}`;
-    throw refused('UNSUPPORTED_COMPRESSION_TYPE', detail);
+    throw rejected('UNSUPPORTED_COMPRESSION_TYPE', detail);
   }
 }
 
-function refused(code: string, detail: string): BatchRefused {
+function rejected(code: string, detail: string): BatchRefused {
   return new BatchRefused(code, detail);
 }

@@ -2,8 +2,8 @@ import { readInt32 } from './big-endian.js';
 import { BATCH, BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES, RecordBatch } from './record-batch.js';
 
 /**
- * The whole batches in `bytes`, one behind the other, as views. A batch that is cut off at the end is no batch: it is
- * left out, as Kafka's clients do. Throws ApiError CORRUPT_MESSAGE at a length or magic that cannot be.
+ * Yields views of the complete batches in `bytes`. A truncated batch at the end is ignored, as in Kafka's clients.
+ * Throws ApiError CORRUPT_MESSAGE for an invalid length or magic.
  */
 export function* batchesIn(bytes: Uint8Array): Generator<RecordBatch, void, void> {
   let at = 0;

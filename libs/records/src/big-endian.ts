@@ -1,4 +1,4 @@
-/** Reads and writes of Kafka's integers, without a DataView a batch: making one costs more than the reads. */
+/** Big-endian integer access without a DataView, because creating one per batch costs more than the reads. */
 const TWO_32 = 0x1_0000_0000;
 
 export function readInt16(bytes: Uint8Array, at: number): number {
@@ -13,7 +13,7 @@ export function readUint32(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at) >>> 0;
 }
 
-/** An int64 as a number: exact up to 2^53, rounded beyond. */
+/** Reads an int64 as a number, which is exact up to 2^53 and rounded above. */
 export function readInt64(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at) * TWO_32 + readUint32(bytes, at + 4);
 }
@@ -37,7 +37,7 @@ export function writeInt32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value;
 }
 
-/** Writes a whole number as an int64; what lies beyond int64 becomes its largest or smallest value. */
+/** Writes an integer as an int64, clamping it to that range. */
 export function writeInt64(bytes: Uint8Array, at: number, value: number): void {
   if (Number.isSafeInteger(value)) {
     writeInt32(bytes, at, Math.floor(value / TWO_32));
@@ -52,7 +52,7 @@ const INT64_MAX = 2n ** 63n - 1n;
 export function writeBigInt64(bytes: Uint8Array, at: number, value: bigint): void {
   const small = Number(value);
   if (Number.isSafeInteger(small)) return writeInt64(bytes, at, small);
-  const held = value > INT64_MAX ? INT64_MAX : value < -INT64_MAX ? -INT64_MAX - 1n : value;
-  writeInt32(bytes, at, Number(held >> 32n));
-  writeInt32(bytes, at + 4, Number(held & 0xffff_ffffn) | 0);
+  const clamped = value > INT64_MAX ? INT64_MAX : value < -INT64_MAX ? -INT64_MAX - 1n : value;
+  writeInt32(bytes, at, Number(clamped >> 32n));
+  writeInt32(bytes, at + 4, Number(clamped & 0xffff_ffffn) | 0);
 }

@@ -2,7 +2,7 @@ import { readInt16, readInt32, writeInt16, writeInt32 } from './big-endian.js';
 import { type BatchOptions, buildBatch } from './batch-builder.js';
 import type { RecordBatch } from './record-batch.js';
 
-/** What a control record says; the number is the type's value in its key. */
+/** The control record types, with their ids in the record key. */
 export const CONTROL_TYPES = {
   ABORT: 0,
   COMMIT: 1,
@@ -20,7 +20,7 @@ export interface EndTransactionMarker {
   readonly coordinatorEpoch: number;
 }
 
-/** What the only record of a control batch says; undefined for other batches, and for types nobody has defined. */
+/** Returns the type of a control batch's only record, or undefined for other batches and unknown types. */
 export function controlTypeOf(batch: RecordBatch): ControlType | undefined {
   const key = batch.isControl ? firstRecord(batch)?.key : undefined;
   if (key === null || key === undefined || key.byteLength < 4) return undefined;
@@ -28,7 +28,7 @@ export function controlTypeOf(batch: RecordBatch): ControlType | undefined {
   return CONTROL_NAMES.find((name) => CONTROL_TYPES[name] === id);
 }
 
-/** The marker in a control batch; undefined when it is none. */
+/** Returns the transaction marker in a control batch, or undefined if there is none. */
 export function endTransactionMarkerOf(batch: RecordBatch): EndTransactionMarker | undefined {
   const type = controlTypeOf(batch);
   if (type !== 'ABORT' && type !== 'COMMIT') return undefined;
@@ -37,7 +37,7 @@ export function endTransactionMarkerOf(batch: RecordBatch): EndTransactionMarker
   return { type, coordinatorEpoch: readInt32(value, 2) };
 }
 
-/** Writes a marker, as a transaction coordinator sends it to a partition. */
+/** Builds the marker batch that a transaction coordinator writes to a partition. */
 export function buildEndTransactionMarker(
   marker: EndTransactionMarker,
   timestampMs: number,

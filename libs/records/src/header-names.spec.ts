@@ -15,8 +15,8 @@ const NAMES = [
   'y'.repeat(65),
 ];
 
-describe('the names of headers', () => {
-  it.each(NAMES)('are the UTF-8 bytes of the text, however often they are asked for (%#)', (name) => {
+describe('header names', () => {
+  it.each(NAMES)('round-trip through UTF-8, also when cached (%#)', (name) => {
     for (let round = 0; round < 3; round++) {
       const bytes = headerNameBytes(name);
       expect(bytes).toEqual(utf8(name));
@@ -24,7 +24,7 @@ describe('the names of headers', () => {
     }
   });
 
-  it('are told apart when there are more than are remembered', () => {
+  it('stay distinct when there are more than the cache holds', () => {
     const names = Array.from({ length: 5_000 }, (_, at) => `name-${at * 7_919}`);
     for (let round = 0; round < 2; round++) {
       for (const name of names) {

@@ -9,3 +9,4 @@ export * from './record-cursor.js';
 export * from './record.js';
 export { BATCH_HEADER_BYTES, DECOMPRESSED_BYTES_MAX, LOG_OVERHEAD_BYTES, MAGIC, RecordBatch } from './record-batch.js';
 export type { RecordTime } from './record-times.js';
+export type * from './deprecated.js';

@@ -3,8 +3,8 @@ import * as fc from 'fast-check';
 import { NamedHeaders, RecordBatch, RecordCursor, type RecordHeader, buildBatch } from './index.js';
 
 function named(headers: readonly RecordHeader[]): NamedHeaders {
-  const behind = { headers: [{ key: 'a', value: Uint8Array.of(9) }] };
-  const batch = RecordBatch.parse(buildBatch([{ headers }, behind], { crc32c: () => 0 }));
+  const following = { headers: [{ key: 'a', value: Uint8Array.of(9) }] };
+  const batch = RecordBatch.parse(buildBatch([{ headers }, following], { crc32c: () => 0 }));
   const cursor = new RecordCursor(batch, batch.recordBytes(undefined));
   cursor.next();
   return new NamedHeaders(cursor.bytes, cursor.headersAt, cursor.end);
@@ -15,23 +15,23 @@ const value = fc.option(fc.uint8Array({ maxLength: 100, size: 'max' }));
 const headers = fc.array(fc.record({ key: name, value }));
 
 describe('headers by name', () => {
-  it('are what a Map of them is, before and after they were gone through', () => {
+  it('behave like a Map, before and after iteration', () => {
     const property = fc.property(headers, fc.array(name), (written, others) => {
       const map = new Map(written.map((header) => [header.key, header.value ?? new Uint8Array()]));
       const read = named(written);
-      const asked = (of: ReadonlyMap<string, Uint8Array>) =>
+      const lookedUp = (of: ReadonlyMap<string, Uint8Array>) =>
         [...others, ...map.keys()].map((key) => [of.has(key), of.get(key)]);
       const listed = (of: ReadonlyMap<string, Uint8Array>) => {
         const all: unknown[] = [of.size, ...of, ...of.keys(), ...of.values()];
         of.forEach((bytes, key) => all.push(key, bytes));
         return all;
       };
-      for (const look of [asked, listed, asked]) expect(look(read)).toEqual(look(map));
+      for (const inspect of [lookedUp, listed, lookedUp]) expect(inspect(read)).toEqual(inspect(map));
     });
     fc.assert(property, { numRuns: 300 });
   });
 
-  it('are never said to be within a limit that they are over', () => {
+  it('are never reported as within a limit that they exceed', () => {
     const property = fc.property(headers, (written) => {
       const bytes = written.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0);
       const read = named(written);

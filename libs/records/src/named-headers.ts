@@ -4,19 +4,19 @@ import { headersAt } from './record-cursor.js';
 import { VarintReader } from './varint.js';
 
 /**
- * A record's headers by name, looked up in its bytes: most readers ask for one or two, and a Map with a view for each costs
- * more than the rest of the record. The Map is made for whoever goes through all of them.
+ * A record's headers as a map that searches the encoded bytes. Most consumers read only one or two headers, and
+ * building a Map costs more than decoding the rest of the record, so a Map is built only for iteration.
  *
- * Of a name that comes twice the last counts. A null value is empty here.
+ * For a repeated name, the last value wins. A null value is returned as empty bytes.
  */
 export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
   readonly #reader: VarintReader;
   readonly #at: number;
-  /** Of all names, once they were gone through: most that are asked for are not there. */
-  #signs = ~0;
+  /** A Bloom filter of the names, filled by the first lookup. Most lookups are for names that are absent. */
+  #nameFilter = ~0;
   #map: Map<string, Uint8Array> | undefined;
 
-  /** From `headersAt` of a `RecordCursor`, which has seen that they are well formed, to the end of its record. */
+  /** `at` and `end` are the `headersAt` and `end` of a `RecordCursor`, which has validated the headers. */
   constructor(bytes: Uint8Array, at: number, end: number) {
     this.#reader = new VarintReader(bytes, at, end);
     this.#at = at;
@@ -25,18 +25,18 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
   get(name: string): Uint8Array | undefined {
     if (this.#map !== undefined) return this.#map.get(name);
     const wanted = headerNameBytes(name);
-    if ((this.#signs & signOf(wanted, 0, wanted.length)) === 0) return undefined;
-    this.#signs = 0;
+    if ((this.#nameFilter & filterBitOf(wanted, 0, wanted.length)) === 0) return undefined;
+    this.#nameFilter = 0;
     const reader = this.#reader;
     const { bytes } = reader;
     let from = -1;
     let length = 0;
     for (let left = reader.varintAt(this.#at); left > 0; left--) {
       const nameBytes = reader.varint();
-      this.#signs |= signOf(bytes, reader.at, nameBytes);
-      const isIt = nameBytes === wanted.length && standsAt(bytes, reader.at, wanted);
+      this.#nameFilter |= filterBitOf(bytes, reader.at, nameBytes);
+      const isMatch = nameBytes === wanted.length && matchesAt(bytes, reader.at, wanted);
       const valueBytes = Math.max(0, reader.varintAt(reader.at + nameBytes));
-      if (isIt) {
+      if (isMatch) {
         from = reader.at;
         length = valueBytes;
       }
@@ -45,7 +45,7 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
     return from < 0 ? undefined : new Uint8Array(bytes.buffer, bytes.byteOffset + from, length);
   }
 
-  /** Whether they are so few and so short as they are written, lengths and repeated names included. None is read for it. */
+  /** Whether the header count and encoded size, including lengths and repeated names, are within the limits. */
   areWithin(countMax: number, bytesMax: number): boolean {
     return this.#reader.end - this.#at <= bytesMax && this.#reader.varintAt(this.#at) <= countMax;
   }
@@ -87,12 +87,12 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
   }
 }
 
-/** One of 30 bits, the same for the same name. */
-function signOf(bytes: Uint8Array, at: number, length: number): number {
+/** Maps a name to one of the filter's 30 bits. */
+function filterBitOf(bytes: Uint8Array, at: number, length: number): number {
   return length === 0 ? 1 : 1 << ((length + bytes[at + length - 1]!) % 30);
 }
 
-function standsAt(bytes: Uint8Array, at: number, wanted: Uint8Array): boolean {
-  for (let place = 0; place < wanted.length; place++) if (bytes[at + place] !== wanted[place]) return false;
+function matchesAt(bytes: Uint8Array, at: number, wanted: Uint8Array): boolean {
+  for (let index = 0; index < wanted.length; index++) if (bytes[at + index] !== wanted[index]) return false;
   return true;
 }

@@ -53,7 +53,7 @@ describe('a record batch', () => {
     expect(Buffer.from(built).toString('hex')).toBe(Buffer.from(ONE_RECORD).toString('hex'));
   });
 
-  it('takes base offset and leader epoch without a new checksum', () => {
+  it('accepts a base offset and leader epoch without a new checksum', () => {
     const batch = RecordBatch.parse(ONE_RECORD.slice());
     batch.assign((2 ** 40 + 7) as Offset, 12 as Epoch);
     expect([batch.baseOffset, batch.leaderEpoch]).toEqual([2 ** 40 + 7, 12]);
@@ -61,7 +61,7 @@ describe('a record batch', () => {
     expect([...batch.records()].map(({ offset }) => offset)).toEqual([2 ** 40 + 7]);
   });
 
-  it('notices each flipped bit behind the checksum', () => {
+  it('detects a flipped bit in any byte that the checksum covers', () => {
     for (let at = 21; at < ONE_RECORD.byteLength; at++) {
       const bytes = ONE_RECORD.slice();
       bytes[at]! ^= 1 << (at & 7);
@@ -78,28 +78,28 @@ describe('a record batch', () => {
     expect([...batch.records()].map(({ timestampMs }) => timestampMs)).toEqual([1_700_000_000_000, 1_700_000_000_000]);
   });
 
-  it('refuses bytes that cannot be a batch', () => {
+  it('rejects bytes that are not a batch', () => {
     const cases: [Uint8Array, RegExp][] = [
-      [new Uint8Array(60), /60 bytes are less than/],
-      [ONE_RECORD.subarray(0, 77), /a batch of 78 bytes at byte 0, 77 are there/],
+      [new Uint8Array(60), /needs 61 bytes, got 60/],
+      [ONE_RECORD.subarray(0, 77), /invalid batch size of 78 bytes at byte 0, with 77 bytes remaining/],
       [ONE_RECORD.map((byte, at) => (at === 16 ? 1 : byte)), /magic 1/],
-      [ONE_RECORD.map((byte, at) => (at === 8 ? 0xff : byte)), /a batch of -/],
-      [ONE_RECORD.map((byte, at) => (at === 11 ? 0 : byte)), /a batch of 12 bytes/],
+      [ONE_RECORD.map((byte, at) => (at === 8 ? 0xff : byte)), /invalid batch size of -/],
+      [ONE_RECORD.map((byte, at) => (at === 11 ? 0 : byte)), /invalid batch size of 12 bytes/],
     ];
-    for (const [bytes, why] of cases) expect(() => RecordBatch.parse(bytes)).toThrow(why);
+    for (const [bytes, problem] of cases) expect(() => RecordBatch.parse(bytes)).toThrow(problem);
   });
 
-  it('tells a broken record from a short batch', () => {
+  it('reports a record that extends past its batch', () => {
     const bytes = ONE_RECORD.slice();
     bytes[61] = 0x40;
     expect(() => [...RecordBatch.parse(bytes).records()]).toThrow(
-      /record 0 of the batch: its size 32 leaves the batch/,
+      /record 0 of the batch: its size 32 is out of bounds/,
     );
   });
 });
 
-describe('batches in bytes', () => {
-  it('walks whole ones and leaves out one that is cut off', () => {
+describe('batchesIn', () => {
+  it('yields complete batches and ignores a truncated one', () => {
     const three = Buffer.concat([ONE_RECORD, ONE_RECORD, ONE_RECORD.subarray(0, 70)]);
     expect([...batchesIn(three)].map(({ sizeBytes }) => sizeBytes)).toEqual([78, 78]);
     expect([...batchesIn(three.subarray(0, 100))]).toHaveLength(1);

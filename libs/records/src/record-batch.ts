@@ -12,7 +12,7 @@ import { readBigInt64, readInt16, readInt32, readInt64, readUint32, writeInt32, 
 import { type LogRecord, readRecords, type RecordBase } from './record.js';
 import { readRecordTimes, type RecordTime } from './record-times.js';
 
-/** Where the fields of a v2 batch stand (KIP-98). The checksum covers everything from `attributes` on. */
+/** The byte positions of the fields of a v2 batch (KIP-98). The checksum covers everything from `attributes` on. */
 export const BATCH = {
   baseOffset: 0,
   length: 8,
@@ -30,13 +30,13 @@ export const BATCH = {
   records: 61,
 } as const;
 
-/** Bytes of offset and length, before what the length counts. */
+/** The size of the base offset and length fields, which the length does not include. */
 export const LOG_OVERHEAD_BYTES = 12;
-/** Bytes of a batch without records. */
+/** The size of a batch without records. */
 export const BATCH_HEADER_BYTES = 61;
-/** The one format there is since Kafka 4. */
+/** The only record format since Kafka 4. */
 export const MAGIC = 2;
-/** What a batch may grow to when its records are asked for: a compressed bomb ends here. */
+/** The default limit on a batch's decompressed size, which guards against decompression bombs. */
 export const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 
 export const ATTRIBUTES = {
@@ -51,27 +51,26 @@ const COMPRESSION_NAMES: readonly (CompressionType | undefined)[] = ['none', 'gz
 const SEQUENCES = 0x8000_0000;
 
 /**
- * A record batch as a view over its bytes: nothing is copied, and no record is decoded until somebody asks for one.
+ * A view of a record batch. Nothing is copied, and records are decoded on demand.
  *
- * Not promised: that the checksum holds (ask {@link checksumHolds}) or that the records inside are well formed (reading
- * them throws CORRUPT_MESSAGE). Offsets beyond 2^53 are rounded; no log of ours can hold them.
+ * Parsing does not verify the checksum (see {@link checksumHolds}) or the records (reading an invalid one throws
+ * CORRUPT_MESSAGE). Offsets above 2^53 are rounded; a Trunkline log cannot contain them.
  */
 export class RecordBatch {
   private constructor(readonly bytes: Uint8Array) {}
 
   /**
-   * The batch that begins at `at`; bytes behind its end are left out. Throws ApiError CORRUPT_MESSAGE when the bytes
-   * are fewer than the length says, the length is less than a header, or the magic is not 2.
+   * Parses the batch at `at`, ignoring any bytes after it. Throws ApiError CORRUPT_MESSAGE if the batch is truncated,
+   * its length is smaller than a header, or its magic is not 2.
    */
   static parse(bytes: Uint8Array, at = 0): RecordBatch {
     const left = bytes.byteLength - at;
-    if (left < BATCH_HEADER_BYTES)
-      throw corrupt(`${left} bytes are less than the ${BATCH_HEADER_BYTES} of a batch header`);
+    if (left < BATCH_HEADER_BYTES) throw corrupt(`a batch header needs ${BATCH_HEADER_BYTES} bytes, got ${left}`);
     const magic = bytes[at + BATCH.magic]!;
-    if (magic !== MAGIC) throw corrupt(`magic ${magic} at byte ${at}; only ${MAGIC} is known`);
+    if (magic !== MAGIC) throw corrupt(`unsupported magic ${magic} at byte ${at}; expected ${MAGIC}`);
     const size = readInt32(bytes, at + BATCH.length) + LOG_OVERHEAD_BYTES;
     if (size < BATCH_HEADER_BYTES || size > left)
-      throw corrupt(`a batch of ${size} bytes at byte ${at}, ${left} are there`);
+      throw corrupt(`invalid batch size of ${size} bytes at byte ${at}, with ${left} bytes remaining`);
     return new RecordBatch(size === bytes.byteLength ? bytes : bytes.subarray(at, at + size));
   }
 
@@ -84,7 +83,7 @@ export class RecordBatch {
   get lastOffsetDelta(): number {
     return readInt32(this.bytes, BATCH.lastOffsetDelta);
   }
-  /** The last offset that the batch stands for; after compaction there may be no record with it. */
+  /** The last offset of the batch. After compaction, no record may have it. */
   get lastOffset(): Offset {
     return (this.baseOffset + this.lastOffsetDelta) as Offset;
   }
@@ -97,14 +96,14 @@ export class RecordBatch {
   get magic(): number {
     return this.bytes[BATCH.magic]!;
   }
-  /** CRC-32C as it stands in the batch. */
+  /** The stored CRC-32C. */
   get checksum(): number {
     return readUint32(this.bytes, BATCH.checksum);
   }
   get attributes(): number {
     return readInt16(this.bytes, BATCH.attributes);
   }
-  /** Throws ApiError UNSUPPORTED_COMPRESSION_TYPE for a codec that nobody has defined. */
+  /** Throws ApiError UNSUPPORTED_COMPRESSION_TYPE for an unknown codec. */
   get compression(): CompressionType {
     const id = this.bytes[BATCH.attributes + 1]! & ATTRIBUTES.compression;
     const name = COMPRESSION_NAMES[id];
@@ -124,11 +123,11 @@ export class RecordBatch {
   get isControl(): boolean {
     return this.#has(ATTRIBUTES.control);
   }
-  /** When tombstones and markers of a compacted batch may go (KIP-534); it stands where the base timestamp did. */
+  /** When compaction may remove the batch's tombstones and markers (KIP-534). It replaces the base timestamp. */
   get deleteHorizonMs(): number | undefined {
     return this.#has(ATTRIBUTES.deleteHorizon) ? this.baseTimestamp : undefined;
   }
-  /** What the records' timestamps count from: the first record's, or the delete horizon. */
+  /** The base of the records' timestamp deltas: the first record's timestamp, or the delete horizon. */
   get baseTimestamp(): number {
     return readInt64(this.bytes, BATCH.baseTimestamp);
   }
@@ -148,12 +147,12 @@ export class RecordBatch {
   get baseSequence(): number {
     return readInt32(this.bytes, BATCH.baseSequence);
   }
-  /** Runs over from 2147483647 to 0; -1 when there is no base sequence. */
+  /** Wraps from 2147483647 to 0. It is -1 if there is no base sequence. */
   get lastSequence(): number {
     const base = this.baseSequence;
     return base < 0 ? -1 : (base + this.lastOffsetDelta) % SEQUENCES;
   }
-  /** As the header says it; 0 is possible after compaction. */
+  /** The count that the header declares. It can be 0 after compaction. */
   get recordCount(): number {
     return readInt32(this.bytes, BATCH.recordCount);
   }
@@ -164,33 +163,33 @@ export class RecordBatch {
     writeInt32(this.bytes, BATCH.leaderEpoch, leaderEpoch);
   }
 
-  /** Turns the batch into one of `LogAppendTime`, in place, with a new checksum. */
+  /** Converts the batch to `LogAppendTime` in place, and updates its checksum. */
   stampAppendTime(appendTimeMs: number, crc32c: Crc32c): void {
     this.bytes[BATCH.attributes + 1]! |= ATTRIBUTES.logAppendTime;
     this.setMaxTimestamp(appendTimeMs, crc32c);
   }
 
-  /** Sets the largest timestamp, in place, with a new checksum. */
+  /** Sets the largest timestamp in place, and updates the checksum. */
   setMaxTimestamp(maxTimestampMs: number, crc32c: Crc32c): void {
     writeInt64(this.bytes, BATCH.maxTimestamp, maxTimestampMs);
     writeInt32(this.bytes, BATCH.checksum, crc32c(this.bytes.subarray(BATCH.attributes)) | 0);
   }
 
-  /** Whether the bytes are those that were written. Costs the time of a pass over them. */
+  /** Whether the stored checksum matches the bytes. This reads the entire batch. */
   checksumHolds(crc32c: Crc32c): boolean {
     return crc32c(this.bytes.subarray(BATCH.attributes)) === this.checksum;
   }
 
   /**
-   * The records' bytes, decompressed when they must be. Throws ApiError CORRUPT_MESSAGE when they cannot be,
-   * MESSAGE_TOO_LARGE when they would be more than `bytesMax`, and UNSUPPORTED_COMPRESSION_TYPE without their codec.
+   * Returns the encoded records, decompressed if necessary. Throws ApiError CORRUPT_MESSAGE if decompression fails,
+   * MESSAGE_TOO_LARGE if the result would exceed `bytesMax`, or UNSUPPORTED_COMPRESSION_TYPE if the codec is missing.
    */
   recordBytes(codecs: Compression | undefined, bytesMax: number = DECOMPRESSED_BYTES_MAX): Uint8Array {
     const stored = this.bytes.subarray(BATCH.records);
     const type = this.compression;
     if (type === 'none') return stored;
     if (codecs === undefined)
-      throw new ApiError('UNSUPPORTED_COMPRESSION_TYPE', `a batch in ${type}, and no codec given`);
+      throw new ApiError('UNSUPPORTED_COMPRESSION_TYPE', `cannot read a ${type} batch without codecs`);
     try {
       return codecs.decompress(type, stored, bytesMax);
     } catch (reason) {
@@ -198,7 +197,7 @@ export class RecordBatch {
     }
   }
 
-  /** The records, each decoded when it is asked for. A compressed batch is decompressed whole at the first. */
+  /** Decodes the records lazily. A compressed batch is decompressed completely when the first record is read. */
   *records(codecs?: Compression, bytesMax: number = DECOMPRESSED_BYTES_MAX): Generator<LogRecord, void, void> {
     yield* readRecords(this.recordBytes(codecs, bytesMax), this.recordCount, this.#recordBase());
   }
@@ -228,10 +227,12 @@ function decompressionFailed(type: CompressionType, bytesMax: number, reason: un
     return new ApiError('UNSUPPORTED_COMPRESSION_TYPE', asError(reason).message, { cause: reason });
   }
   return code === 'TOO_LARGE'
-    ? new ApiError('MESSAGE_TOO_LARGE', `a ${type} batch grows beyond ${bytesMax} bytes`, { cause: reason })
-    : corrupt(`a batch that is not valid ${type}`, reason);
+    ? new ApiError('MESSAGE_TOO_LARGE', `a ${type} batch decompresses to more than ${bytesMax} bytes`, {
+        cause: reason,
+      })
+    : corrupt(`the batch is not valid ${type}`, reason);
 }
 
-function corrupt(why: string, cause?: unknown): ApiError {
-  return new ApiError('CORRUPT_MESSAGE', why, cause === undefined ? undefined : { cause });
+function corrupt(problem: string, cause?: unknown): ApiError {
+  return new ApiError('CORRUPT_MESSAGE', problem, cause === undefined ? undefined : { cause });
 }

@@ -44,19 +44,19 @@ describe('RecordCursor', () => {
   });
 
   it.each([
-    ['an offset delta that does not rise', [{ offsetDelta: 1 }, { offsetDelta: 1 }], 5],
-    ['an offset delta that leaves the batch', [{ offsetDelta: 7 }], 5],
-  ])('refuses %s', (_what, records, lastOffsetDelta) => {
+    ['an offset delta that does not increase', [{ offsetDelta: 1 }, { offsetDelta: 1 }], 5],
+    ['an offset delta outside the batch', [{ offsetDelta: 7 }], 5],
+  ])('rejects %s', (_what, records, lastOffsetDelta) => {
     expect(() => read(buildBatch(records, { crc32c, lastOffsetDelta }))).toThrow(/CORRUPT_MESSAGE: offset delta/u);
   });
 
-  it('refuses bytes behind the last record', () => {
+  it('rejects bytes after the last record', () => {
     const bytes = buildBatch([{ value: utf8('a') }, { value: utf8('b') }], { crc32c });
     bytes[60] = 1; // one record fewer
     expect(() => read(bytes)).toThrow('bytes follow the last record');
   });
 
-  it('refuses broken bytes with an ApiError and nothing else', () => {
+  it('rejects corrupt bytes only with an ApiError', () => {
     const bytes = buildBatch(
       [{ key: utf8('key'), value: utf8('value'), headers: [{ key: 'a', value: utf8('b') }] }, { value: utf8('c') }],
       { crc32c },

@@ -7,25 +7,25 @@ import { VarintReader } from './varint.js';
 const NO_HEADERS: readonly RecordHeader[] = Object.freeze([]);
 
 /**
- * Walks over a batch's records without making an object for each: after `next` said true, the fields tell where the
- * record's parts stand in `bytes`. For readers of many records; {@link RecordBatch.records} is for all others.
+ * Iterates over a batch's records without allocating an object for each. After `next` returns true, the fields locate
+ * the record in `bytes`. Use it on hot paths, and {@link RecordBatch.records} elsewhere.
  *
- * Each record is checked whole before it is shown, headers included, so that views on it cannot fail later. Varints of
- * one byte, nearly all of them, are read in place.
+ * Each record is fully validated first, including its headers, so that later accesses cannot fail. Almost all varints
+ * are one byte long, and those are decoded inline.
  */
 export class RecordCursor {
   offset = -1 as Offset;
-  /** Milliseconds since 1970; -1 means none. In a `LogAppendTime` batch the batch's `maxTimestamp`. */
+  /** Milliseconds since 1970, or -1 for none. In a `LogAppendTime` batch, the batch's `maxTimestamp`. */
   timestampMs = -1;
   keyFrom = 0;
-  /** Negative: null. */
+  /** Negative for a null key. */
   keyBytes = -1;
   valueFrom = 0;
-  /** Negative: null, a tombstone. */
+  /** Negative for a null value (a tombstone). */
   valueBytes = -1;
-  /** Where the number of headers stands. */
+  /** The position of the header count. */
   headersAt = 0;
-  /** Records that `next` has not shown yet. */
+  /** The number of records not yet visited. */
   left: number;
   readonly #reader: VarintReader;
   readonly #baseOffset: number;
@@ -36,7 +36,7 @@ export class RecordCursor {
   #delta = -1;
   #at = 0;
 
-  /** `bytes` are the records of `batch` as {@link RecordBatch.recordBytes} gives them. */
+  /** `bytes` is the result of {@link RecordBatch.recordBytes} for `batch`. */
   constructor(
     batch: RecordBatch,
     readonly bytes: Uint8Array,
@@ -51,8 +51,8 @@ export class RecordCursor {
   }
 
   /**
-   * Goes to the next record; false behind the last. Throws ApiError CORRUPT_MESSAGE for a record that is not well formed,
-   * for offsets that do not rise or leave the batch, and for bytes behind the last record.
+   * Advances to the next record, or returns false after the last. Throws ApiError CORRUPT_MESSAGE for a malformed
+   * record, an offset that does not increase or is outside the batch, or bytes after the last record.
    */
   next(): boolean {
     const { bytes } = this;
@@ -69,8 +69,8 @@ export class RecordCursor {
       at = reader.at;
     }
     const end = at + size;
-    if (!(size > 0 && end <= bytes.byteLength)) throw corrupt(`a record's size ${size} leaves the batch`);
-    at += 1; // Attributes: no bit of them means anything yet.
+    if (!(size > 0 && end <= bytes.byteLength)) throw corrupt(`record size ${size} is out of bounds`);
+    at += 1; // The attributes byte is unused.
     let timestamp = bytes[at++]!;
     if (timestamp < 0x80) timestamp = (timestamp >>> 1) ^ -(timestamp & 1);
     else {
@@ -101,7 +101,7 @@ export class RecordCursor {
     if (valueBytes > 0) at += valueBytes;
     this.headersAt = at;
     at = bytes[at] === 0 ? at + 1 : skipHeaders(reader, at, end);
-    if (at !== end) throw corrupt('the fields of a record do not fill it');
+    if (at !== end) throw corrupt('the fields of a record do not match its size');
     if (delta <= this.#delta || delta > this.#lastDelta) throw corrupt(`offset delta ${delta} after ${this.#delta}`);
     this.offset = (this.#baseOffset + delta) as Offset;
     this.timestampMs = this.#isAppendTime ? this.#appendTimeMs : this.#baseTimestamp + timestamp;
@@ -113,7 +113,7 @@ export class RecordCursor {
     return true;
   }
 
-  /** Where the record ends. */
+  /** The end position of the current record. */
   get end(): number {
     return this.#at;
   }
@@ -127,7 +127,7 @@ export class RecordCursor {
   }
 }
 
-/** The headers that stand at `headersAt` of a {@link RecordCursor}. */
+/** Decodes the headers at the `headersAt` position of a {@link RecordCursor}. */
 export function headersAt(bytes: Uint8Array, at: number): readonly RecordHeader[] {
   if (bytes[at] === 0) return NO_HEADERS;
   const reader = new VarintReader(bytes, at, bytes.byteLength);
@@ -139,28 +139,28 @@ export function headersAt(bytes: Uint8Array, at: number): readonly RecordHeader[
     reader.at = from + length;
     const key = headerNameAt(bytes, from, reader.at);
     const valueBytes = reader.varint();
-    // Half the cost of `subarray`; the cursor has seen that it lies within its record.
+    // This costs half as much as `subarray`. The cursor has checked the bounds.
     headers.push({ key, value: valueBytes < 0 ? null : new Uint8Array(buffer, byteOffset + reader.at, valueBytes) });
     reader.at += Math.max(0, valueBytes);
   }
   return headers;
 }
 
-/** Returns where the headers end. */
+/** Returns the end position of the headers. */
 function skipHeaders(reader: VarintReader, at: number, end: number): number {
   const count = reader.varintAt(at);
-  if (count < 0 || count > (end - reader.at) / 2) throw corrupt(`${count} headers cannot be in a record`);
+  if (count < 0 || count > (end - reader.at) / 2) throw corrupt(`a record cannot hold ${count} headers`);
   for (let header = 0; header < count; header++) {
     const keyBytes = reader.varint();
     if (keyBytes < 0) throw corrupt('a header without a key');
     reader.at += keyBytes;
     const valueBytes = reader.varint();
     if (valueBytes > 0) reader.at += valueBytes;
-    if (reader.at > end) throw corrupt('the headers of a record leave it');
+    if (reader.at > end) throw corrupt('the headers extend past the end of their record');
   }
   return reader.at;
 }
 
-function corrupt(why: string): ApiError {
-  return new ApiError('CORRUPT_MESSAGE', why);
+function corrupt(problem: string): ApiError {
+  return new ApiError('CORRUPT_MESSAGE', problem);
 }

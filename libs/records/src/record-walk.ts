@@ -1,39 +1,39 @@
 import { ApiError } from '@trunkline/kernel';
 import { VarintReader } from './varint.js';
 
-/** What a walk over a batch's records is to look for. */
+/** The checks to apply to each record of a batch. */
 export interface WalkRules {
-  /** Records without a key are reported (compacted topics). */
+  /** Whether to report records without a key, as compacted topics require. */
   readonly needsKeys: boolean;
-  /** Timestamps outside are reported; -1, none, never is. */
+  /** Timestamps outside this range are reported, except -1 (no timestamp). */
   readonly timestampMin: number;
   readonly timestampMax: number;
 }
 
 export interface Walk {
-  /** -1: no record has one. */
+  /** -1 if no record has a timestamp. */
   readonly maxTimestamp: number;
-  /** Indexes of records without a key, when that matters. At most {@link REPORTED_MAX}. */
+  /** The indexes of records without a key, if keys are required. At most {@link REPORTED_MAX}. */
   readonly withoutKey: readonly number[];
   /** Index and timestamp of records outside the bounds. At most {@link REPORTED_MAX}. */
-  readonly untimely: readonly { readonly index: number; readonly timestampMs: number }[];
+  readonly outOfRange: readonly { readonly index: number; readonly timestampMs: number }[];
 }
 
-/** Kinds of errors are told for so many records; a hostile batch cannot make a large answer. */
+/** The limit on reported records per kind of error, so that a malicious batch cannot cause a large response. */
 export const REPORTED_MAX = 100;
 
 /**
- * Walks over `count` records without making any: sizes, offset deltas, lengths of keys, values and headers. Throws
- * ApiError INVALID_RECORD at the first that is not well formed, or when bytes are left.
+ * Validates the sizes, offset deltas and field lengths of `count` records without allocating them. Throws ApiError
+ * INVALID_RECORD at the first malformed record, or if bytes remain after the last.
  *
- * The one loop of the broker that sees each record of a producer. Varints of one byte, nearly all of them, are read in
- * place: three times as quick as a call a varint.
+ * This is the only loop in the broker that visits every produced record. Almost all varints are one byte long, and
+ * those are decoded inline, which is three times as fast as a call per varint.
  */
 export function walkRecords(bytes: Uint8Array, count: number, baseTimestamp: number, rules: WalkRules): Walk {
   const { timestampMin, timestampMax, needsKeys } = rules;
   const reader = new VarintReader(bytes, 0, bytes.byteLength);
   const withoutKey: number[] = [];
-  const untimely: { index: number; timestampMs: number }[] = [];
+  const outOfRange: { index: number; timestampMs: number }[] = [];
   let maxTimestamp = -1;
   let at = 0;
   for (let index = 0; index < count; index++) {
@@ -44,8 +44,8 @@ export function walkRecords(bytes: Uint8Array, count: number, baseTimestamp: num
       at = reader.at;
     }
     const end = at + size;
-    if (!(size > 0 && end <= bytes.byteLength)) throw invalid(index, `its size ${size} leaves the batch`);
-    at += 1; // Attributes: no bit of them means anything yet.
+    if (!(size > 0 && end <= bytes.byteLength)) throw invalid(index, `its size ${size} is out of bounds`);
+    at += 1; // The attributes byte is unused.
     let timestampMs = bytes[at++]!;
     if (timestampMs < 0x80) timestampMs = unzigzag(timestampMs);
     else {
@@ -76,39 +76,39 @@ export function walkRecords(bytes: Uint8Array, count: number, baseTimestamp: num
     if (valueBytes > 0) at += valueBytes;
     if (bytes[at] === 0) at += 1;
     else at = skipHeaders(reader, at, end, index);
-    if (at !== end) throw invalid(index, 'its fields do not fill it');
+    if (at !== end) throw invalid(index, 'its fields do not match its size');
     if (timestampMs > maxTimestamp) maxTimestamp = timestampMs;
     if ((timestampMs > timestampMax || timestampMs < timestampMin) && timestampMs !== -1)
-      note(untimely, { index, timestampMs });
-    if (needsKeys && keyBytes < 0) note(withoutKey, index);
+      report(outOfRange, { index, timestampMs });
+    if (needsKeys && keyBytes < 0) report(withoutKey, index);
   }
   if (at !== bytes.byteLength) throw invalid(count, `${bytes.byteLength - at} bytes follow the last record`);
-  return { maxTimestamp, withoutKey, untimely };
+  return { maxTimestamp, withoutKey, outOfRange };
 }
 
 function unzigzag(raw: number): number {
   return (raw >>> 1) ^ -(raw & 1);
 }
 
-/** Returns where the headers end. */
+/** Returns the end position of the headers. */
 function skipHeaders(reader: VarintReader, at: number, end: number, index: number): number {
   const count = reader.varintAt(at);
-  if (count < 0) throw invalid(index, `a header count of ${count}`);
+  if (count < 0) throw invalid(index, `invalid header count ${count}`);
   for (let header = 0; header < count; header++) {
     const keyBytes = reader.varint();
     if (keyBytes < 0) throw invalid(index, 'a header without a key');
     reader.at += keyBytes;
     const valueBytes = reader.varint();
     if (valueBytes > 0) reader.at += valueBytes;
-    if (reader.at > end) throw invalid(index, 'its headers leave it');
+    if (reader.at > end) throw invalid(index, 'its headers extend past its end');
   }
   return reader.at;
 }
 
-function note<T>(list: T[], entry: T): void {
+function report<T>(list: T[], entry: T): void {
   if (list.length < REPORTED_MAX) list.push(entry);
 }
 
-function invalid(index: number, why: string): ApiError {
-  return new ApiError('INVALID_RECORD', `record ${index} of the batch: ${why}`);
+function invalid(index: number, problem: string): ApiError {
+  return new ApiError('INVALID_RECORD', `record ${index} of the batch: ${problem}`);
 }

@@ -1,36 +1,36 @@
 import { ApiError, fromUtf8, type Offset } from '@trunkline/kernel';
 import { VarintReader } from './varint.js';
 
-/** A record's header: a name that need not be unique, and bytes or null. */
+/** A record header. Keys need not be unique. */
 export interface RecordHeader {
   readonly key: string;
   readonly value: Uint8Array | null;
 }
 
-/** A record as it was read. Key and value are views on the batch's bytes: copy them before you keep or change them. */
+/** A decoded record. The key and value are views of the batch's bytes, so copy them before keeping or changing them. */
 export interface LogRecord {
   readonly offset: Offset;
-  /** Milliseconds since 1970; -1 means none. In a `LogAppendTime` batch the batch's `maxTimestamp`. */
+  /** Milliseconds since 1970, or -1 for none. In a `LogAppendTime` batch, the batch's `maxTimestamp`. */
   readonly timestampMs: number;
   readonly key: Uint8Array | null;
-  /** null is a tombstone, not the same as empty. */
+  /** Null is a tombstone, which differs from an empty value. */
   readonly value: Uint8Array | null;
   readonly headers: readonly RecordHeader[];
 }
 
-/** What a batch's header says to its records. */
+/** The batch header fields that records are relative to. */
 export interface RecordBase {
   readonly baseOffset: number;
   readonly baseTimestamp: number;
-  /** Given: the timestamp of every record. */
+  /** If defined, the timestamp of every record. */
   readonly appendTimeMs: number | undefined;
 }
 
 const NO_HEADERS: readonly RecordHeader[] = [];
 
 /**
- * Reads `count` records one behind the other, each when it is asked for. Throws ApiError CORRUPT_MESSAGE at the first
- * that is broken, or when bytes are left behind the last.
+ * Decodes `count` records lazily. Throws ApiError CORRUPT_MESSAGE at the first malformed record, or if bytes remain
+ * after the last.
  */
 export function* readRecords(bytes: Uint8Array, count: number, base: RecordBase): Generator<LogRecord, void, void> {
   let at = 0;
@@ -38,7 +38,7 @@ export function* readRecords(bytes: Uint8Array, count: number, base: RecordBase)
     const prefix = new VarintReader(bytes, at, bytes.byteLength);
     const size = prefix.varint();
     const end = prefix.at + size;
-    if (size < 0 || end > bytes.byteLength) throw broken(index, `its size ${size} leaves the batch`);
+    if (size < 0 || end > bytes.byteLength) throw corruptRecord(index, `its size ${size} is out of bounds`);
     yield readRecord(new VarintReader(bytes, prefix.at, end), base, index);
     at = end;
   }
@@ -47,13 +47,13 @@ export function* readRecords(bytes: Uint8Array, count: number, base: RecordBase)
 }
 
 function readRecord(reader: VarintReader, base: RecordBase, index: number): LogRecord {
-  reader.at += 1; // Attributes: no bit of them means anything yet.
+  reader.at += 1; // The attributes byte is unused.
   const timestampDelta = reader.varlong();
   const offsetDelta = reader.varint();
   const key = readBytes(reader, index);
   const value = readBytes(reader, index);
   const headers = readHeaders(reader, index);
-  if (reader.at !== reader.end) throw broken(index, `${reader.end - reader.at} bytes follow its headers`);
+  if (reader.at !== reader.end) throw corruptRecord(index, `${reader.end - reader.at} bytes follow its headers`);
   return {
     offset: (base.baseOffset + offsetDelta) as Offset,
     timestampMs: base.appendTimeMs ?? base.baseTimestamp + timestampDelta,
@@ -67,7 +67,7 @@ function readBytes(reader: VarintReader, index: number): Uint8Array | null {
   const length = reader.varint();
   if (length < 0) return null;
   const from = reader.at;
-  if (length > reader.end - from) throw broken(index, `a field of ${length} bytes leaves it`);
+  if (length > reader.end - from) throw corruptRecord(index, `a field of ${length} bytes extends past its end`);
   reader.at = from + length;
   return reader.bytes.subarray(from, reader.at);
 }
@@ -75,16 +75,16 @@ function readBytes(reader: VarintReader, index: number): Uint8Array | null {
 function readHeaders(reader: VarintReader, index: number): readonly RecordHeader[] {
   const count = reader.varint();
   if (count === 0) return NO_HEADERS;
-  if (count < 0 || count > (reader.end - reader.at) / 2) throw broken(index, `${count} headers cannot be in it`);
+  if (count < 0 || count > (reader.end - reader.at) / 2) throw corruptRecord(index, `it cannot hold ${count} headers`);
   const headers: RecordHeader[] = [];
   for (let header = 0; header < count; header++) {
     const key = readBytes(reader, index);
-    if (key === null) throw broken(index, 'a header without a key');
+    if (key === null) throw corruptRecord(index, 'a header without a key');
     headers.push({ key: fromUtf8(key), value: readBytes(reader, index) });
   }
   return headers;
 }
 
-function broken(index: number, why: string): ApiError {
-  return new ApiError('CORRUPT_MESSAGE', `record ${index} of the batch: ${why}`);
+function corruptRecord(index: number, problem: string): ApiError {
+  return new ApiError('CORRUPT_MESSAGE', `record ${index} of the batch: ${problem}`);
 }

@@ -4,8 +4,8 @@ const TWO_28 = 0x1000_0000;
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * Reads the varints of records: protobuf's, zigzag. Stays inside `end`; leaves it, or more than 5 (long: 10) bytes, with
- * ApiError CORRUPT_MESSAGE. Overlong forms are read, as Kafka does.
+ * Reads the zigzag varints of records, as in protobuf. Throws ApiError CORRUPT_MESSAGE for a varint that passes `end`
+ * or is longer than 5 bytes (10 for a varlong). Non-minimal encodings are accepted, as in Kafka.
  */
 export class VarintReader {
   constructor(
@@ -47,7 +47,7 @@ export class VarintReader {
   #longVarint(): number {
     let raw = 0;
     for (let shift = 0; ; shift += 7) {
-      if (shift > 28) this.#long(5);
+      if (shift > 28) this.#throwTooLong(5);
       const byte = this.#byte();
       raw |= (byte & 0x7f) << shift;
       if (byte < 0x80) return (raw >>> 1) ^ -(raw & 1);
@@ -59,7 +59,7 @@ export class VarintReader {
     let raw = 0;
     let weight = 1;
     for (let count = 0; ; count++) {
-      if (count === 10) this.#long(10);
+      if (count === 10) this.#throwTooLong(10);
       const byte = this.#byte();
       raw += (byte & 0x7f) * weight;
       if (byte < 0x80) return isNegative ? -(raw + 1) / 2 : raw / 2;
@@ -68,11 +68,11 @@ export class VarintReader {
   }
 
   #byte(): number {
-    if (this.at >= this.end) throw new ApiError('CORRUPT_MESSAGE', 'a varint leaves its record');
+    if (this.at >= this.end) throw new ApiError('CORRUPT_MESSAGE', 'a varint extends past the end of its record');
     return this.bytes[this.at++]!;
   }
 
-  #long(bytesMax: number): never {
+  #throwTooLong(bytesMax: number): never {
     throw new ApiError('CORRUPT_MESSAGE', `a varint of more than ${bytesMax} bytes`);
   }
 }
@@ -86,7 +86,7 @@ export function sizeOfVarint(value: number): number {
   return raw < TWO_28 ? 4 : 5;
 }
 
-/** Writes an int32 and returns where the next byte goes. */
+/** Writes an int32 and returns the position after it. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
   let raw = ((value << 1) ^ (value >> 31)) >>> 0;
   while (raw >= 0x80) {
@@ -106,7 +106,7 @@ export function sizeOfVarlong(value: number): number {
   return size;
 }
 
-/** Writes a whole number as an int64 and returns where the next byte goes. */
+/** Writes an integer as an int64 and returns the position after it. */
 export function writeVarlong(bytes: Uint8Array, at: number, value: number): number {
   if ((value | 0) === value) return writeVarint(bytes, at, value);
   let raw = zigzagLong(value);
