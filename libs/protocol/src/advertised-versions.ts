@@ -1,11 +1,12 @@
 type Range = readonly [first: number, last: number];
 
 /**
- * The versions that ApiVersions of Apache Kafka 4.3 shows on a listener for clients, by API name.
+ * The versions that Apache Kafka 4.3 advertises on a client listener, by API name.
  *
- * They differ from the tables in two places: Produce is shown from 0 though 0 to 2 are refused (librdkafka before 2.11
- * turns compression off when the range does not touch old versions), and InitProducerId stops at 5 though 6 exists.
- * Keys that depend on a feature (share groups, streams groups, telemetry) are here; whether to show them is the broker's.
+ * They differ from the schemas in two places. Produce is advertised from v0 although v0 to v2 are rejected, because
+ * librdkafka before 2.11 otherwise disables compression. InitProducerId stops at v5 although v6 exists. APIs that
+ * depend on a feature (share groups, streams groups, telemetry) are listed; the broker decides whether to advertise
+ * them.
  */
 export const ADVERTISED_VERSIONS = {
   Produce: [0, 13],
@@ -87,7 +88,7 @@ export const ADVERTISED_VERSIONS = {
   DeleteShareGroupOffsets: [0, 0],
 } as const satisfies Record<string, Range>;
 
-/** The versions that a controller's own listener shows, by API name. */
+/** The versions that a controller listener advertises, by API name. */
 export const CONTROLLER_VERSIONS = {
   Fetch: [4, 18],
   SaslHandshake: [0, 1],
@@ -132,9 +133,9 @@ export const CONTROLLER_VERSIONS = {
   UpdateRaftVoter: [0, 0],
 } as const satisfies Record<string, Range>;
 
-const shown: ReadonlyMap<string, Range> = new Map(Object.entries(ADVERTISED_VERSIONS));
+const advertised: ReadonlyMap<string, Range> = new Map(Object.entries(ADVERTISED_VERSIONS));
 
-/** The range that a broker shows its clients for this API, or undefined when only brokers and controllers speak it. */
+/** Returns the range that a broker advertises to clients, or undefined for an API that is internal to the cluster. */
 export function advertisedVersions(api: { readonly name: string }): Range | undefined {
-  return shown.get(api.name);
+  return advertised.get(api.name);
 }

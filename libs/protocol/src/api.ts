@@ -6,21 +6,23 @@ import { READ_LIMITS, type ReadLimits, Reader } from './codec/reader.js';
 import { Writer } from './codec/writer.js';
 import type { AnyType, Carries, Decoded, Encodable } from './schema.js';
 
-/** A table with its versions: a request, a response, a header, a record of a log. */
+/** A versioned schema: a request, a response, a header or a log record. */
 export interface Message<T extends AnyType = AnyType> extends Carries<Decoded<T>, Encodable<T>> {
   readonly name: string;
-  /** The versions that exist, first and last. */
+  /** The first and last version. */
   readonly versions: readonly [first: number, last: number];
-  /** The first version with compact lengths and tag sections; Infinity when no version has them. */
+  /** The first version with compact lengths and tagged fields, or Infinity if there is none. */
   readonly flexibleFrom: number;
   readonly type: T;
-  /** Reads one body from where the reader stands. Throws MALFORMED; UNSUPPORTED_VERSION outside of `versions`. */
+  /** Reads one body at the reader's position. Throws MALFORMED, or UNSUPPORTED_VERSION outside `versions`. */
   read(reader: Reader, version: number): Decoded<T>;
-  /** Writes one body. Throws UNSUPPORTED_VERSION when the value says what the version cannot, MALFORMED when no version can. */
+  /**
+   * Writes one body. Throws UNSUPPORTED_VERSION if this version cannot represent the value, or MALFORMED if none can.
+   */
   write(writer: Writer, version: number, value: Encodable<T>): void;
 }
 
-/** The key that tells a record's table in the metadata log or in a coordinator's log. */
+/** A schema with the key that identifies its record type in the metadata log or a coordinator's log. */
 export interface RecordMessage<T extends AnyType = AnyType> extends Message<T> {
   readonly key: number;
 }
@@ -33,34 +35,34 @@ interface MessageOptions<T> {
   readonly hot?: HotCodec<unknown, never> | undefined;
 }
 
-/** Names a table. Compiles each version when it is first used. */
+/** Defines a message. Each version is compiled on first use. */
 export function message<T extends AnyType>(options: MessageOptions<T>): Message<T> {
   const { name, versions, flexibleFrom, type, hot } = options;
   const readHot = hot?.read;
   const writeHot = hot?.write as HotWriter<unknown> | undefined;
-  const knowsHot = (version: number): boolean => version >= hot!.from && version <= versions[1];
+  const supportsHot = (version: number): boolean => version >= hot!.from && version <= versions[1];
   const readers: (Read | undefined)[] = [];
   const writers: (Write | undefined)[] = [];
-  const refuseUnknown = (version: number): void => {
+  const assertVersion = (version: number): void => {
     if (Number.isInteger(version) && version >= versions[0] && version <= versions[1]) return;
     throw new ApiError('UNSUPPORTED_VERSION', `${name} has versions ${versions[0]} to ${versions[1]}, not ${version}`);
   };
   const compiledReader = (version: number): Read => {
-    refuseUnknown(version);
+    assertVersion(version);
     return (readers[version] = compileReader(type, version, version >= flexibleFrom));
   };
   const compiledWriter = (version: number): Write => {
-    refuseUnknown(version);
+    assertVersion(version);
     return (writers[version] = compileWriter(type, version, version >= flexibleFrom, name));
   };
-  const made: Omit<Message<T>, keyof Carries<unknown, unknown>> = {
+  const definition: Omit<Message<T>, keyof Carries<unknown, unknown>> = {
     name,
     versions,
     flexibleFrom,
     type,
     read: (reader, version) => {
       reader.what = name;
-      if (readHot !== undefined && knowsHot(version)) {
+      if (readHot !== undefined && supportsHot(version)) {
         const { at, left, enclosingTextBytes } = reader;
         const value = readHot(reader, version);
         if (value !== undefined) return value as Decoded<T>;
@@ -70,24 +72,24 @@ export function message<T extends AnyType>(options: MessageOptions<T>): Message<
       return (readers[version] ?? compiledReader(version))(reader) as Decoded<T>;
     },
     write: (writer, version, value) => {
-      if (writeHot !== undefined && knowsHot(version) && writeHot(writer, version, value)) return;
+      if (writeHot !== undefined && supportsHot(version) && writeHot(writer, version, value)) return;
       (writers[version] ?? compiledWriter(version))(writer, value);
     },
   };
-  return made as Message<T>;
+  return definition as Message<T>;
 }
 
-/** Names the table of a log's record. */
+/** Defines a log record type. */
 export function recordMessage<T extends AnyType>(options: MessageOptions<T> & { key: number }): RecordMessage<T> {
   return { ...message(options), key: options.key };
 }
 
-/** One API of the protocol: its key, its name, and the tables of request and response. */
+/** One Kafka API: its key, its name, and its request and response schemas. */
 export interface Api<Request extends AnyMessage = AnyMessage, Response extends AnyMessage = AnyMessage> {
   readonly key: number;
   readonly name: string;
   readonly versions: readonly [first: number, last: number];
-  /** Request and response turn flexible in the same version. Infinity: never. */
+  /** The first flexible version of both request and response, or Infinity if there is none. */
   readonly flexibleFrom: number;
   readonly request: Request;
   readonly response: Response;
@@ -96,9 +98,9 @@ export interface Api<Request extends AnyMessage = AnyMessage, Response extends A
 export type AnyMessage = Message;
 export type AnyApi = Api;
 
-/** What a broker is asked: as read, every field present. */
+/** A decoded request, in which every field is present. */
 export type RequestOf<A extends AnyApi> = Decoded<A['request']>;
-/** What a broker answers: as written, fields with a default may be left out. */
+/** A response to encode, in which fields with a default may be omitted. */
 export type ResponseOf<A extends AnyApi> = Encodable<A['response']>;
 
 interface ApiOptions<Request extends AnyType, Response extends AnyType> {
@@ -126,17 +128,17 @@ export function api<Request extends AnyType, Response extends AnyType>(
   };
 }
 
-/** One writer for all: writing never waits, so no two messages are ever written at once. */
+/** Encoding is synchronous, so all messages can share one writer. */
 export const sharedWriter = new Writer();
 
-/** The body alone, without header and size, as chunks in order. */
+/** Encodes a body, without header or size prefix, as a list of chunks. */
 export function encodeBody<M extends AnyMessage>(message: M, version: number, value: Encodable<M>): Uint8Array[] {
   sharedWriter.begin();
   message.write(sharedWriter, version, value);
   return sharedWriter.finish();
 }
 
-/** A body that takes up all of `bytes`. Throws MALFORMED when bytes are left over. */
+/** Decodes a body that fills `bytes`. Throws MALFORMED if bytes are left over. */
 export function decodeBody<M extends AnyMessage>(
   message: M,
   version: number,
@@ -145,6 +147,6 @@ export function decodeBody<M extends AnyMessage>(
 ): Decoded<M> {
   const reader = new Reader(bytes, message.name, limits);
   const value = message.read(reader, version);
-  if (reader.remaining > 0) throw reader.refuse(`${reader.remaining} bytes behind the end`);
+  if (reader.remaining > 0) throw reader.refuse(`${reader.remaining} trailing bytes`);
   return value as Decoded<M>;
 }

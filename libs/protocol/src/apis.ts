@@ -89,7 +89,7 @@ import { DescribeShareGroupOffsets } from './messages/90-describe-share-group-of
 import { AlterShareGroupOffsets } from './messages/91-alter-share-group-offsets.js';
 import { DeleteShareGroupOffsets } from './messages/92-delete-share-group-offsets.js';
 
-/** Every API of Kafka 4.3 that has a table, by rising key; keys 4 to 7 have gone and have none. */
+/** Every API of Kafka 4.3, ordered by key. Keys 4 to 7 were removed from Kafka. */
 export const APIS: readonly AnyApi[] = [
   Produce,
   Fetch,
@@ -184,7 +184,7 @@ export const APIS: readonly AnyApi[] = [
 
 const byKey = new Map(APIS.map((api) => [api.key, api]));
 
-/** The API of a key, or undefined when there is none. */
+/** Returns the API with this key, or undefined if there is none. */
 export function apiByKey(key: number): AnyApi | undefined {
   return byKey.get(key);
 }

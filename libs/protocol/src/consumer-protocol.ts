@@ -5,19 +5,19 @@ import { ConsumerProtocolAssignment, ConsumerProtocolSubscription } from './mess
 import type { AnyType, Decoded, Encodable } from './schema.js';
 
 /**
- * Reads what a member brought to JoinGroup. A version that is newer than ours is read as our newest, and what follows is
- * left alone: the fields of a version begin every later one. Throws MALFORMED.
+ * Decodes a member's JoinGroup subscription. A newer version is read as the newest known one and the rest is ignored,
+ * because versions only append fields. Throws MALFORMED.
  */
 export function decodeSubscription(bytes: Uint8Array, limits?: ReadLimits): ConsumerProtocolSubscription {
   return decode(ConsumerProtocolSubscription, bytes, limits);
 }
 
-/** Reads what a member got from SyncGroup; of newer versions as {@link decodeSubscription}. Throws MALFORMED. */
+/** Decodes a member's SyncGroup assignment, treating newer versions as {@link decodeSubscription} does. */
 export function decodeAssignment(bytes: Uint8Array, limits?: ReadLimits): ConsumerProtocolAssignment {
   return decode(ConsumerProtocolAssignment, bytes, limits);
 }
 
-/** A subscription behind its int16 version. */
+/** Encodes a subscription with its int16 version prefix. */
 export function encodeSubscription(
   version: number,
   subscription: Encodable<typeof ConsumerProtocolSubscription>,
@@ -25,7 +25,7 @@ export function encodeSubscription(
   return encode(ConsumerProtocolSubscription, version, subscription);
 }
 
-/** An assignment behind its int16 version. */
+/** Encodes an assignment with its int16 version prefix. */
 export function encodeAssignment(
   version: number,
   assignment: Encodable<typeof ConsumerProtocolAssignment>,
@@ -40,7 +40,7 @@ function decode<T extends AnyType>(
 ): Decoded<T> {
   const reader = new Reader(bytes, message.name, limits);
   const version = reader.int16();
-  if (version < message.versions[0]) throw reader.refuse(`version ${version}`);
+  if (version < message.versions[0]) throw reader.refuse(`invalid version ${version}`);
   return message.read(reader, Math.min(version, message.versions[1]));
 }
 

@@ -1,8 +1,4 @@
-/**
- * Kafka's error codes: the number on the wire, and whether a client may simply try again.
- *
- * Codes of Apache Kafka 4.3. A row is added when Kafka adds one; numbers never change.
- */
+/** The error codes of Apache Kafka 4.3, with their wire values and whether a client may retry. Numbers never change. */
 export const ERROR_CODES = {
   UNKNOWN_SERVER_ERROR: { code: -1, retriable: false },
   NONE: { code: 0, retriable: false },
@@ -151,17 +147,17 @@ export function isErrorName(name: string): name is ErrorName {
   return Object.hasOwn(ERROR_CODES, name);
 }
 
-/** The number of a name. A name that is not Kafka's is told as UNKNOWN_SERVER_ERROR, -1. */
+/** Returns the code for a name, or -1 (UNKNOWN_SERVER_ERROR) for an unknown name. */
 export function errorCode(name: string): number {
   return isErrorName(name) ? ERROR_CODES[name].code : ERROR_CODES.UNKNOWN_SERVER_ERROR.code;
 }
 
-/** The name of a number. A number that is not Kafka's is told as UNKNOWN_SERVER_ERROR. */
+/** Returns the name for a code, or UNKNOWN_SERVER_ERROR for an unknown code. */
 export function errorName(code: number): ErrorName {
   return names.get(code) ?? 'UNKNOWN_SERVER_ERROR';
 }
 
-/** Whether a client may try again after this code. False for a number that is not Kafka's. */
+/** Whether a client may retry after this code. False for an unknown code. */
 export function isRetriable(code: number): boolean {
   const name = names.get(code);
   return name !== undefined && ERROR_CODES[name].retriable;

@@ -52,7 +52,7 @@ describe('a frame assembler', () => {
     );
   });
 
-  it('copies nothing of frames that lie in one piece of memory, though they came in many', () => {
+  it('does not copy a frame whose chunks are adjacent in memory', () => {
     const slab = new Uint8Array(1000);
     slab.set(framed(new Uint8Array(300).fill(1)));
     slab.set(framed(new Uint8Array(200).fill(2)), 304);

@@ -12,7 +12,7 @@ const withoutSize = (chunks: readonly Uint8Array[]): Uint8Array => concatBytes(c
 const header = { correlationId: 7, clientId: 'c' };
 
 describe('frames', () => {
-  it('carry a request to the broker and its answer back', () => {
+  it('round-trip a request and its response', () => {
     const records = new Uint8Array(1000).fill(9);
     const frame = encodeRequest(Produce, 9, header, {
       acks: -1,
@@ -29,8 +29,8 @@ describe('frames', () => {
       timeoutMs: 1,
       topicData: [{ name: 't', topicId: 'AAAAAAAAAAAAAAAAAAAAAA', partitionData: [{ index: 0, records }] }],
     });
-    const answer = encodeResponse(Produce, 9, 7, { responses: [] });
-    expect(decodeResponse(Produce, 9, withoutSize(answer))).toEqual({
+    const response = encodeResponse(Produce, 9, 7, { responses: [] });
+    expect(decodeResponse(Produce, 9, withoutSize(response))).toEqual({
       correlationId: 7,
       body: { responses: [], throttleTimeMs: 0, nodeEndpoints: [] },
     });
@@ -42,49 +42,47 @@ describe('frames', () => {
     );
   });
 
-  it('pass over the tags of a request header', () => {
+  it('skip the tags of a request header', () => {
     const frame = bytes('0012' + '0003' + '00000007' + 'ffff' + '010502aabb' + '026e' + '0231' + '00');
     const { correlationId, clientId, body } = decodeRequestHeader(frame);
     expect([correlationId, clientId]).toEqual([7, null]);
     expect(decodeRequestBody(ApiVersions, 3, body)).toMatchObject({ clientSoftwareName: 'n' });
   });
 
-  it('answer ApiVersions without a tag section in the header, in every version', () => {
+  it('encode ApiVersions responses without a tag section in the header', () => {
     const chunks = encodeResponse(ApiVersions, 4, 7, { errorCode: 0, apiKeys: [] });
     expect(hex(chunks).startsWith('0000000c' + '00000007' + '0000' + '01')).toBe(true);
   });
 
-  it('read the refusal of an ApiVersions version as what it is', () => {
-    const refusal = {
+  it('decode an UNSUPPORTED_VERSION response to ApiVersions as version 0', () => {
+    const rejection = {
       errorCode: errorCode('UNSUPPORTED_VERSION'),
       apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 4 }],
     };
-    const frame = withoutSize(encodeResponse(ApiVersions, 0, 7, refusal));
-    expect(decodeResponse(ApiVersions, 4, frame).body).toMatchObject(refusal);
+    const frame = withoutSize(encodeResponse(ApiVersions, 0, 7, rejection));
+    expect(decodeResponse(ApiVersions, 4, frame).body).toMatchObject(rejection);
   });
 
-  it('leave a version that is not known to whoever answers', () => {
+  it('leave an unknown version for the handler to reject', () => {
     const { api, apiVersion, body } = decodeRequestHeader(bytes('0012006300000007000663' + '6c69656e7400'));
     expect([api.name, apiVersion]).toEqual(['ApiVersions', 99]);
     expect(() => decodeRequestBody(ApiVersions, 99, body)).toThrow('UNSUPPORTED_VERSION');
   });
 
-  it('refuse unknown keys and headers that are cut short', () => {
-    expect(() => decodeRequestHeader(bytes('0004000000000001ffff'))).toThrow(
-      'UNSUPPORTED_VERSION: no api has the key 4',
-    );
-    expect(() => decodeRequestHeader(bytes('7fff000000000001ffff'))).toThrow('no api has the key 32767');
+  it('reject unknown keys and truncated headers', () => {
+    expect(() => decodeRequestHeader(bytes('0004000000000001ffff'))).toThrow('UNSUPPORTED_VERSION: unknown API key 4');
+    expect(() => decodeRequestHeader(bytes('7fff000000000001ffff'))).toThrow('unknown API key 32767');
     expect(() => decodeRequestHeader(bytes('0000'))).toThrow('MALFORMED');
     expect(() => decodeRequestHeader(bytes('0000000900000001000563'))).toThrow('MALFORMED');
     expect(() => decodeRequestHeader(bytes('000000090000000100016300'.slice(0, 22)))).toThrow('MALFORMED');
   });
 
-  it('bound the tag section of a header, which is read before anybody has logged in', () => {
+  it('limit the tag section of a header, which is read before authentication', () => {
     const start = '000000090000000100016' + '3';
-    expect(() => decodeRequestHeader(bytes(`${start}ffffffff07`))).toThrow('tagged fields, at most 128 are read');
+    expect(() => decodeRequestHeader(bytes(`${start}ffffffff07`))).toThrow('tagged fields exceed the limit of 128');
   });
 
-  it('count what is referenced into the size', () => {
+  it('include referenced chunks in the size', () => {
     const records = new Uint8Array(70_000);
     const chunks = encodeResponse(Fetch, 4, 1, {
       throttleTimeMs: 0,

@@ -9,66 +9,66 @@ import { ApiVersions } from './messages/18-api-versions.js';
 import { RequestHeader, ResponseHeader } from './messages/headers.js';
 import type { Decoded, Encodable } from './schema.js';
 
-/** Bytes of the int32 in front of each frame. */
+/** The size of a frame's int32 length prefix. */
 export const FRAME_SIZE_BYTES = 4;
 
-/** A request whose header is read and whose body still is bytes. */
+/** A request with a decoded header and an undecoded body. */
 export interface ReceivedRequest {
   readonly api: AnyApi;
   readonly apiVersion: number;
   readonly correlationId: number;
-  /** As the client sent it: untrusted, may be null. */
+  /** Untrusted input from the client. */
   readonly clientId: string | null;
-  /** Stands at the first byte of the body. */
+  /** A reader positioned at the start of the body. */
   readonly body: Reader;
 }
 
-/** Header 2 has a tag section; it goes with flexible requests. */
+/** Flexible requests use header version 2, which has a tag section. */
 export function requestHeaderVersion(api: AnyApi, apiVersion: number): 1 | 2 {
   return apiVersion >= api.flexibleFrom ? 2 : 1;
 }
 
-/** Header 1 has a tag section; it goes with flexible responses, but never with those of ApiVersions (KIP-511). */
+/** Flexible responses use header version 1, which has a tag section. ApiVersions never does (KIP-511). */
 export function responseHeaderVersion(api: AnyApi, apiVersion: number): 0 | 1 {
   return api.key !== ApiVersions.key && apiVersion >= api.flexibleFrom ? 1 : 0;
 }
 
 /**
- * Reads the header of a request from a frame without its size.
+ * Decodes the request header from a frame without its size prefix.
  *
- * Throws MALFORMED for short or broken headers, UNSUPPORTED_VERSION for a key that no table has. The version is **not**
- * judged: whoever answers knows which it serves (and answers ApiVersions of any version, see KIP-511).
+ * Throws MALFORMED for an invalid header, or UNSUPPORTED_VERSION for an unknown API key. It does not check the API
+ * version: the broker knows which versions it serves, and responds to ApiVersions in any version (KIP-511).
  */
 export function decodeRequestHeader(frame: Uint8Array, limits: ReadLimits = READ_LIMITS): ReceivedRequest {
   const body = new Reader(frame, 'request header', limits);
   const key = body.int16();
   const apiVersion = body.int16();
   const api = apiByKey(key);
-  if (api === undefined) throw new ApiError('UNSUPPORTED_VERSION', `no api has the key ${key}`);
+  if (api === undefined) throw new ApiError('UNSUPPORTED_VERSION', `unknown API key ${key}`);
   const headerVersion = requestHeaderVersion(api, apiVersion);
   const correlationId = body.int32();
   const length = body.int16();
   const clientId = length < 0 ? null : body.text(length);
   if (headerVersion === 2 && body.unsignedVarint() !== 0) {
     body.at = 0;
-    RequestHeader.read(body, headerVersion); // Tags are rare: the table passes over them.
+    RequestHeader.read(body, headerVersion); // Tags are rare, so let the generic reader skip them.
   }
   return { api, apiVersion, correlationId, clientId, body };
 }
 
-/** Reads the body that stands behind a header. Bytes behind its end are left alone, as Kafka does. */
+/** Decodes the body after a request header. Trailing bytes are ignored, as in Kafka. */
 export function decodeRequestBody<A extends AnyApi>(api: A, apiVersion: number, body: Reader): RequestOf<A> {
   return api.request.read(body, apiVersion) as RequestOf<A>;
 }
 
-/** A whole response frame with its size, as chunks in order. */
+/** Encodes a response frame, including its size prefix, as a list of chunks. */
 export function encodeResponse<A extends AnyApi>(
   api: A,
   apiVersion: number,
   correlationId: number,
   body: ResponseOf<A>,
 ): Uint8Array[] {
-  if (!isInt32(correlationId)) throw malformed(`${correlationId} is no correlation id`);
+  if (!isInt32(correlationId)) throw malformed(`invalid correlation id ${correlationId}`);
   sharedWriter.begin();
   sharedWriter.int32(0);
   sharedWriter.int32(correlationId);
@@ -77,7 +77,7 @@ export function encodeResponse<A extends AnyApi>(
   return sharedWriter.finishFrame();
 }
 
-/** A whole request frame with its size, as chunks in order. */
+/** Encodes a request frame, including its size prefix, as a list of chunks. */
 export function encodeRequest<A extends AnyApi>(
   api: A,
   apiVersion: number,
@@ -85,7 +85,7 @@ export function encodeRequest<A extends AnyApi>(
   body: Encodable<A['request']>,
 ): Uint8Array[] {
   const { correlationId, clientId } = header;
-  if (!isInt32(correlationId)) throw malformed(`${correlationId} is no correlation id`);
+  if (!isInt32(correlationId)) throw malformed(`invalid correlation id ${correlationId}`);
   sharedWriter.begin();
   sharedWriter.int32(0);
   sharedWriter.int16(api.key);
@@ -98,7 +98,7 @@ export function encodeRequest<A extends AnyApi>(
   return sharedWriter.finishFrame();
 }
 
-/** Reads the header of a response, and gives its correlation id. Throws MALFORMED. */
+/** Reads a response header and returns its correlation id. Throws MALFORMED. */
 export function readResponseHeader(reader: Reader, api: AnyApi, apiVersion: number): number {
   const { at } = reader;
   const correlationId = reader.int32();
@@ -107,7 +107,9 @@ export function readResponseHeader(reader: Reader, api: AnyApi, apiVersion: numb
   return ResponseHeader.read(reader, 1).correlationId;
 }
 
-/** The correlation id of a response frame without its size: it says which request, and so which API, is answered. */
+/**
+ * Reads the correlation id from a response frame without its size prefix. It identifies the request, and so the API.
+ */
 export function correlationIdOf(frame: Uint8Array): number {
   return new Reader(frame, 'response header').int32();
 }
@@ -115,10 +117,10 @@ export function correlationIdOf(frame: Uint8Array): number {
 const UNSUPPORTED_VERSION = errorCode('UNSUPPORTED_VERSION');
 
 /**
- * Reads a response frame without its size, as the API and version that were asked.
+ * Decodes a response frame without its size prefix, for the API and version of the request.
  *
- * A broker that does not know the version of an ApiVersions request answers in version 0 with error 35; that answer is
- * read as what it is.
+ * A broker that does not support the version of an ApiVersions request responds in version 0 with error 35, and such a
+ * response is decoded as version 0.
  */
 export function decodeResponse<A extends AnyApi>(
   api: A,
@@ -128,11 +130,11 @@ export function decodeResponse<A extends AnyApi>(
 ): { readonly correlationId: number; readonly body: Decoded<A['response']> } {
   const reader = new Reader(frame, 'response header', limits);
   const correlationId = readResponseHeader(reader, api, apiVersion);
-  const version = api.key === ApiVersions.key && isVersionRefusal(reader) ? 0 : apiVersion;
+  const version = api.key === ApiVersions.key && isUnsupportedVersion(reader) ? 0 : apiVersion;
   return { correlationId, body: api.response.read(reader, version) as Decoded<A['response']> };
 }
 
-function isVersionRefusal(reader: Reader): boolean {
+function isUnsupportedVersion(reader: Reader): boolean {
   const { at } = reader;
   const code = reader.int16();
   reader.at = at;

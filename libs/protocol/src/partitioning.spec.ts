@@ -14,7 +14,7 @@ describe('partitioning', () => {
     expect(partitionOfGroup('a', 50)).toBe(47);
   });
 
-  it('takes the one hash that has no absolute value as 0', () => {
+  it('maps the one hash without an absolute value to 0', () => {
     expect(javaHashCode('polygenelubricants')).toBe(-2147483648);
     expect(partitionOfGroup('polygenelubricants', 50)).toBe(0);
   });

@@ -19,7 +19,7 @@ export function murmur2(bytes: Uint8Array): number {
   return hash ^ (hash >>> 15);
 }
 
-/** The partition of a record with this key, as every Kafka client chooses it when it is not told otherwise. */
+/** The partition that Kafka's default partitioner chooses for a key. */
 export function partitionOfKey(key: Uint8Array, partitionCount: number): number {
   return (murmur2(key) & 0x7fffffff) % partitionCount;
 }
@@ -31,7 +31,7 @@ export function javaHashCode(text: string): number {
   return hash;
 }
 
-/** The partition of `__consumer_offsets` that keeps a group, or of `__transaction_state` that keeps a transactional id. */
+/** The partition of `__consumer_offsets` for a group, or of `__transaction_state` for a transactional id. */
 export function partitionOfGroup(id: string, partitionCount: number): number {
   const hash = javaHashCode(id);
   return (hash === -0x80000000 ? 0 : Math.abs(hash)) % partitionCount;

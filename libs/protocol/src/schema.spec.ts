@@ -8,8 +8,8 @@ import { Metadata } from './messages/03-metadata.js';
 type Same<Left, Right> = [Left] extends [Right] ? ([Right] extends [Left] ? true : never) : never;
 function same<Left, Right>(_holds: Same<Left, Right>): void {}
 
-describe('types of the tables', () => {
-  it('are what the tables say', () => {
+describe('inferred types', () => {
+  it('match the schemas', () => {
     same<
       RequestOf<typeof ListOffsets>,
       {
@@ -36,12 +36,12 @@ describe('types of the tables', () => {
     expect(answer.throttleTimeMs).toBeUndefined();
   });
 
-  it('refuse what the tables do not say', () => {
+  it('reject values that the schemas do not allow', () => {
     // @ts-expect-error a field that no version has
     const strange: ResponseOf<typeof ListOffsets> = { topics: [], sessions: [] };
     // @ts-expect-error a field without a default is left out
     const short: ResponseOf<typeof ListOffsets> = { throttleTimeMs: 0 };
-    // @ts-expect-error null where the table allows none
+    // @ts-expect-error null where the schema allows none
     const none: ResponseOf<typeof ListOffsets> = { topics: null };
     expect([strange, short, none]).toHaveLength(3);
   });

@@ -3,19 +3,19 @@ import type { Uuid } from '@trunkline/kernel';
 declare const decoded: unique symbol;
 declare const encodable: unique symbol;
 
-/** Carries, for the compiler only, what reading gives and what writing takes. */
+/** Carries the decoded and encodable types of a schema. It exists only at compile time. */
 export interface Carries<Out, In> {
   readonly [decoded]: Out;
   readonly [encodable]: In;
 }
 
-/** What reading gives: every field is there, a field that the version lacks holds its default. Bytes are views. */
+/** The decoded type. Every field is present, with its default if the version lacks it. Bytes are views. */
 export type Decoded<T extends Carries<unknown, unknown>> = T[typeof decoded];
 
-/** What writing takes: a field with a default, or one that some versions lack, may be left out. */
+/** The encodable type. A field may be omitted if it has a default or is missing from some versions. */
 export type Encodable<T extends Carries<unknown, unknown>> = T[typeof encodable];
 
-/** The types that stand for themselves on the wire. `records` differs from `bytes` in its default only: null. */
+/** The primitive wire types. `records` differs from `bytes` only in its default, which is null. */
 export type PrimitiveName =
   | 'bool'
   | 'int8'
@@ -35,26 +35,26 @@ export type Shape =
   | { readonly kind: 'array'; readonly of: AnyType }
   | { readonly kind: 'struct'; readonly fields: Fields };
 
-/** From the first to the last version, both included; `last` may be Infinity. */
+/** An inclusive range of versions. `last` may be Infinity. */
 export type VersionRange = readonly [first: number, last: number];
 
-/** A row of a table: a type, and in which versions the field exists, may be null, or lives in the tag section. */
+/** A field definition: its type, and the versions in which it exists, is nullable or is tagged. */
 export interface AnyType extends Carries<unknown, unknown> {
   readonly shape: Shape;
   readonly versions: VersionRange;
-  /** Where null is allowed; undefined: nowhere. */
+  /** The versions in which null is allowed, if any. */
   readonly nullable: VersionRange | undefined;
-  /** The field's number in the tag section; undefined: it stands in its place among the others. */
+  /** The field's tag, or undefined for a positional field. */
   readonly tag: number | undefined;
-  /** undefined: 0, false, '', no bytes, no elements, the zero uuid, a struct of defaults; for records null. */
+  /** The default. If undefined, it is the type's zero value, a struct of defaults, or null for records. */
   readonly fallback: unknown;
-  /** Whether a value that a version has no place for is left out silently; otherwise writing refuses that version. */
+  /** Whether to drop the value in versions that lack the field. Otherwise writing a non-default value fails. */
   readonly ignorable: boolean;
   /** Keeps the classic encoding in flexible versions (the client id of the request header does). */
   readonly classic: boolean;
 }
 
-/** A row with what reading gives (`Out`) and what writing takes (`In`). */
+/** A field definition with its decoded (`Out`) and encodable (`In`) types. */
 export interface Type<Out, In = Out> extends AnyType {
   readonly [decoded]: Out;
   readonly [encodable]: In;
@@ -62,7 +62,7 @@ export interface Type<Out, In = Out> extends AnyType {
 
 export type Fields = Readonly<Record<string, AnyType>>;
 
-/** May be left out when writing. */
+/** May be omitted when writing. */
 export interface Optional<T extends AnyType> extends Type<Decoded<T>, Encodable<T>> {
   readonly optional: true;
 }
@@ -129,21 +129,21 @@ export const uint32 = primitive('uint32') as Type<number>;
 /** Read as a bigint. Written from a bigint, or from a number that is a safe integer. */
 export const int64 = primitive('int64') as Type<bigint, bigint | number>;
 export const float64 = primitive('float64') as Type<number>;
-/** 16 bytes, as text inside (see the kernel's `Uuid`). */
+/** 16 bytes on the wire, and text in memory (see the kernel's `Uuid`). */
 export const uuid = primitive('uuid') as Type<Uuid>;
-/** UTF-8, at most 32767 bytes. What is not UTF-8 is read as U+FFFD. */
+/** UTF-8, at most 32767 bytes. Invalid sequences are read as U+FFFD. */
 export const string = primitive('string') as Type<string>;
-/** Read as a view over the frame. Written by reference when it is long: leave it unchanged until the frame is sent. */
+/** Read as a view of the frame. Long values are written by reference, and must not change until the frame is sent. */
 export const bytes = primitive('bytes') as Type<Uint8Array>;
-/** Record batches. As `bytes`, and writing takes several chunks too, which are not copied. */
+/** Record batches. Like `bytes`, but writing also accepts a list of chunks. */
 export const records = primitive('records') as Type<Uint8Array, Uint8Array | readonly Uint8Array[]>;
 
-/** Any number of elements; a count is held against the bytes that are left before memory is taken. */
+/** An array. Its count is checked against the remaining bytes before anything is allocated. */
 export function array<T extends AnyType>(of: T): ArrayOf<T> {
   return row({ kind: 'array', of }) as ArrayOf<T>;
 }
 
-/** Fields in the order in which they stand on the wire. */
+/** A struct, with its fields in wire order. */
 export function struct<F extends Fields>(fields: F): Struct<F> {
   return row({ kind: 'struct', fields }) as Struct<F>;
 }
@@ -168,7 +168,7 @@ export function since<T extends AnyType>(version: number, type: T, fallback?: De
   return changed(type, { versions: [version, Infinity], fallback }) as Optional<T>;
 }
 
-/** Exists up to this version, itself included. */
+/** Exists up to and including this version. */
 export function until<T extends AnyType>(version: number, type: T, fallback?: Decoded<T>): Optional<T> {
   return changed(type, { versions: [0, version], fallback }) as Optional<T>;
 }
@@ -178,17 +178,17 @@ export function between<T extends AnyType>(first: number, last: number, type: T,
   return changed(type, { versions: [first, last], fallback }) as Optional<T>;
 }
 
-/** Exists in every version, and may be left out when writing. */
+/** Exists in every version, and may be omitted when writing. */
 export function withDefault<T extends AnyType>(type: T, fallback: Decoded<T>): Optional<T> {
   return changed(type, { fallback }) as Optional<T>;
 }
 
-/** Lives in the tag section of its struct, and is written only when it differs from its default. */
+/** A tagged field, which is written only when it differs from its default. */
 export function tagged<T extends AnyType>(tag: number, type: T, fallback?: Decoded<T>): Optional<T> {
   return changed(type, { tag, fallback: fallback === undefined ? type.fallback : fallback }) as Optional<T>;
 }
 
-/** Is left out silently where the version has no place for it. */
+/** Is dropped silently in versions that lack the field. */
 export function ignorable<T extends AnyType>(type: T): T {
   return changed(type, { ignorable: true }) as T;
 }

@@ -5,12 +5,12 @@ import type { Reader } from './reader.js';
 export type Read = (reader: Reader) => unknown;
 type Values = Record<string, unknown>;
 
-/** A table compiled for one version: nothing of versions is left to be asked when it runs. */
+/** A schema compiled for one version, so that reading needs no version checks. */
 interface Compiled {
   readonly read: Read;
-  /** The fewest bytes that a value can have on the wire; bounds the counts of arrays. */
+  /** The minimum encoded size of a value, which bounds array counts. */
   readonly bytesMin: number;
-  /** About what a value occupies in memory, without what it charges itself while it is read. */
+  /** The approximate memory size of a value, excluding what it charges while being read. */
   readonly decodedBytes: number;
 }
 
@@ -66,16 +66,17 @@ function primitive(name: PrimitiveName, flexible: boolean, mayBeNull: boolean): 
   }
 }
 
-function refuseNull(reader: Reader): never {
-  throw reader.refuse('null where none may be');
+function rejectNull(reader: Reader): never {
+  throw reader.refuse('null in a non-nullable field');
 }
 
 const STRING_BYTES_MAX = 32767;
 
 function string(flexible: boolean, mayBeNull: boolean): Compiled {
   const text = (reader: Reader, length: number): string | null => {
-    if (length < 0) return mayBeNull ? null : refuseNull(reader);
-    if (length > STRING_BYTES_MAX) throw reader.refuse(`a string of ${length} bytes, at most ${STRING_BYTES_MAX} fit`);
+    if (length < 0) return mayBeNull ? null : rejectNull(reader);
+    if (length > STRING_BYTES_MAX)
+      throw reader.refuse(`a string of ${length} bytes exceeds the limit of ${STRING_BYTES_MAX}`);
     return reader.text(length);
   };
   return flexible
@@ -85,7 +86,7 @@ function string(flexible: boolean, mayBeNull: boolean): Compiled {
 
 function bytes(flexible: boolean, mayBeNull: boolean): Compiled {
   const slice = (reader: Reader, length: number): Uint8Array | null => {
-    if (length < 0) return mayBeNull ? null : refuseNull(reader);
+    if (length < 0) return mayBeNull ? null : rejectNull(reader);
     return reader.slice(length);
   };
   return flexible
@@ -100,9 +101,9 @@ function array(element: Compiled, flexible: boolean, mayBeNull: boolean): Compil
   const { read, bytesMin } = element;
   const slotBytes = SLOT_DECODED_BYTES + element.decodedBytes;
   const elements = (reader: Reader, count: number): readonly unknown[] | null => {
-    if (count < 0) return mayBeNull ? null : refuseNull(reader);
+    if (count < 0) return mayBeNull ? null : rejectNull(reader);
     if (count * bytesMin > reader.remaining) {
-      throw reader.refuse(`an array of ${count} elements, ${reader.remaining} bytes are left`);
+      throw reader.refuse(`an array of ${count} elements does not fit in the remaining ${reader.remaining} bytes`);
     }
     reader.chargeArray(count, ARRAY_DECODED_BYTES + count * slotBytes);
     const { enclosingTextBytes } = reader;
@@ -170,7 +171,7 @@ const TAG_DECODED_BYTES = 8;
 
 function readTags(values: Values, reader: Reader, count: number, tags: ReadonlyMap<number, Step>): void {
   const { taggedFieldsMax, unknownTagBytesMax } = reader.limits;
-  if (count > taggedFieldsMax) throw reader.refuse(`${count} tagged fields, at most ${taggedFieldsMax} are read`);
+  if (count > taggedFieldsMax) throw reader.refuse(`${count} tagged fields exceed the limit of ${taggedFieldsMax}`);
   let before = -1;
   for (let left = count; left > 0; left--) {
     reader.charge(TAG_DECODED_BYTES);
@@ -178,10 +179,12 @@ function readTags(values: Values, reader: Reader, count: number, tags: ReadonlyM
     if (tag <= before) throw reader.refuse(`tag ${tag} after tag ${before}`);
     before = tag;
     const size = reader.unsignedVarint();
-    if (size > reader.remaining) throw reader.refuse(`a tagged field of ${size} bytes, ${reader.remaining} are left`);
+    if (size > reader.remaining)
+      throw reader.refuse(`a tagged field of ${size} bytes does not fit in the remaining ${reader.remaining} bytes`);
     const step = tags.get(tag);
     if (step === undefined) {
-      if (size > unknownTagBytesMax) throw reader.refuse(`tag ${tag}, which no table knows, has ${size} bytes`);
+      if (size > unknownTagBytesMax)
+        throw reader.refuse(`unknown tag ${tag} of ${size} bytes exceeds the limit of ${unknownTagBytesMax}`);
       reader.at += size;
       continue;
     }

@@ -7,8 +7,8 @@ import type { Writer } from './writer.js';
 export type Write = (writer: Writer, value: unknown) => void;
 type Values = Readonly<Record<string, unknown>>;
 
-/** Where in a message a table stands, for the texts of refusals. */
-interface Place {
+/** The location of a field in a message, for error messages. */
+interface FieldLocation {
   readonly path: string;
   readonly version: number;
 }
@@ -17,119 +17,125 @@ export function compileWriter(type: AnyType, version: number, flexible: boolean,
   return compile(type, flexible, { path: name, version });
 }
 
-function compile(type: AnyType, inFlexible: boolean, place: Place): Write {
+function compile(type: AnyType, inFlexible: boolean, location: FieldLocation): Write {
   const flexible = inFlexible && !type.classic;
   const { shape } = type;
-  const mayBeNull = inRange(place.version, type.nullable);
+  const mayBeNull = inRange(location.version, type.nullable);
   switch (shape.kind) {
     case 'primitive':
-      return primitive(shape.name, flexible, mayBeNull, place);
+      return primitive(shape.name, flexible, mayBeNull, location);
     case 'array':
-      return array(compile(shape.of, flexible, place), flexible, mayBeNull, place);
+      return array(compile(shape.of, flexible, location), flexible, mayBeNull, location);
     case 'struct': {
-      const plain = struct(shape.fields, flexible, place);
-      return mayBeNull ? nullableStruct(plain, type.tag !== undefined) : noNull(plain, place);
+      const plain = struct(shape.fields, flexible, location);
+      return mayBeNull ? nullableStruct(plain, type.tag !== undefined) : nonNullable(plain, location);
     }
   }
 }
 
-function unfit(place: Place, wanted: string): ApiError {
-  return malformed(`${place.path} is ${wanted}`);
+function invalidValue(location: FieldLocation, expected: string): ApiError {
+  return malformed(`${location.path} must be ${expected}`);
 }
 
-function nullRefused(place: Place): ApiError {
-  return new ApiError('UNSUPPORTED_VERSION', `${place.path} may not be null in version ${place.version}`);
+function nullError(location: FieldLocation): ApiError {
+  return new ApiError('UNSUPPORTED_VERSION', `${location.path} may not be null in version ${location.version}`);
 }
 
-function integer(place: Place, name: string, least: number, most: number, write: (w: Writer, value: number) => void) {
+function integer(
+  location: FieldLocation,
+  name: string,
+  min: number,
+  max: number,
+  write: (w: Writer, value: number) => void,
+) {
   return (writer: Writer, value: unknown): void => {
-    if (typeof value !== 'number' || !(value >= least && value <= most) || !Number.isInteger(value)) {
-      throw unfit(place, `an ${name}, not ${typeof value === 'number' ? value : typeof value}`);
+    if (typeof value !== 'number' || !(value >= min && value <= max) || !Number.isInteger(value)) {
+      throw invalidValue(location, `a valid ${name}, got ${typeof value === 'number' ? value : typeof value}`);
     }
     write(writer, value);
   };
 }
 
-function primitive(name: PrimitiveName, flexible: boolean, mayBeNull: boolean, place: Place): Write {
+function primitive(name: PrimitiveName, flexible: boolean, mayBeNull: boolean, location: FieldLocation): Write {
   switch (name) {
     case 'bool':
       return (writer, value) => {
-        if (typeof value !== 'boolean') throw unfit(place, 'a bool');
+        if (typeof value !== 'boolean') throw invalidValue(location, 'a bool');
         writer.bool(value);
       };
     case 'int8':
-      return integer(place, name, -0x80, 0x7f, (writer, value) => writer.int8(value));
+      return integer(location, name, -0x80, 0x7f, (writer, value) => writer.int8(value));
     case 'int16':
-      return integer(place, name, -0x8000, 0x7fff, (writer, value) => writer.int16(value));
+      return integer(location, name, -0x8000, 0x7fff, (writer, value) => writer.int16(value));
     case 'uint16':
-      return integer(place, name, 0, 0xffff, (writer, value) => writer.int16(value));
+      return integer(location, name, 0, 0xffff, (writer, value) => writer.int16(value));
     case 'int32':
-      return integer(place, name, -0x80000000, 0x7fffffff, (writer, value) => writer.int32(value));
+      return integer(location, name, -0x80000000, 0x7fffffff, (writer, value) => writer.int32(value));
     case 'uint32':
-      return integer(place, name, 0, 0xffffffff, (writer, value) => writer.int32(value));
+      return integer(location, name, 0, 0xffffffff, (writer, value) => writer.int32(value));
     case 'int64':
-      return int64(place);
+      return int64(location);
     case 'float64':
       return (writer, value) => {
-        if (typeof value !== 'number') throw unfit(place, 'a float64');
+        if (typeof value !== 'number') throw invalidValue(location, 'a float64');
         writer.float64(value);
       };
     case 'uuid':
       return (writer, value) => {
-        if (typeof value !== 'string') throw unfit(place, 'a uuid');
+        if (typeof value !== 'string') throw invalidValue(location, 'a uuid');
         writer.uuid(value);
       };
     case 'string':
-      return string(flexible, mayBeNull, place);
+      return string(flexible, mayBeNull, location);
     case 'bytes':
-      return bytes(flexible, mayBeNull, place);
+      return bytes(flexible, mayBeNull, location);
     case 'records':
-      return recordChunks(flexible, mayBeNull, place);
+      return recordChunks(flexible, mayBeNull, location);
   }
 }
 
 const INT64_MAX = 2n ** 63n - 1n;
 
-function int64(place: Place): Write {
+function int64(location: FieldLocation): Write {
   return (writer, value) => {
     if (typeof value === 'bigint' ? value > INT64_MAX || value < -INT64_MAX - 1n : !Number.isSafeInteger(value)) {
-      throw unfit(place, 'an int64: a bigint, or a safe integer');
+      throw invalidValue(location, 'an int64 (a bigint or a safe integer)');
     }
     writer.int64(value as bigint | number);
   };
 }
 
-function string(flexible: boolean, mayBeNull: boolean, place: Place): Write {
+function string(flexible: boolean, mayBeNull: boolean, location: FieldLocation): Write {
   return (writer, value) => {
     if (typeof value === 'string') return writer.string(value, flexible);
-    if (value !== null) throw unfit(place, 'a string');
-    if (!mayBeNull) throw nullRefused(place);
+    if (value !== null) throw invalidValue(location, 'a string');
+    if (!mayBeNull) throw nullError(location);
     if (flexible) writer.unsignedVarint(0);
     else writer.int16(-1);
   };
 }
 
-/** The length in front of bytes, records and arrays; -1 stands for null. */
+/** Writes the length prefix of bytes, records and arrays. -1 means null. */
 function lengthWriter(flexible: boolean): (writer: Writer, length: number) => void {
   return flexible ? (writer, length) => writer.unsignedVarint(length + 1) : (writer, length) => writer.int32(length);
 }
 
-function bytes(flexible: boolean, mayBeNull: boolean, place: Place): Write {
+function bytes(flexible: boolean, mayBeNull: boolean, location: FieldLocation): Write {
   const writeLength = lengthWriter(flexible);
   return (writer, value) => {
     if (value instanceof Uint8Array) {
       writeLength(writer, value.length);
       return writer.bytes(value);
     }
-    if (value !== null) throw unfit(place, 'bytes');
-    if (!mayBeNull) throw nullRefused(place);
+    if (value !== null) throw invalidValue(location, 'bytes');
+    if (!mayBeNull) throw nullError(location);
     writeLength(writer, -1);
   };
 }
 
-function recordChunks(flexible: boolean, mayBeNull: boolean, place: Place): Write {
+function recordChunks(flexible: boolean, mayBeNull: boolean, location: FieldLocation): Write {
   const writeLength = lengthWriter(flexible);
-  const writeOne = bytes(flexible, mayBeNull, place);
+  const writeOne = bytes(flexible, mayBeNull, location);
   return (writer, value) => {
     if (!Array.isArray(value)) return writeOne(writer, value);
     const chunks = value as readonly Uint8Array[];
@@ -140,7 +146,7 @@ function recordChunks(flexible: boolean, mayBeNull: boolean, place: Place): Writ
   };
 }
 
-function array(writeElement: Write, flexible: boolean, mayBeNull: boolean, place: Place): Write {
+function array(writeElement: Write, flexible: boolean, mayBeNull: boolean, location: FieldLocation): Write {
   const writeLength = lengthWriter(flexible);
   return (writer, value) => {
     if (Array.isArray(value)) {
@@ -148,16 +154,16 @@ function array(writeElement: Write, flexible: boolean, mayBeNull: boolean, place
       for (const element of value as readonly unknown[]) writeElement(writer, element);
       return;
     }
-    if (value !== null) throw unfit(place, 'an array');
-    if (!mayBeNull) throw nullRefused(place);
+    if (value !== null) throw invalidValue(location, 'an array');
+    if (!mayBeNull) throw nullError(location);
     writeLength(writer, -1);
   };
 }
 
-function noNull(write: Write, place: Place): Write {
+function nonNullable(write: Write, location: FieldLocation): Write {
   return (writer, value) => {
-    if (value === null) throw nullRefused(place);
-    if (typeof value !== 'object') throw unfit(place, 'a struct');
+    if (value === null) throw nullError(location);
+    if (typeof value !== 'object') throw invalidValue(location, 'a struct');
     write(writer, value);
   };
 }
@@ -180,13 +186,13 @@ interface TaggedWriter {
   readonly isDefault: (value: unknown) => boolean;
 }
 
-function struct(fields: Fields, flexible: boolean, place: Place): Write {
+function struct(fields: Fields, flexible: boolean, location: FieldLocation): Write {
   const steps: Write[] = [];
   const tags: TaggedWriter[] = [];
   for (const [name, field] of Object.entries(fields)) {
-    const at: Place = { path: `${place.path}.${name}`, version: place.version };
-    if (!inRange(place.version, field.versions)) {
-      if (!field.ignorable) steps.push(refuseUnlessDefault(name, defaultCheck(field), at));
+    const at: FieldLocation = { path: `${location.path}.${name}`, version: location.version };
+    if (!inRange(location.version, field.versions)) {
+      if (!field.ignorable) steps.push(requireDefault(name, defaultCheck(field), at));
       continue;
     }
     const write = compile(field, flexible, at);
@@ -207,10 +213,10 @@ function struct(fields: Fields, flexible: boolean, place: Place): Write {
   };
 }
 
-function refuseUnlessDefault(name: string, isDefault: (value: unknown) => boolean, place: Place): Write {
+function requireDefault(name: string, isDefault: (value: unknown) => boolean, location: FieldLocation): Write {
   return (_writer, values) => {
     if (isDefault((values as Values)[name])) return;
-    throw new ApiError('UNSUPPORTED_VERSION', `${place.path} has no place in version ${place.version}`);
+    throw new ApiError('UNSUPPORTED_VERSION', `${location.path} is not supported in version ${location.version}`);
   };
 }
 

@@ -22,7 +22,7 @@ function primitiveDefault(name: PrimitiveName): unknown {
   }
 }
 
-/** The value of a field that is not there. Shared and frozen: who reads it must not change it. */
+/** Returns the value of an absent field. It is shared and must not be modified. */
 export function defaultOf(type: AnyType): unknown {
   if (type.fallback !== undefined) return type.fallback;
   switch (type.shape.kind) {
@@ -37,7 +37,7 @@ export function defaultOf(type: AnyType): unknown {
   }
 }
 
-/** Tells whether a value is the default of this type; undefined is. */
+/** Returns a function that tests whether a value is undefined or the type's default. */
 export function defaultCheck(type: AnyType): (value: unknown) => boolean {
   const fallback = defaultOf(type);
   if (fallback === null) return (value) => value === null || value === undefined;

@@ -55,7 +55,7 @@ const PRIMITIVES: Readonly<Record<PrimitiveName, fc.Arbitrary<unknown>>> = {
   records: fc.uint8Array({ maxLength: 400 }),
 };
 
-/** Values of a type as one version has it; what the version lacks is at its default. */
+/** Generates values of a type for one version. Fields that the version lacks have their defaults. */
 function valueOf(type: AnyType, version: number): fc.Arbitrary<unknown> {
   const { shape } = type;
   const some =
@@ -84,7 +84,7 @@ function encoded({ message, version, value }: { message: AnyMessage; version: nu
   return concatBytes(encodeBody(message, version, value));
 }
 
-/** What the bytes are read as, or undefined when they are refused as malformed; anything else that is thrown goes on. */
+/** Returns the decoded value, or undefined if the bytes are malformed. Any other error is rethrown. */
 function read(message: AnyMessage, version: number, bytes: Uint8Array): unknown {
   try {
     return decodeBody(message, version, bytes);
@@ -94,7 +94,7 @@ function read(message: AnyMessage, version: number, bytes: Uint8Array): unknown 
   }
 }
 
-/** Flips, cuts, repeats and inserts bytes: mostly lengths and counts get hit, they are everywhere. */
+/** Sets, flips, truncates or inserts bytes. Most mutations hit a length or a count. */
 const mutation = fc.oneof(
   fc.record({ kind: fc.constant('set' as const), at: fc.nat(), byte: fc.constantFrom(0, 1, 0x7f, 0x80, 0xfe, 0xff) }),
   fc.record({ kind: fc.constant('flip' as const), at: fc.nat(), byte: fc.integer({ min: 1, max: 255 }) }),
@@ -103,11 +103,12 @@ const mutation = fc.oneof(
 );
 
 function mutated(bytes: Uint8Array, { kind, at, byte }: { kind: string; at: number; byte: number }): Uint8Array {
-  const place = bytes.length === 0 ? 0 : at % bytes.length;
-  if (kind === 'cut') return bytes.slice(0, place);
-  if (kind === 'insert') return concatBytes([bytes.subarray(0, place), Uint8Array.of(byte), bytes.subarray(place)]);
+  const position = bytes.length === 0 ? 0 : at % bytes.length;
+  if (kind === 'cut') return bytes.slice(0, position);
+  if (kind === 'insert')
+    return concatBytes([bytes.subarray(0, position), Uint8Array.of(byte), bytes.subarray(position)]);
   const copy = bytes.slice();
-  if (place < copy.length) copy[place] = kind === 'set' ? byte : copy[place]! ^ byte;
+  if (position < copy.length) copy[position] = kind === 'set' ? byte : copy[position]! ^ byte;
   return copy;
 }
 
@@ -123,14 +124,14 @@ describe('codec under fuzz', () => {
     });
   });
 
-  it('reads random bytes, or refuses them as malformed', () => {
+  it('reads random bytes, or rejects them as malformed', () => {
     const inputs = fc.tuple(anyVersion, fc.oneof(fc.uint8Array({ maxLength: 64 }), fc.uint8Array({ maxLength: 2000 })));
     check(inputs, ([{ message, version }, bytes]) => {
       read(message, version, bytes);
     });
   });
 
-  it('reads mutated bodies, or refuses them as malformed; what it reads it can write and read again', () => {
+  it('rejects mutated bodies as malformed, or reads a value that round-trips', () => {
     const inputs = fc.tuple(anyValue, fc.array(mutation, { minLength: 1, maxLength: 4 }));
     check(inputs, ([given, mutations]) => {
       const { message, version } = given;
@@ -142,7 +143,7 @@ describe('codec under fuzz', () => {
     });
   });
 
-  it('reads random and mutated request headers, or refuses them', () => {
+  it('reads or rejects random request headers', () => {
     const started = fc.tuple(
       fc.integer({ min: 0, max: 92 }),
       fc.integer({ min: 0, max: 20 }),
@@ -158,7 +159,7 @@ describe('codec under fuzz', () => {
     });
   });
 
-  it('holds no more memory for a body than a small multiple of its length', () => {
+  it('uses a bounded amount of memory for a body of a given length', () => {
     const megabyte = 1024 * 1024;
     for (const message of MESSAGES) {
       const version = message.versions[1];

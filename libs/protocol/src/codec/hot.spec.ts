@@ -11,9 +11,9 @@ import { Reader } from './reader.js';
 import { Writer } from './writer.js';
 
 const SEED = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`comparing hot codecs with tables with SEED=${SEED}`);
+console.log(`comparing hot codecs with schemas with SEED=${SEED}`);
 
-type Outcome = { readonly value: unknown } | { readonly refused: true };
+type Outcome = { readonly value: unknown } | { readonly rejected: true };
 
 function outcomeOf(read: (reader: Reader) => unknown, bytes: Uint8Array): Outcome {
   const reader = new Reader(bytes);
@@ -21,15 +21,15 @@ function outcomeOf(read: (reader: Reader) => unknown, bytes: Uint8Array): Outcom
     const value = read(reader);
     return { value: [value, reader.at] };
   } catch (reason) {
-    if (Reflect.get(reason as object, 'code') === MALFORMED) return { refused: true };
+    if (Reflect.get(reason as object, 'code') === MALFORMED) return { rejected: true };
     throw reason;
   }
 }
 
-/** Reads bytes by hand and by the table: the same comes out, or both refuse. */
+/** Checks that the specialized and the generic reader return the same value, or both reject the bytes. */
 function readAlike(message: AnyMessage, version: number, bytes: Uint8Array): void {
-  const byTable = compileReader(message.type, version, version >= message.flexibleFrom);
-  expect(outcomeOf((reader) => message.read(reader, version), bytes)).toEqual(outcomeOf(byTable, bytes));
+  const generic = compileReader(message.type, version, version >= message.flexibleFrom);
+  expect(outcomeOf((reader) => message.read(reader, version), bytes)).toEqual(outcomeOf(generic, bytes));
 }
 
 function written(write: (writer: Writer) => void): Outcome {
@@ -44,8 +44,8 @@ function written(write: (writer: Writer) => void): Outcome {
 }
 
 function writtenAlike(message: AnyMessage, version: number, value: unknown): Uint8Array | undefined {
-  const byTable = compileWriter(message.type, version, version >= message.flexibleFrom, message.name);
-  const expected = written((writer) => byTable(writer, value));
+  const generic = compileWriter(message.type, version, version >= message.flexibleFrom, message.name);
+  const expected = written((writer) => generic(writer, value));
   expect(written((writer) => message.write(writer, version, value as never))).toEqual(expected);
   return 'value' in expected && expected.value instanceof Uint8Array ? expected.value : undefined;
 }
@@ -63,13 +63,13 @@ const int64 = fc.oneof(
 const text = fc.oneof(fc.constantFrom('', 'orders'), fc.string({ unit: 'grapheme', maxLength: 80 }));
 const bytes = fc.uint8Array({ maxLength: 600 });
 const few = <T>(of: fc.Arbitrary<T>) => fc.array(of, { maxLength: 3 });
-/** What is rare, or cannot be said, and so is left to the table. */
+/** Occasionally generates a rare or invalid value, which falls back to the generic codec. */
 const seldom = <T, O>(usual: fc.Arbitrary<T>, other: fc.Arbitrary<O>) =>
   fc.oneof({ weight: 9, arbitrary: usual }, { weight: 1, arbitrary: other });
 const leader = fc.record({ leaderId: int32, leaderEpoch: int32 });
 const endpoint = fc.record({ nodeId: int32, host: text, port: int32, rack: fc.option(text) });
 const offset = fc.oneof(fc.maxSafeInteger(), fc.nat(), int64);
-const leftOut = fc.constant(undefined);
+const omitted = fc.constant(undefined);
 
 const produceRequest = fc.record({
   transactionalId: seldom(fc.option(text, { freq: 2 }), fc.constant(undefined)),
@@ -99,7 +99,7 @@ const produceResponse = fc.record({
           index: int32,
           errorCode: int16,
           baseOffset: offset,
-          logAppendTimeMs: seldom(offset, leftOut),
+          logAppendTimeMs: seldom(offset, omitted),
           logStartOffset: offset,
           recordErrors: seldom(
             fc.constant([]),
@@ -111,13 +111,13 @@ const produceResponse = fc.record({
       ),
     }),
   ),
-  throttleTimeMs: seldom(int32, leftOut),
+  throttleTimeMs: seldom(int32, omitted),
   nodeEndpoints: seldom(fc.constant(undefined), few(endpoint)),
 });
 
 const fetchRequest = fc.record({
-  clusterId: seldom(leftOut, fc.option(text)),
-  replicaId: seldom(leftOut, int32),
+  clusterId: seldom(omitted, fc.option(text)),
+  replicaId: seldom(omitted, int32),
   replicaState: fc.option(fc.record({ replicaId: int32, replicaEpoch: seldom(int64, fc.constant(2n ** 63n)) }), {
     nil: undefined,
   }),
@@ -129,8 +129,8 @@ const fetchRequest = fc.record({
   sessionEpoch: fc.option(int32, { nil: undefined }),
   topics: few(
     fc.record({
-      topic: seldom(text, leftOut),
-      topicId: seldom(uuid, leftOut),
+      topic: seldom(text, omitted),
+      topicId: seldom(uuid, omitted),
       partitions: few(
         fc.record({
           partition: int32,
@@ -139,13 +139,13 @@ const fetchRequest = fc.record({
           lastFetchedEpoch: fc.option(int32, { nil: undefined }),
           logStartOffset: fc.option(offset, { nil: undefined }),
           partitionMaxBytes: seldom(int32, fc.constant(-0.5)),
-          replicaDirectoryId: seldom(leftOut, uuid),
-          highWatermark: seldom(leftOut, offset),
+          replicaDirectoryId: seldom(omitted, uuid),
+          highWatermark: seldom(omitted, offset),
         }),
       ),
     }),
   ),
-  forgottenTopicsData: seldom(leftOut, few(fc.record({ topic: text, topicId: uuid, partitions: few(int32) }))),
+  forgottenTopicsData: seldom(omitted, few(fc.record({ topic: text, topicId: uuid, partitions: few(int32) }))),
   rackId: seldom(fc.option(text, { nil: undefined }), fc.constant(null)),
 });
 
@@ -164,9 +164,9 @@ const fetchResponse = fc.record({
           highWatermark: seldom(offset, fc.constant(0.5)),
           lastStableOffset: offset,
           logStartOffset: offset,
-          divergingEpoch: seldom(leftOut, fc.record({ epoch: int32, endOffset: int64 })),
-          currentLeader: seldom(leftOut, leader),
-          snapshotId: seldom(leftOut, fc.record({ endOffset: int64, epoch: int32 })),
+          divergingEpoch: seldom(omitted, fc.record({ epoch: int32, endOffset: int64 })),
+          currentLeader: seldom(omitted, leader),
+          snapshotId: seldom(omitted, fc.record({ endOffset: int64, epoch: int32 })),
           abortedTransactions: seldom(
             fc.constantFrom(null, []),
             few(fc.record({ producerId: int64, firstOffset: int64 })),
@@ -177,7 +177,7 @@ const fetchResponse = fc.record({
       ),
     }),
   ),
-  nodeEndpoints: seldom(leftOut, few(endpoint)),
+  nodeEndpoints: seldom(omitted, few(endpoint)),
 });
 
 const damage = fc.option(fc.record({ at: fc.nat(), byte: fc.nat({ max: 255 }), isCut: fc.boolean() }), { freq: 3 });
@@ -187,19 +187,19 @@ describe.each([
   [Produce.response, produceResponse],
   [Fetch.request, fetchRequest],
   [Fetch.response, fetchResponse],
-] as const)('what is written by hand', (message: AnyMessage, values: fc.Arbitrary<unknown>) => {
+] as const)('a specialized codec', (message: AnyMessage, values: fc.Arbitrary<unknown>) => {
   const version = fc.integer({ min: message.versions[0], max: message.versions[1] });
 
-  it(`is what the table of ${message.name} says, in both directions, of broken bytes too`, () => {
+  it(`matches the schema of ${message.name} in both directions, also for corrupt bytes`, () => {
     const property = fc.property(version, values, damage, (asVersion, value, hit) => {
-      const whole = writtenAlike(message, asVersion, value);
-      if (whole === undefined) return;
-      readAlike(message, asVersion, whole);
-      if (hit === null || whole.length === 0) return;
-      const place = hit.at % whole.length;
-      if (hit.isCut) return readAlike(message, asVersion, whole.subarray(0, place));
-      const broken = whole.slice();
-      broken[place] = hit.byte;
+      const encoded = writtenAlike(message, asVersion, value);
+      if (encoded === undefined) return;
+      readAlike(message, asVersion, encoded);
+      if (hit === null || encoded.length === 0) return;
+      const position = hit.at % encoded.length;
+      if (hit.isCut) return readAlike(message, asVersion, encoded.subarray(0, position));
+      const broken = encoded.slice();
+      broken[position] = hit.byte;
       readAlike(message, asVersion, broken);
     });
     fc.assert(property, { seed: SEED, numRuns: 2_000 });

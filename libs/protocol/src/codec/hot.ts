@@ -3,20 +3,20 @@ import type { Reader } from './reader.js';
 import type { Writer } from './writer.js';
 
 /**
- * Codecs written by hand, for messages that every record costs: they do what the table says of flexible versions, with a
- * fifth of the work. What is rare they leave to the table, so they hold no rule twice but the order of fields.
+ * Specialized codecs for the flexible versions of the messages on every record's path. They handle only the common case
+ * and fall back to the generic codec otherwise, so the field order is the only rule that they duplicate.
  */
 export interface HotCodec<Out, In> {
-  /** The first version that they know; they know all later ones. */
+  /** The first supported version. All later versions are supported too. */
   readonly from: number;
   readonly read?: HotReader<Out>;
   readonly write?: HotWriter<In>;
 }
 
-/** Gives undefined for what is left to the table, which then reads from the same place. */
+/** Returns undefined to fall back to the generic reader, which restarts at the same position. */
 export type HotReader<Out> = (reader: Reader, version: number) => Out | undefined;
 
-/** Says false, having written nothing, for what is left to the table. */
+/** Returns false, without writing anything, to fall back to the generic writer. */
 export type HotWriter<In> = (writer: Writer, version: number, value: In) => boolean;
 
 export function isInt8(value: number): boolean {
@@ -31,14 +31,14 @@ export function isInt32(value: number): boolean {
   return (value | 0) === value;
 }
 
-/** What the memory of decoded values is charged with, as tables do: an array, a slot of it, a field. */
+/** The memory charged for an array, an array slot and a struct, as in the generic reader. */
 export const ARRAY_DECODED_BYTES = 32;
 export const SLOT_DECODED_BYTES = 8;
 export const STRUCT_DECODED_BYTES = 24;
 
 /**
- * The count in front of an array of structs, charged for; -1 for what is left to the table: null, and counts that what is
- * left of the message cannot hold.
+ * Reads and charges the count of an array of structs. Returns -1, to fall back, for null or for a count that does not
+ * fit in the rest of the message.
  */
 export function hotCount(reader: Reader, elementBytesMin: number, elementDecodedBytes: number): number {
   const count = reader.compactLength();
@@ -48,8 +48,8 @@ export function hotCount(reader: Reader, elementBytesMin: number, elementDecoded
 }
 
 /**
- * `count` elements, or undefined when one of them is left to the table. A list of one, the usual one, is made with it: one
- * that is pushed to has room for seventeen.
+ * Reads `count` elements, or returns undefined if one of them falls back. The array is created with its first element,
+ * because most have only one, and pushing to an empty array reserves space for seventeen.
  */
 export function hotElements<T>(
   reader: Reader,
@@ -71,7 +71,7 @@ export function hotElements<T>(
   return elements;
 }
 
-/** A string; undefined for what is left to the table: null, and more bytes than a string may have. */
+/** Reads a string. Returns undefined, to fall back, if it is null or too long. */
 export function hotText(reader: Reader): string | undefined {
   const length = reader.compactLength();
   return length < 0 || length > 0x7fff ? undefined : reader.text(length);
@@ -81,7 +81,10 @@ const TOPIC_BYTES_MIN = 3;
 const TOPIC_DECODED_BYTES = 88;
 const TOPIC_IDS_SINCE = 13;
 
-/** Reads the topics of a Produce or Fetch, by name or by id as the version has it; `readRest` reads what follows that. */
+/**
+ * Reads the topics of a Produce or Fetch message, by name or id depending on the version. `readRest` reads the rest of
+ * each.
+ */
 export function hotTopics<T>(readRest: (reader: Reader, name: string, topicId: Uuid) => T | undefined): HotReader<T[]> {
   const byId = (reader: Reader): T | undefined => readRest(reader, '', reader.uuid());
   const byName = (reader: Reader): T | undefined => {

@@ -19,67 +19,71 @@ const Classic = message({
 });
 
 describe('Reader', () => {
-  it('reads what the table says', () => {
+  it('reads the fields of a schema', () => {
     expect(decodeBody(Classic, 0, bytes('0001 61 00000002 0001 ffff'))).toEqual({ name: 'a', ports: [1, -1] });
     expect(decodeBody(Flexible, 0, bytes('03 02 61 03 c3a9 00'))).toEqual({ names: ['a', 'é'], count: 7 });
   });
 
-  it('takes any negative length as null, and refuses null where none may be', () => {
+  it('treats any negative length as null, and rejects null in a non-nullable field', () => {
     expect(decodeBody(Classic, 0, bytes('8000 00000000'))).toEqual({ name: null, ports: [] });
-    expect(() => decodeBody(Classic, 0, bytes('ffff ffffffff'))).toThrow('MALFORMED: Classic: null where none may be');
-    expect(() => decodeBody(Flexible, 0, bytes('00 00'))).toThrow('null where none may be');
+    expect(() => decodeBody(Classic, 0, bytes('ffff ffffffff'))).toThrow(
+      'MALFORMED: Classic: null in a non-nullable field',
+    );
+    expect(() => decodeBody(Flexible, 0, bytes('00 00'))).toThrow('null in a non-nullable field');
   });
 
-  it('refuses a count or a length beyond the end before it takes memory', () => {
-    expect(() => decodeBody(Classic, 0, bytes('ffff 7fffffff'))).toThrow('an array of 2147483647 elements, 0 bytes');
-    expect(() => decodeBody(Classic, 0, bytes('7fff 61'))).toThrow('wants 32767 bytes, 1 are left');
+  it('rejects a count or length beyond the end before allocating', () => {
+    expect(() => decodeBody(Classic, 0, bytes('ffff 7fffffff'))).toThrow(
+      'an array of 2147483647 elements does not fit in the remaining 0 bytes',
+    );
+    expect(() => decodeBody(Classic, 0, bytes('7fff 61'))).toThrow('expected 32767 bytes, found 1');
     expect(() => decodeBody(Flexible, 0, bytes('ffffffff07 02 61'))).toThrow('an array of 2147483646 elements');
   });
 
-  it('says what was read and where it stopped', () => {
+  it('reports the message and the position of an error', () => {
     expect(() => decodeBody(Classic, 0, bytes('0001 61 0000'))).toThrow(
-      'MALFORMED: Classic: wants 4 bytes, 2 are left at byte 3 of 5',
+      'MALFORMED: Classic: expected 4 bytes, found 2 at byte 3 of 5',
     );
-    expect(() => decodeBody(Classic, 0, bytes('ffff 00000000 01'))).toThrow('1 bytes behind the end at byte 6 of 7');
+    expect(() => decodeBody(Classic, 0, bytes('ffff 00000000 01'))).toThrow('1 trailing bytes at byte 6 of 7');
   });
 
-  it('skips tags that no table knows', () => {
+  it('skips unknown tags', () => {
     expect(decodeBody(Flexible, 0, bytes('01 03 00 02 aabb 01 04 00000009 05 00'))).toEqual({ names: [], count: 9 });
   });
 
-  it('refuses tags that do not ascend, and a known one that is shorter than its size', () => {
+  it('rejects tags out of order, and a known tag whose size does not match its field', () => {
     expect(() => decodeBody(Flexible, 0, bytes('01 02 05 00 05 00'))).toThrow('tag 5 after tag 5');
     expect(() => decodeBody(Flexible, 0, bytes('01 01 01 05 0000000900'))).toThrow('tag 1 is longer than its field');
-    expect(() => decodeBody(Flexible, 0, bytes('01 01 01 02 00000009'))).toThrow('wants 4 bytes, 2 are left');
+    expect(() => decodeBody(Flexible, 0, bytes('01 01 01 02 00000009'))).toThrow('expected 4 bytes, found 2');
   });
 
-  it('refuses more tagged fields, and larger unknown ones, than the limits allow', () => {
+  it('limits the number of tagged fields and the size of unknown ones', () => {
     const limits = { ...READ_LIMITS, taggedFieldsMax: 2, unknownTagBytesMax: 4 };
-    expect(() => decodeBody(Flexible, 0, bytes('01 03'), limits)).toThrow('3 tagged fields, at most 2 are read');
+    expect(() => decodeBody(Flexible, 0, bytes('01 03'), limits)).toThrow('3 tagged fields exceed the limit of 2');
     expect(decodeBody(Flexible, 0, bytes('01 01 09 04 00000000'), limits)).toEqual({ names: [], count: 7 });
     expect(() => decodeBody(Flexible, 0, bytes('01 01 09 05 0000000000'), limits)).toThrow(
-      'tag 9, which no table knows',
+      'unknown tag 9 of 5 bytes exceeds the limit of 4',
     );
   });
 
-  it('refuses a body that would grow beyond its limit when decoded', () => {
+  it('rejects a body whose decoded size exceeds the limit', () => {
     const many = new Uint8Array(1_000_004).fill(1);
     many.set([0xc0, 0x84, 0x3d], 0);
     const limits = { ...READ_LIMITS, decodedBytesMax: 1_000_000 };
     expect(() => decodeBody(Flexible, 0, many, limits)).toThrow('more than 1000000 bytes when decoded');
   });
 
-  it('refuses varints that do not end', () => {
+  it('rejects unterminated varints', () => {
     expect(() => new Reader(bytes('ffffffffff01')).unsignedVarint()).toThrow('more than 5 bytes');
     expect(() => new Reader(bytes('ffffffffffffffffffff01')).varlong()).toThrow('more than 10 bytes');
-    expect(() => new Reader(bytes('80')).unsignedVarint()).toThrow('wants 1 bytes, 0 are left');
+    expect(() => new Reader(bytes('80')).unsignedVarint()).toThrow('expected 1 bytes, found 0');
   });
 
-  it('reads bytes as views, and a part of a larger buffer by its own bounds', () => {
+  it('returns bytes as views, and respects the bounds of a subarray', () => {
     const whole = bytes('ff 00000001 ff');
     const reader = new Reader(whole.subarray(1, 5));
     expect(reader.int32()).toBe(1);
-    expect(() => reader.int8()).toThrow('wants 1 bytes, 0 are left');
+    expect(() => reader.int8()).toThrow('expected 1 bytes, found 0');
     const view = new Reader(whole).slice(2);
     whole[0] = 7;
     expect(view[0]).toBe(7);

@@ -2,9 +2,9 @@ import type { ApiError, Uuid } from '@trunkline/kernel';
 import { malformed } from '../malformed.js';
 import { UUID_BYTES, readText, readUuid } from './text.js';
 
-/** Bounds of one message. A body may not cost more than these, whatever its lengths and counts claim. */
+/** The limits on decoding one message, whatever its lengths and counts claim. */
 export interface ReadLimits {
-  /** About what the decoded values may occupy, in bytes: views count as views, not with what they show. */
+  /** The approximate memory limit for decoded values. A view is charged for itself, not for the bytes it refers to. */
   readonly decodedBytesMax: number;
   /**
    * For a receiver that builds state or a response for each array element: the heap that this takes, charged against
@@ -12,9 +12,9 @@ export interface ReadLimits {
    * around it, because keys and error messages repeat them. Default: only the decoded values are charged.
    */
   readonly elementBytes?: number;
-  /** Tagged fields in one tag section. */
+  /** The limit on tagged fields in one tag section. */
   readonly taggedFieldsMax: number;
-  /** Bytes of one tagged field that no table knows. */
+  /** The size limit of one unknown tagged field. */
   readonly unknownTagBytesMax: number;
 }
 
@@ -27,13 +27,13 @@ export const READ_LIMITS: ReadLimits = Object.freeze({
 /** Strings up to this length, which covers every valid topic name, are part of `elementBytes`. */
 const ORDINARY_TEXT_BYTES_MAX = 320;
 
-/** Of the upper half of a number that a double holds exactly. */
+/** The bound on the upper 32 bits of an integer that a double represents exactly. */
 const HIGH_MAX = 2 ** 21;
 
 /**
- * Reads the wire's types one behind the other and never beyond `end`.
+ * Reads the protocol's primitive types sequentially, never beyond `end`.
  *
- * Views that it hands out share memory with `bytes`. Every refusal is an `ApiError` MALFORMED with the place in bytes.
+ * Returned views share memory with `bytes`. Invalid input throws an `ApiError` MALFORMED with the byte position.
  */
 export class Reader {
   readonly bytes: Uint8Array;
@@ -43,7 +43,7 @@ export class Reader {
   enclosingTextBytes = 0;
   at = 0;
   end: number;
-  /** What is being read, for the text of a refusal. */
+  /** The name of the message being read, for error messages. */
   what: string;
   #left: number;
   #view: DataView | undefined;
@@ -60,18 +60,18 @@ export class Reader {
     return this.end - this.at;
   }
 
-  /** What may still be charged, in bytes. */
+  /** The remaining memory budget in bytes. */
   get left(): number {
     return this.#left;
   }
 
-  /** Applies other limits to what follows. What was charged so far still counts. */
+  /** Applies new limits to the rest of the input. Earlier charges still count. */
   limitTo(limits: ReadLimits): void {
     this.#left += limits.decodedBytesMax - this.limits.decodedBytesMax;
     this.limits = limits;
   }
 
-  /** Goes back to where `at` and `left` were these. */
+  /** Restores earlier values of `at` and `left`. */
   rewind(at: number, left: number): void {
     this.at = at;
     this.#left = left;
@@ -81,15 +81,15 @@ export class Reader {
     return malformed(`${this.what}: ${why} at byte ${this.at} of ${this.end}`);
   }
 
-  /** Moves on by `length` bytes and tells where they begin. */
+  /** Consumes `length` bytes and returns their start position. */
   take(length: number): number {
     const from = this.at;
-    if (length > this.end - from) throw this.refuse(`wants ${length} bytes, ${this.end - from} are left`);
+    if (length > this.end - from) throw this.refuse(`expected ${length} bytes, found ${this.end - from}`);
     this.at = from + length;
     return from;
   }
 
-  /** Charges memory that the next values will occupy, before they are made. */
+  /** Charges the memory budget before values are allocated. */
   charge(decodedBytes: number): void {
     this.#left -= decodedBytes;
     if (this.#left < 0) throw this.refuse(`more than ${this.limits.decodedBytesMax} bytes when decoded`);
@@ -130,7 +130,7 @@ export class Reader {
     return this.int32() >>> 0;
   }
 
-  /** Offsets, times and ids are small as a rule: a view of the bytes, which costs more than to read one, is made for others. */
+  /** Most offsets, times and ids are small. Only large values use a DataView, which is expensive to create. */
   int64(): bigint {
     const from = this.take(8);
     const high = this.#int32At(from);
@@ -159,7 +159,7 @@ export class Reader {
     return readUuid(this.bytes, this.take(UUID_BYTES));
   }
 
-  /** At most five bytes; what does not fit 32 bits is cut off, as Kafka's reader does. */
+  /** Reads at most five bytes. Bits beyond 32 are discarded, as in Kafka. */
   unsignedVarint(): number {
     const first = this.bytes[this.take(1)]!;
     if (first < 0x80) return first;
@@ -189,12 +189,12 @@ export class Reader {
     throw this.refuse('a varint of more than 10 bytes');
   }
 
-  /** The length in front of compact strings, bytes and arrays; negative means null. */
+  /** Reads the length prefix of a compact string, byte array or array. A negative length means null. */
   compactLength(): number {
     return ((this.unsignedVarint() | 0) - 1) | 0;
   }
 
-  /** The text of the next `length` bytes. */
+  /** Decodes the next `length` bytes as UTF-8. */
   text(length: number): string {
     const from = this.take(length);
     this.charge(24 + length);

@@ -1,30 +1,30 @@
 import { type Uuid, ZERO_UUID, fromUtf8 } from '@trunkline/kernel';
 
-/** Longer texts are not remembered. */
-const REMEMBERED_BYTES_MAX = 48;
-const REMEMBERED_TEXTS_MAX = 512;
+/** Longer strings are not cached. */
+const CACHED_BYTES_MAX = 48;
+const CACHED_TEXTS_MAX = 512;
 
 /**
- * The last texts read, one a place: topic names, client ids and group names come again with each request, and a text
- * that is found here costs no memory and has its hash already. Holds at most 512 texts of 48 bytes, whatever peers send.
+ * A hash-indexed cache of recently read strings. Topic names, client ids and group names recur in every request, and a
+ * cached string needs no allocation or rehashing. It holds at most 512 strings of 48 bytes, whatever peers send.
  */
-const remembered: string[] = Array.from({ length: REMEMBERED_TEXTS_MAX }, () => '');
+const cache: string[] = Array.from({ length: CACHED_TEXTS_MAX }, () => '');
 
-/** The text of UTF-8 bytes from `at` to `end`. */
+/** Decodes the UTF-8 bytes from `at` to `end`. */
 export function readText(bytes: Uint8Array, at: number, end: number): string {
   const length = end - at;
-  if (length > REMEMBERED_BYTES_MAX) return fromUtf8(bytes.subarray(at, end));
+  if (length > CACHED_BYTES_MAX) return fromUtf8(bytes.subarray(at, end));
   let hash = length;
   for (let from = at; from < end; from++) {
     const byte = bytes[from]!;
     if (byte > 0x7f) return fromUtf8(bytes.subarray(at, end));
     hash = (Math.imul(hash, 31) + byte) | 0;
   }
-  const place = (hash ^ (hash >>> 11)) & (REMEMBERED_TEXTS_MAX - 1);
-  const before = remembered[place]!;
+  const slot = (hash ^ (hash >>> 11)) & (CACHED_TEXTS_MAX - 1);
+  const before = cache[slot]!;
   if (same(before, bytes, at, length)) return before;
   const text = ascii(bytes, at, end);
-  remembered[place] = text;
+  cache[slot] = text;
   return text;
 }
 
@@ -51,7 +51,7 @@ export const UUID_BYTES = 16;
 const UUID_DIGITS = 22;
 const uuidDigits = new Uint8Array(UUID_DIGITS);
 
-/** The uuid whose 16 bytes begin at `at`, in Kafka's text form. */
+/** Decodes the 16-byte UUID at `at` into Kafka's text form. */
 export function readUuid(bytes: Uint8Array, at: number): Uuid {
   let used = 0;
   let any = 0;
@@ -71,21 +71,23 @@ export function readUuid(bytes: Uint8Array, at: number): Uuid {
   return readText(uuidDigits, 0, UUID_DIGITS) as Uuid;
 }
 
-/** Writes the uuid's 16 bytes at `at`. Says false, having written nothing of use, when the text is no uuid. */
+/**
+ * Writes a UUID's 16 bytes at `at`. Returns false if the text is not a UUID; the bytes written are then meaningless.
+ */
 export function writeUuid(text: string, bytes: Uint8Array, at: number): boolean {
   if (text.length !== UUID_DIGITS) return false;
   let bits = 0;
-  let held = 0;
+  let bitCount = 0;
   let out = at;
   let bad = 0;
   for (let from = 0; from < UUID_DIGITS; from++) {
     const digit = DIGIT_VALUES[text.charCodeAt(from)] ?? -1;
     bad |= digit;
     bits = ((bits << 6) | digit) & 0xffff;
-    held += 6;
-    if (held < 8) continue;
-    held -= 8;
-    bytes[out++] = bits >>> held;
+    bitCount += 6;
+    if (bitCount < 8) continue;
+    bitCount -= 8;
+    bytes[out++] = bits >>> bitCount;
   }
   return bad >= 0 && (bits & 15) === 0;
 }

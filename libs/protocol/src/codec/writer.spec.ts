@@ -38,11 +38,11 @@ const Numbers = message({
 });
 
 describe('Writer', () => {
-  it('writes defaults for what is left out', () => {
+  it('writes defaults for omitted fields', () => {
     expect(hex(encodeBody(Example, 1, { name: 'a' }))).toBe('0001610009' + '0000');
   });
 
-  it('hands long bytes on as they are, and copies short ones', () => {
+  it('references long byte arrays, and copies short ones', () => {
     const long = new Uint8Array(COPIED_BYTES_MAX + 1).fill(1);
     const short = new Uint8Array(COPIED_BYTES_MAX).fill(2);
     const chunks = encodeBody(Example, 2, { name: null, blob: [long, short, long] });
@@ -51,23 +51,25 @@ describe('Writer', () => {
     expect(hex(chunks)).toBe(`00000901${'8306'}${'01'.repeat(257)}${'02'.repeat(256)}${'01'.repeat(257)}00`);
   });
 
-  it('never writes again into memory that it handed out', () => {
+  it('never overwrites memory that it has returned', () => {
     const first = encodeBody(Numbers, 0, { a: 1, b: 2n });
     const before = hex(first);
-    for (let turn = 0; turn < 20_000; turn++) encodeBody(Numbers, 0, { a: -1, b: -1n });
+    for (let round = 0; round < 20_000; round++) encodeBody(Numbers, 0, { a: -1, b: -1n });
     expect(hex(first)).toBe(before);
   });
 
-  it('writes texts beyond ASCII wherever its memory happens to end', () => {
+  it('writes non-ASCII strings across slab boundaries', () => {
     const wanted = '0019' + '61'.repeat(23) + 'c3a9' + '0009' + '0000';
-    for (let turn = 0; turn < 10_000; turn++) {
+    for (let round = 0; round < 10_000; round++) {
       const written = hex(encodeBody(Example, 1, { name: `${'a'.repeat(23)}é` }));
-      if (written !== wanted) expect([turn, written]).toEqual([turn, wanted]);
+      if (written !== wanted) expect([round, written]).toEqual([round, wanted]);
     }
   });
 
-  it('forgets a message that failed half way', () => {
-    expect(() => encodeBody(Example, 1, { name: 'a', port: -1 })).toThrow('Example.port is an uint16, not -1');
+  it('discards a partially written message after an error', () => {
+    expect(() => encodeBody(Example, 1, { name: 'a', port: -1 })).toThrow(
+      'Example.port must be a valid uint16, got -1',
+    );
     expect(hex(encodeBody(Numbers, 0, { a: 1, b: 2 }))).toBe('00010000000000000002');
   });
 
@@ -80,9 +82,9 @@ describe('Writer', () => {
     );
   });
 
-  it('refuses what a version has no place for, unless it may be dropped', () => {
+  it('rejects a field that the version lacks, unless it is ignorable', () => {
     expect(() => encodeBody(Example, 0, { name: 'a', port: 1 })).toThrow(
-      'UNSUPPORTED_VERSION: Example.port has no place',
+      'UNSUPPORTED_VERSION: Example.port is not supported',
     );
     expect(() => encodeBody(Example, 0, { name: null })).toThrow('UNSUPPORTED_VERSION: Example.name may not be null');
     expect(hex(encodeBody(Example, 0, { name: 'a', port: 9, note: 'dropped' }))).toBe('000161');
@@ -91,12 +93,14 @@ describe('Writer', () => {
     );
   });
 
-  it('refuses values that the wire cannot carry', () => {
-    expect(() => encodeBody(Numbers, 0, { a: 40_000, b: 0 })).toThrow('MALFORMED: Numbers.a is an int16, not 40000');
-    expect(() => encodeBody(Numbers, 0, { a: 0, b: 2n ** 63n })).toThrow('MALFORMED: Numbers.b is an int64');
-    expect(() => encodeBody(Numbers, 0, { a: 0, b: 0.5 })).toThrow('MALFORMED: Numbers.b is an int64');
+  it('rejects values that cannot be encoded', () => {
+    expect(() => encodeBody(Numbers, 0, { a: 40_000, b: 0 })).toThrow(
+      'MALFORMED: Numbers.a must be a valid int16, got 40000',
+    );
+    expect(() => encodeBody(Numbers, 0, { a: 0, b: 2n ** 63n })).toThrow('MALFORMED: Numbers.b must be an int64');
+    expect(() => encodeBody(Numbers, 0, { a: 0, b: 0.5 })).toThrow('MALFORMED: Numbers.b must be an int64');
     expect(() => encodeBody(Example, 1, { name: 'a'.repeat(32_768) })).toThrow(
-      'a string of 32768 bytes, at most 32767',
+      'a string of 32768 bytes exceeds the limit of 32767',
     );
   });
 
@@ -117,7 +121,7 @@ describe('Writer', () => {
     }
   });
 
-  it('refuses a text that is no uuid', () => {
+  it('rejects a string that is not a UUID', () => {
     const One = message({ name: 'One', versions: [0, 0], flexibleFrom: Infinity, type: struct({ id: uuid }) });
     expect(hex(encodeBody(One, 0, { id: '_____________________w' as Uuid }))).toBe('ff'.repeat(16));
     expect(() => encodeBody(One, 0, { id: '_____________________x' as Uuid })).toThrow('MALFORMED');

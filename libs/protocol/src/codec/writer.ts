@@ -3,15 +3,15 @@ import { malformed } from '../malformed.js';
 import { UUID_BYTES, writeUuid } from './text.js';
 
 const SLAB_BYTES = 64 * 1024;
-/** Longer bytes and records are handed on as chunks of their own; shorter ones cost less when copied. */
+/** Longer byte arrays become chunks of their own. Shorter ones are cheaper to copy. */
 export const COPIED_BYTES_MAX = 256;
 const STRING_BYTES_MAX = 32767;
 
 /**
- * Writes the wire's types one behind the other into slabs, and hands the result over as chunks.
+ * Writes the protocol's primitive types sequentially into slabs, and returns the result as chunks.
  *
- * Memory that was handed out is never written again, so a chunk may wait in a socket's queue for as long as it likes.
- * One message at a time: `begin`, write, `finish`.
+ * Returned memory is never overwritten, so a chunk can stay in a socket's queue indefinitely. It writes one message at
+ * a time: `begin`, the fields, then `finish`.
  */
 export class Writer {
   #slab = new Uint8Array(0);
@@ -21,22 +21,22 @@ export class Writer {
   #chunks: Uint8Array[] = [];
   #copies = 0;
 
-  /** Begins a message. What an earlier one left unfinished is forgotten. */
+  /** Starts a message, and discards an unfinished one. */
   begin(): void {
     this.#at = this.#start;
     this.#chunks = [];
     this.#copies = 0;
   }
 
-  /** The chunks of the message, in order; they belong to the caller. */
+  /** Returns the chunks of the message, which the caller then owns. */
   finish(): Uint8Array[] {
-    this.#cut();
+    this.#endChunk();
     const chunks = this.#chunks;
     this.#chunks = [];
     return chunks;
   }
 
-  /** As `finish`, after writing the message's length without these 4 bytes over its first 4 bytes. */
+  /** Like `finish`, but first overwrites the first 4 bytes with the size of the rest of the message. */
   finishFrame(): Uint8Array[] {
     const chunks = this.finish();
     const size = byteLength(chunks) - 4;
@@ -48,7 +48,7 @@ export class Writer {
     return chunks;
   }
 
-  #cut(): void {
+  #endChunk(): void {
     if (this.#at === this.#start) return;
     const chunk = this.#slab.subarray(this.#start, this.#at);
     if (this.#chunks.length === 0) this.#chunks = [chunk];
@@ -56,8 +56,8 @@ export class Writer {
     this.#start = this.#at;
   }
 
-  /** Makes room for `length` bytes and tells where they begin. */
-  #room(length: number): number {
+  /** Reserves `length` bytes and returns their start position. */
+  #reserve(length: number): number {
     if (this.#at + length > this.#slab.length) this.#grow(length);
     const from = this.#at;
     this.#at = from + length;
@@ -75,27 +75,27 @@ export class Writer {
   }
 
   bool(value: boolean): void {
-    const from = this.#room(1);
+    const from = this.#reserve(1);
     this.#slab[from] = value ? 1 : 0;
   }
 
   int8(value: number): void {
-    const from = this.#room(1);
+    const from = this.#reserve(1);
     this.#slab[from] = value;
   }
 
   int16(value: number): void {
-    const from = this.#room(2);
+    const from = this.#reserve(2);
     this.#view.setInt16(from, value);
   }
 
   int32(value: number): void {
-    const from = this.#room(4);
+    const from = this.#reserve(4);
     this.#view.setInt32(from, value);
   }
 
   int64(value: bigint | number): void {
-    const from = this.#room(8);
+    const from = this.#reserve(8);
     if (typeof value === 'bigint') {
       this.#view.setBigInt64(from, value);
       return;
@@ -105,17 +105,17 @@ export class Writer {
   }
 
   float64(value: number): void {
-    const from = this.#room(8);
+    const from = this.#reserve(8);
     this.#view.setFloat64(from, value);
   }
 
   uuid(value: string): void {
-    const from = this.#room(UUID_BYTES);
-    if (!writeUuid(value, this.#slab, from)) throw malformed('a uuid is 22 digits of URL-safe base64');
+    const from = this.#reserve(UUID_BYTES);
+    if (!writeUuid(value, this.#slab, from)) throw malformed('a UUID must be 22 characters of URL-safe base64');
   }
 
   unsignedVarint(value: number): void {
-    let from = this.#room(5);
+    let from = this.#reserve(5);
     let rest = value >>> 0;
     while (rest > 0x7f) {
       this.#slab[from++] = (rest & 0x7f) | 0x80;
@@ -137,7 +137,7 @@ export class Writer {
     this.int8(Number(rest));
   }
 
-  /** A text behind its length: an int16, or when `compact` an unsigned varint of the length + 1. */
+  /** Writes a string after its length: an int16, or if `compact`, an unsigned varint of the length + 1. */
   string(value: string, compact: boolean): void {
     const { length } = value;
     if (length < 64) {
@@ -148,7 +148,7 @@ export class Writer {
     }
     const encoded = utf8(value);
     if (encoded.length > STRING_BYTES_MAX) {
-      throw malformed(`a string of ${encoded.length} bytes, at most ${STRING_BYTES_MAX} fit`);
+      throw malformed(`a string of ${encoded.length} bytes exceeds the limit of ${STRING_BYTES_MAX}`);
     }
     this.#stringLength(encoded.length, compact);
     this.copied(encoded);
@@ -161,7 +161,7 @@ export class Writer {
 
   #ascii(value: string): boolean {
     const { length } = value;
-    const from = this.#room(length);
+    const from = this.#reserve(length);
     const slab = this.#slab;
     for (let at = 0; at < length; at++) {
       const code = value.charCodeAt(at);
@@ -172,20 +172,20 @@ export class Writer {
   }
 
   copied(bytes: Uint8Array): void {
-    const from = this.#room(bytes.length);
+    const from = this.#reserve(bytes.length);
     this.#slab.set(bytes, from);
   }
 
-  /** Copied when short, else referenced. */
+  /** Copies short byte arrays and references long ones. */
   bytes(bytes: Uint8Array): void {
     if (bytes.length <= COPIED_BYTES_MAX || this.#copies > 0) return this.copied(bytes);
-    this.#cut();
+    this.#endChunk();
     this.#chunks.push(bytes);
   }
 
-  /** Writes what `content` writes behind its size as an unsigned varint. Nothing inside is referenced. */
+  /** Writes `content`, prefixed with its size as an unsigned varint. All bytes inside it are copied. */
   sized(content: () => void): void {
-    const sizeAt = this.#room(1) - this.#start;
+    const sizeAt = this.#reserve(1) - this.#start;
     this.#copies += 1;
     content();
     this.#copies -= 1;

@@ -3,7 +3,7 @@ import { NO_ELEMENTS } from '../codec/defaults.js';
 import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt16, isInt32 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 
-// What one record that is sent costs most: its request and the answer, as the tables of 00-produce say in flexible versions.
+// The client's specialized codecs for the flexible versions of Produce. See `HotCodec`.
 
 interface PartitionData {
   readonly index: number;
@@ -23,7 +23,7 @@ interface Request {
   readonly topicData: readonly TopicData[];
 }
 
-/** Whether nothing is left out, null, out of range or in pieces: those are left to the table. */
+/** Whether the request is the common case: nothing is omitted, null, out of range or split into chunks. */
 function isPlain({ transactionalId, acks, timeoutMs, topicData }: Request, byId: boolean): boolean {
   if (transactionalId !== null && typeof transactionalId !== 'string') return false;
   if (!isInt16(acks) || !isInt32(timeoutMs) || !Array.isArray(topicData)) return false;
@@ -62,19 +62,19 @@ export const hotProduceRequest: HotWriter<Request> = (writer, version, request) 
   return true;
 };
 
-/** Bytes that an element has at least, and about what it occupies when decoded. */
+/** The minimum encoded size of a partition, and its approximate decoded size. */
 const PARTITION_BYTES_MIN = 33;
 const PARTITION_DECODED_BYTES = 200;
 const NO_LEADER = Object.freeze({ leaderId: -1, leaderEpoch: -1 });
 
-/** Undefined where something went wrong: then there are texts, tags or refused records. */
+/** Returns undefined, to fall back, if there are record errors, an error message or tags. */
 function readPartition(reader: Reader) {
   const index = reader.int32();
   const errorCode = reader.int16();
   const baseOffset = reader.int64();
   const logAppendTimeMs = reader.int64();
   const logStartOffset = reader.int64();
-  // No refused record, no text, no tag.
+  // No record errors, error message or tags.
   if (reader.unsignedVarint() !== 1 || reader.unsignedVarint() !== 0 || reader.unsignedVarint() !== 0) return undefined;
   return {
     index,

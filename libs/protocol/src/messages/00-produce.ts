@@ -16,18 +16,18 @@ import {
   withDefault,
 } from '../schema.js';
 import { hotProduceRequest, hotProduceResponse } from './00-produce-hot.js';
-import { hotServedRequest, hotServedResponse } from './00-produce-served-hot.js';
+import { hotBrokerRequest, hotBrokerResponse } from './00-produce-broker-hot.js';
 
 /**
  * Produce (0): appends record batches to partitions.
  *
- * v3 transactional id; the first version that is served, though 0 to 2 are shown.
- * v5 answers the log start offset.
+ * v3 transactional id; the oldest supported version, although 0 to 2 are advertised.
+ * v5 returns the log start offset.
  * v7 allows zstd.
- * v8 tells which records of a batch were refused.
+ * v8 reports which records of a batch were rejected.
  * v9 is flexible.
- * v10 names the new leader and where it listens (KIP-951).
- * v12 adds partitions to a transaction by the way (KIP-890).
+ * v10 returns the new leader and its endpoint (KIP-951).
+ * v12 adds partitions to a transaction implicitly (KIP-890).
  * v13 names topics by id (KIP-516).
  */
 
@@ -112,8 +112,8 @@ export const Produce = api({
   flexibleFrom: 9,
   request,
   response,
-  hotRequest: { from: 9, write: hotProduceRequest, read: hotServedRequest },
-  hotResponse: { from: 9, read: hotProduceResponse, write: hotServedResponse },
+  hotRequest: { from: 9, write: hotProduceRequest, read: hotBrokerRequest },
+  hotResponse: { from: 9, read: hotProduceResponse, write: hotBrokerResponse },
 });
 export type ProduceRequest = RequestOf<typeof Produce>;
 export type ProduceResponse = ResponseOf<typeof Produce>;

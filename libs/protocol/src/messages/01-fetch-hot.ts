@@ -4,7 +4,7 @@ import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 
-// What consumers and followers ask again and again, and the answer, as the tables of 01-fetch say in flexible versions.
+// The specialized codecs that consumers and followers use for the flexible versions of Fetch. See `HotCodec`.
 
 type Int64 = bigint | number;
 
@@ -47,7 +47,7 @@ export const REPLICA_STATE_TAG = 1;
 /** An int32, an int64, and no tags. */
 export const REPLICA_STATE_BYTES = 13;
 
-/** Whether it says who asks and from where, and nothing else: nothing to be forgotten, nothing out of range. */
+/** Whether the request is the common case: no forgotten topics, no tags but the replica state, nothing out of range. */
 function isPlain(request: Request, version: number): boolean {
   const byId = version >= 13;
   const { maxBytes = MAX_BYTES, isolationLevel = 0, sessionId = 0, sessionEpoch = -1, topics, rackId = '' } = request;
@@ -69,7 +69,7 @@ function isPlain(request: Request, version: number): boolean {
   return true;
 }
 
-/** A replica id of -1 with an epoch of -1 would be left out. */
+/** The generic writer would omit a replica id and epoch of -1. */
 function isFollower({ replicaId, replicaEpoch }: NonNullable<Request['replicaState']>): boolean {
   return isInt32(replicaId!) && replicaId! >= 0 && typeof replicaEpoch === 'bigint' && isInt64(replicaEpoch);
 }
@@ -78,9 +78,9 @@ function isInt64(value: bigint): boolean {
   return BigInt.asIntN(64, value) === value;
 }
 
-function isPlainPartition(asked: FetchPartition): boolean {
-  const { partition, currentLeaderEpoch = -1, partitionMaxBytes, fetchOffset } = asked;
-  const { lastFetchedEpoch = -1, logStartOffset = -1, replicaDirectoryId, highWatermark } = asked;
+function isPlainPartition(requested: FetchPartition): boolean {
+  const { partition, currentLeaderEpoch = -1, partitionMaxBytes, fetchOffset } = requested;
+  const { lastFetchedEpoch = -1, logStartOffset = -1, replicaDirectoryId, highWatermark } = requested;
   if (!isInt32(lastFetchedEpoch) || !Number.isSafeInteger(logStartOffset)) return false;
   if (replicaDirectoryId !== undefined || highWatermark !== undefined) return false;
   if (typeof fetchOffset !== 'number' || !Number.isSafeInteger(fetchOffset)) return false;
@@ -122,9 +122,9 @@ function writeReplicaState(writer: Writer, state: Request['replicaState']): void
   writer.unsignedVarint(0);
 }
 
-function writePartition(writer: Writer, asked: FetchPartition): void {
-  const { partition, currentLeaderEpoch = -1, fetchOffset, partitionMaxBytes } = asked;
-  const { lastFetchedEpoch = -1, logStartOffset = -1 } = asked;
+function writePartition(writer: Writer, requested: FetchPartition): void {
+  const { partition, currentLeaderEpoch = -1, fetchOffset, partitionMaxBytes } = requested;
+  const { lastFetchedEpoch = -1, logStartOffset = -1 } = requested;
   writer.int32(partition);
   writer.int32(currentLeaderEpoch);
   writer.int64(fetchOffset);
@@ -134,14 +134,14 @@ function writePartition(writer: Writer, asked: FetchPartition): void {
   writer.unsignedVarint(0);
 }
 
-/** Bytes that an element has at least, and about what it occupies when decoded. */
+/** The minimum encoded size of a partition, and its approximate decoded size. */
 const PARTITION_BYTES_MIN = 37;
 const PARTITION_DECODED_BYTES = 400;
 const NO_DIVERGENCE = Object.freeze({ epoch: -1, endOffset: -1n });
 const NO_LEADER = Object.freeze({ leaderId: -1, leaderEpoch: -1 });
 const NO_SNAPSHOT = Object.freeze({ endOffset: -1n, epoch: -1 });
 
-/** Undefined where there is more than records: aborted transactions, tags. */
+/** Returns undefined, to fall back, if there are aborted transactions or tags. */
 function readPartition(reader: Reader) {
   const partitionIndex = reader.int32();
   const errorCode = reader.int16();

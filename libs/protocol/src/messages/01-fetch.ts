@@ -17,21 +17,21 @@ import {
   withDefault,
 } from '../schema.js';
 import { hotFetchRequest, hotFetchResponse } from './01-fetch-hot.js';
-import { hotServedRequest, hotServedResponse } from './01-fetch-served-hot.js';
+import { hotBrokerRequest, hotBrokerResponse } from './01-fetch-broker-hot.js';
 
 /**
- * Fetch (1): reads whole record batches from partitions; also what followers copy their leader with.
+ * Fetch (1): reads complete record batches from partitions; followers also replicate with it.
  *
  * v4 isolation level and aborted transactions; the first version with batches of format 2 only.
  * v7 sessions: only what changed is sent (KIP-227).
  * v9 fences a client whose metadata is stale (KIP-320).
  * v10 allows zstd.
- * v11 the client’s rack, and a nearer replica in the answer (KIP-392).
- * v12 is flexible and can say where logs part.
+ * v11 the client’s rack, and a nearer replica in the response (KIP-392).
+ * v12 is flexible and reports the diverging epoch.
  * v13 names topics by id (KIP-516).
  * v15 moves the replica’s id and epoch into a tag.
- * v16 names new leaders and where they listen (KIP-951).
- * v17, v18 carry tags that only brokers fill.
+ * v16 returns new leaders and their endpoints (KIP-951).
+ * v17, v18 carry tags that only brokers set.
  */
 
 const request = struct({
@@ -159,7 +159,7 @@ const response = struct({
   ),
 });
 
-/** Fetch (1): reads whole record batches from partitions; also what followers copy their leader with. */
+/** Fetch (1): reads complete record batches from partitions; followers also replicate with it. */
 export const Fetch = api({
   key: 1,
   name: 'Fetch',
@@ -167,8 +167,8 @@ export const Fetch = api({
   flexibleFrom: 12,
   request,
   response,
-  hotRequest: { from: 12, read: hotServedRequest, write: hotFetchRequest },
-  hotResponse: { from: 12, read: hotFetchResponse, write: hotServedResponse },
+  hotRequest: { from: 12, read: hotBrokerRequest, write: hotFetchRequest },
+  hotResponse: { from: 12, read: hotFetchResponse, write: hotBrokerResponse },
 });
 export type FetchRequest = RequestOf<typeof Fetch>;
 export type FetchResponse = ResponseOf<typeof Fetch>;

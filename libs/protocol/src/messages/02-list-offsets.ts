@@ -4,7 +4,7 @@ import { array, ignorable, int16, int32, int64, int8, since, string, struct, wit
 /**
  * ListOffsets (2): the offset at a timestamp, or at either end of a log.
  *
- * v1 one offset a partition.
+ * v1 one offset per partition.
  * v2 read_committed stops at the last stable offset (KIP-98).
  * v4 fences a client whose metadata is stale (KIP-320).
  * v6 is flexible.

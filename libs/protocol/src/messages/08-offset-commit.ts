@@ -17,11 +17,11 @@ import {
 /**
  * OffsetCommit (8): stores a group’s offsets.
  *
- * v2 to v4 a retention of the client’s own; later the broker’s applies.
+ * v2 to v4 a client-specified retention; later versions use the broker’s.
  * v6 the leader epoch of the last record read.
  * v7 static members.
  * v8 is flexible.
- * v9 members of the consumer protocol (KIP-848): a stale epoch is told apart.
+ * v9 members of the consumer protocol (KIP-848): a stale epoch has its own error.
  * v10 names topics by id.
  */
 

@@ -20,11 +20,11 @@ import {
 /**
  * OffsetFetch (9): reads a group’s offsets.
  *
- * v2 null topics means all; an error of the whole answer.
+ * v2 null topics means all; a top-level error code.
  * v5 leader epochs.
  * v6 is flexible.
- * v7 may ask to wait out open transactions (KIP-447).
- * v8 several groups at once.
+ * v7 can require stable offsets (KIP-447).
+ * v8 several groups per request.
  * v9 member id and epoch (KIP-848).
  * v10 names topics by id.
  */

@@ -6,8 +6,8 @@ import { array, between, ignorable, int16, int32, int8, nullable, since, string,
  *
  * v1 key types: 0 group, 1 transaction.
  * v3 is flexible.
- * v4 many keys at once; the single key and its answer are gone.
- * v5 tells clients that TRANSACTION_ABORTABLE is known.
+ * v4 several keys per request, replacing the single key.
+ * v5 signals support for TRANSACTION_ABORTABLE.
  * v6 key type 2: share partition.
  */
 

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { ignorable, int16, int32, nullable, since, string, struct } from '../schema.js';
 
 /**
- * Heartbeat (12): keeps a member of a classic group alive, and tells it of rebalances.
+ * Heartbeat (12): keeps a member of a classic group alive, and notifies it of rebalances.
  *
  * v3 static members.
  * v4 is flexible.
@@ -20,7 +20,7 @@ const response = struct({
   errorCode: int16,
 });
 
-/** Heartbeat (12): keeps a member of a classic group alive, and tells it of rebalances. */
+/** Heartbeat (12): keeps a member of a classic group alive, and notifies it of rebalances. */
 export const Heartbeat = api({ key: 12, name: 'Heartbeat', versions: [0, 4], flexibleFrom: 4, request, response });
 export type HeartbeatRequest = RequestOf<typeof Heartbeat>;
 export type HeartbeatResponse = ResponseOf<typeof Heartbeat>;

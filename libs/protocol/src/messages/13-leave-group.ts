@@ -4,7 +4,7 @@ import { array, ignorable, int16, int32, nullable, since, string, struct, until,
 /**
  * LeaveGroup (13): leaves a classic group.
  *
- * v3 several members at once, which an admin may use to remove static ones.
+ * v3 several members per request, which an admin may use to remove static ones.
  * v4 is flexible.
  * v5 the reason for leaving.
  */

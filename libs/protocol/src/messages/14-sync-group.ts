@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bytes, ignorable, int16, int32, nullable, since, string, struct } from '../schema.js';
 
 /**
- * SyncGroup (14): hands out the assignment of a classic group: the leader brings it, everybody waits for his part.
+ * SyncGroup (14): distributes the leader’s assignment to the members of a classic group.
  *
  * v3 static members.
  * v4 is flexible.
@@ -32,7 +32,7 @@ const response = struct({
   assignment: bytes,
 });
 
-/** SyncGroup (14): hands out the assignment of a classic group: the leader brings it, everybody waits for his part. */
+/** SyncGroup (14): distributes the leader’s assignment to the members of a classic group. */
 export const SyncGroup = api({ key: 14, name: 'SyncGroup', versions: [0, 5], flexibleFrom: 4, request, response });
 export type SyncGroupRequest = RequestOf<typeof SyncGroup>;
 export type SyncGroupResponse = ResponseOf<typeof SyncGroup>;

@@ -7,7 +7,7 @@ import { array, bool, bytes, ignorable, int16, int32, nullable, since, string, s
  * v3 authorized operations.
  * v4 static members.
  * v5 is flexible.
- * v6 a group that is not there is an error with a text, and no longer Dead (KIP-1043).
+ * v6 a missing group is an error with a message instead of the state Dead (KIP-1043).
  */
 
 const request = struct({

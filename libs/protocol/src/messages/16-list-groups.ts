@@ -6,7 +6,7 @@ import { array, ignorable, int16, int32, since, string, struct } from '../schema
  *
  * v3 is flexible.
  * v4 filters by state.
- * v5 filters by type, and tells it.
+ * v5 filters by type, and returns it.
  */
 
 const request = struct({

@@ -4,7 +4,7 @@ import { array, int16, string, struct } from '../schema.js';
 /**
  * SaslHandshake (17): agrees on a SASL mechanism.
  *
- * v0 the exchange follows as bare bytes without Kafka’s headers; v1 in SaslAuthenticate. Never flexible.
+ * v0 the exchange follows as raw bytes without Kafka’s headers; v1 in SaslAuthenticate. Never flexible.
  */
 
 const request = struct({

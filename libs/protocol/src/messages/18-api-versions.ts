@@ -2,12 +2,12 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, ignorable, int16, int32, int64, since, string, struct, tagged } from '../schema.js';
 
 /**
- * ApiVersions (18): what a broker speaks, and which features are on.
+ * ApiVersions (18): the API versions and features that a broker supports.
  *
- * The response always has header 0, so that a client can read it whatever it asked (KIP-511).
- * v0 is also the answer to a version that the broker does not know.
- * v3 is flexible, names the client’s software, and tells features.
- * v4 may show features whose least level is 0.
+ * The response always has header 0, so that a client can read it in any version (KIP-511).
+ * v0 is also the response to a version that the broker does not support.
+ * v3 is flexible, names the client’s software, and returns features.
+ * v4 may list features whose minimum level is 0.
  */
 
 const request = struct({
@@ -59,7 +59,7 @@ const response = struct({
   zkMigrationReady: ignorable(tagged(3, since(3, bool, false))),
 });
 
-/** ApiVersions (18): what a broker speaks, and which features are on. */
+/** ApiVersions (18): the API versions and features that a broker supports. */
 export const ApiVersions = api({ key: 18, name: 'ApiVersions', versions: [0, 4], flexibleFrom: 3, request, response });
 export type ApiVersionsRequest = RequestOf<typeof ApiVersions>;
 export type ApiVersionsResponse = ResponseOf<typeof ApiVersions>;

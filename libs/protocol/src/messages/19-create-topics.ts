@@ -18,9 +18,9 @@ import {
 /**
  * CreateTopics (19): creates topics.
  *
- * v2 the oldest that is served.
- * v4 -1 stands for the broker’s default of partitions and replicas.
- * v5 is flexible, and tells partitions, replicas and configs of what was made.
+ * v2 the oldest supported version.
+ * v4 -1 selects the broker’s default partition count and replication factor.
+ * v5 is flexible, and returns the new topic’s partition count, replication factor and configs.
  * v7 the new topic’s id.
  */
 

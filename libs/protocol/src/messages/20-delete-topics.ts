@@ -18,7 +18,7 @@ import {
  * DeleteTopics (20): deletes topics.
  *
  * v4 is flexible.
- * v5 a text beside the code.
+ * v5 an error message.
  * v6 by name or by id.
  */
 

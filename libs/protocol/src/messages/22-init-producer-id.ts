@@ -5,9 +5,9 @@ import { bool, int16, int32, int64, nullable, since, string, struct, withDefault
  * InitProducerId (22): a producer id and epoch, for idempotent and transactional producers.
  *
  * v2 is flexible.
- * v3 brings its own id and epoch to have the epoch raised (KIP-360).
- * v4, v5 tell which error codes the client knows.
- * v6 two-phase commit (KIP-939): not shown to clients, not stable.
+ * v3 sends the current id and epoch to bump the epoch (KIP-360).
+ * v4, v5 signal which error codes the client supports.
+ * v6 two-phase commit (KIP-939): unstable and not advertised.
  */
 
 const request = struct({

@@ -2,10 +2,10 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, ignorable, int16, int32, int64, since, string, struct, withDefault } from '../schema.js';
 
 /**
- * OffsetForLeaderEpoch (23): where a leader epoch ended, to find where two logs part (KIP-320).
+ * OffsetForLeaderEpoch (23): the end offset of a leader epoch, to find where two logs diverge (KIP-320).
  *
  * v2 fences a client whose metadata is stale.
- * v3 the asking replica’s id.
+ * v3 the requesting replica’s id.
  * v4 is flexible.
  */
 
@@ -42,7 +42,7 @@ const response = struct({
   ),
 });
 
-/** OffsetForLeaderEpoch (23): where a leader epoch ended, to find where two logs part (KIP-320). */
+/** OffsetForLeaderEpoch (23): the end offset of a leader epoch, to find where two logs diverge (KIP-320). */
 export const OffsetForLeaderEpoch = api({
   key: 23,
   name: 'OffsetForLeaderEpoch',

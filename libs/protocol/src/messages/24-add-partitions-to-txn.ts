@@ -5,8 +5,8 @@ import { array, bool, ignorable, int16, int32, int64, since, string, struct, unt
  * AddPartitionsToTxn (24): adds partitions to a transaction.
  *
  * v3 is flexible.
- * v4 many transactions at once, which brokers use to verify; clients stay at 3.
- * v5 tells that TRANSACTION_ABORTABLE is known.
+ * v4 several transactions per request, which brokers use for verification; clients stay at 3.
+ * v5 signals support for TRANSACTION_ABORTABLE.
  */
 
 const addPartitionsToTxnTopic = struct({

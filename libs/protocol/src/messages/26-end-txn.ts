@@ -5,7 +5,7 @@ import { bool, ignorable, int16, int32, int64, since, string, struct } from '../
  * EndTxn (26): commits or aborts a transaction.
  *
  * v3 is flexible.
- * v5 answers the id and the raised epoch that go on (KIP-890).
+ * v5 returns the producer id and bumped epoch for the next transaction (KIP-890).
  */
 
 const request = struct({

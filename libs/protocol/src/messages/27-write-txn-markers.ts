@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, ignorable, int16, int32, int64, int8, since, string, struct } from '../schema.js';
 
 /**
- * WriteTxnMarkers (27): writes the markers that end transactions into the partitions; between brokers, and for an admin who ends a hanging one.
+ * WriteTxnMarkers (27): writes transaction markers, for a coordinator or an admin who aborts a hanging transaction.
  *
  * v1 is flexible.
  * v2 the transaction’s version (KIP-1228).
@@ -45,7 +45,7 @@ const response = struct({
   ),
 });
 
-/** WriteTxnMarkers (27): writes the markers that end transactions into the partitions; between brokers, and for an admin who ends a hanging one. */
+/** WriteTxnMarkers (27): writes transaction markers, for a coordinator or an admin who aborts a hanging transaction. */
 export const WriteTxnMarkers = api({
   key: 27,
   name: 'WriteTxnMarkers',

@@ -4,7 +4,7 @@ import { array, ignorable, int16, int32, int64, nullable, since, string, struct 
 /**
  * TxnOffsetCommit (28): stores a group’s offsets inside a transaction.
  *
- * v3 is flexible; member and generation fence the stale.
+ * v3 is flexible; member and generation fence stale members.
  * v5 needs no AddOffsetsToTxn before it (KIP-890).
  */
 

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
- * AlterConfigs (33): replaces all configs of a resource; what is not named falls back to its default.
+ * AlterConfigs (33): replaces all configs of a resource; omitted configs revert to their defaults.
  *
  * v2 is flexible.
  */
@@ -35,7 +35,7 @@ const response = struct({
   ),
 });
 
-/** AlterConfigs (33): replaces all configs of a resource; what is not named falls back to its default. */
+/** AlterConfigs (33): replaces all configs of a resource; omitted configs revert to their defaults. */
 export const AlterConfigs = api({
   key: 33,
   name: 'AlterConfigs',

@@ -2,10 +2,10 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, ignorable, int16, int32, int64, nullable, since, string, struct } from '../schema.js';
 
 /**
- * DescribeLogDirs (35): what a broker’s directories hold, with sizes.
+ * DescribeLogDirs (35): the replicas in a broker’s log directories, with their sizes.
  *
  * v2 is flexible.
- * v3 an error of the whole answer.
+ * v3 a top-level error code.
  * v4 size and free space of the volume.
  * v5 whether a directory is cordoned.
  */
@@ -48,7 +48,7 @@ const response = struct({
   ),
 });
 
-/** DescribeLogDirs (35): what a broker’s directories hold, with sizes. */
+/** DescribeLogDirs (35): the replicas in a broker’s log directories, with their sizes. */
 export const DescribeLogDirs = api({
   key: 35,
   name: 'DescribeLogDirs',

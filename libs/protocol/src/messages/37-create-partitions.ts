@@ -5,7 +5,7 @@ import { array, bool, int16, int32, nullable, string, struct, withDefault } from
  * CreatePartitions (37): adds partitions to topics.
  *
  * v2 is flexible.
- * v3 tells that a throttled request has its own error code.
+ * v3 signals support for the throttling error code.
  */
 
 const request = struct({

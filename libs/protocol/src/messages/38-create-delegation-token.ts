@@ -2,10 +2,10 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bytes, int16, int32, int64, nullable, since, string, struct } from '../schema.js';
 
 /**
- * CreateDelegationToken (38): makes a delegation token.
+ * CreateDelegationToken (38): creates a delegation token.
  *
  * v2 is flexible.
- * v3 on behalf of another.
+ * v3 on behalf of another principal.
  */
 
 const request = struct({
@@ -34,7 +34,7 @@ const response = struct({
   throttleTimeMs: int32,
 });
 
-/** CreateDelegationToken (38): makes a delegation token. */
+/** CreateDelegationToken (38): creates a delegation token. */
 export const CreateDelegationToken = api({
   key: 38,
   name: 'CreateDelegationToken',

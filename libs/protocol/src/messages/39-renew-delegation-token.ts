@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { bytes, int16, int32, int64, struct } from '../schema.js';
 
 /**
- * RenewDelegationToken (39): prolongs a delegation token.
+ * RenewDelegationToken (39): renews a delegation token.
  *
  * v2 is flexible.
  */
@@ -18,7 +18,7 @@ const response = struct({
   throttleTimeMs: int32,
 });
 
-/** RenewDelegationToken (39): prolongs a delegation token. */
+/** RenewDelegationToken (39): renews a delegation token. */
 export const RenewDelegationToken = api({
   key: 39,
   name: 'RenewDelegationToken',

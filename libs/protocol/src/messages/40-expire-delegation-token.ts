@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { bytes, int16, int32, int64, struct } from '../schema.js';
 
 /**
- * ExpireDelegationToken (40): lets a delegation token end.
+ * ExpireDelegationToken (40): expires a delegation token.
  *
  * v2 is flexible.
  */
@@ -18,7 +18,7 @@ const response = struct({
   throttleTimeMs: int32,
 });
 
-/** ExpireDelegationToken (40): lets a delegation token end. */
+/** ExpireDelegationToken (40): expires a delegation token. */
 export const ExpireDelegationToken = api({
   key: 40,
   name: 'ExpireDelegationToken',

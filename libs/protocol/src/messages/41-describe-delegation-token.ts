@@ -5,7 +5,7 @@ import { array, bytes, int16, int32, int64, nullable, since, string, struct } fr
  * DescribeDelegationToken (41): lists delegation tokens.
  *
  * v2 is flexible.
- * v3 tells who asked for it.
+ * v3 returns the requester.
  */
 
 const request = struct({

@@ -2,9 +2,9 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, ignorable, int16, int32, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
- * AlterPartitionReassignments (45): moves partitions to other brokers; null replicas calls a move off.
+ * AlterPartitionReassignments (45): moves partitions to other brokers; null replicas cancels a reassignment.
  *
- * v1 may forbid to change the number of replicas (KIP-860).
+ * v1 can forbid changing the replication factor (KIP-860).
  */
 
 const request = struct({
@@ -42,7 +42,7 @@ const response = struct({
   ),
 });
 
-/** AlterPartitionReassignments (45): moves partitions to other brokers; null replicas calls a move off. */
+/** AlterPartitionReassignments (45): moves partitions to other brokers; null replicas cancels a reassignment. */
 export const AlterPartitionReassignments = api({
   key: 45,
   name: 'AlterPartitionReassignments',

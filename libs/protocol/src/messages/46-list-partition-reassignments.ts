@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
- * ListPartitionReassignments (46): the moves of partitions that go on.
+ * ListPartitionReassignments (46): the reassignments in progress.
  */
 
 const request = struct({
@@ -39,7 +39,7 @@ const response = struct({
   ),
 });
 
-/** ListPartitionReassignments (46): the moves of partitions that go on. */
+/** ListPartitionReassignments (46): the reassignments in progress. */
 export const ListPartitionReassignments = api({
   key: 46,
   name: 'ListPartitionReassignments',

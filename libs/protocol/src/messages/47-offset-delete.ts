@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, string, struct } from '../schema.js';
 
 /**
- * OffsetDelete (47): deletes a group’s offsets of topics that nobody in it subscribes. Never flexible.
+ * OffsetDelete (47): deletes a group’s offsets for topics that it does not subscribe to. Never flexible.
  */
 
 const request = struct({
@@ -35,7 +35,7 @@ const response = struct({
   ),
 });
 
-/** OffsetDelete (47): deletes a group’s offsets of topics that nobody in it subscribes. Never flexible. */
+/** OffsetDelete (47): deletes a group’s offsets for topics that it does not subscribe to. Never flexible. */
 export const OffsetDelete = api({
   key: 47,
   name: 'OffsetDelete',

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bytes, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
- * AlterUserScramCredentials (51): sets and deletes SCRAM credentials; the salted password is made by the client.
+ * AlterUserScramCredentials (51): sets and deletes SCRAM credentials; the salted password is computed by the client.
  */
 
 const request = struct({
@@ -34,7 +34,7 @@ const response = struct({
   ),
 });
 
-/** AlterUserScramCredentials (51): sets and deletes SCRAM credentials; the salted password is made by the client. */
+/** AlterUserScramCredentials (51): sets and deletes SCRAM credentials; the salted password is computed by the client. */
 export const AlterUserScramCredentials = api({
   key: 51,
   name: 'AlterUserScramCredentials',

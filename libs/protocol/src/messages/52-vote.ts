@@ -17,10 +17,10 @@ import {
 } from '../schema.js';
 
 /**
- * Vote (52): asks a voter of the metadata quorum for its vote.
+ * Vote (52): requests a vote from a voter of the metadata quorum.
  *
  * v1 directory ids.
- * v2 a vote before the vote (KIP-996).
+ * v2 pre-vote (KIP-996).
  */
 
 const request = struct({
@@ -76,7 +76,7 @@ const response = struct({
   ),
 });
 
-/** Vote (52): asks a voter of the metadata quorum for its vote. */
+/** Vote (52): requests a vote from a voter of the metadata quorum. */
 export const Vote = api({ key: 52, name: 'Vote', versions: [0, 2], flexibleFrom: 0, request, response });
 export type VoteRequest = RequestOf<typeof Vote>;
 export type VoteResponse = ResponseOf<typeof Vote>;

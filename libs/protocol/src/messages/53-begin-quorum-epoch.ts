@@ -15,9 +15,9 @@ import {
 } from '../schema.js';
 
 /**
- * BeginQuorumEpoch (53): tells voters of a new quorum leader.
+ * BeginQuorumEpoch (53): announces a new quorum leader to the voters.
  *
- * v1 is flexible, with directory ids and end points.
+ * v1 is flexible, with directory ids and endpoints.
  */
 
 const request = struct({
@@ -80,7 +80,7 @@ const response = struct({
   ),
 });
 
-/** BeginQuorumEpoch (53): tells voters of a new quorum leader. */
+/** BeginQuorumEpoch (53): announces a new quorum leader to the voters. */
 export const BeginQuorumEpoch = api({
   key: 53,
   name: 'BeginQuorumEpoch',

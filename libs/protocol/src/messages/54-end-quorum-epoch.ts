@@ -18,7 +18,7 @@ import {
 /**
  * EndQuorumEpoch (54): a quorum leader steps down.
  *
- * v1 is flexible, with directory ids and end points.
+ * v1 is flexible, with directory ids and endpoints.
  */
 
 const request = struct({

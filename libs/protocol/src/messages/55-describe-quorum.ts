@@ -2,10 +2,10 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, ignorable, int16, int32, int64, nullable, since, string, struct, uint16, uuid } from '../schema.js';
 
 /**
- * DescribeQuorum (55): leader, voters and observers of the metadata quorum, and how far they are.
+ * DescribeQuorum (55): leader, voters and observers of the metadata quorum, and their progress.
  *
  * v1 timestamps of fetches.
- * v2 directory ids, end points, texts of errors.
+ * v2 directory ids, endpoints, error messages.
  */
 
 const request = struct({
@@ -66,7 +66,7 @@ const response = struct({
   ),
 });
 
-/** DescribeQuorum (55): leader, voters and observers of the metadata quorum, and how far they are. */
+/** DescribeQuorum (55): leader, voters and observers of the metadata quorum, and their progress. */
 export const DescribeQuorum = api({
   key: 55,
   name: 'DescribeQuorum',

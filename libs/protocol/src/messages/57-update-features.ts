@@ -18,7 +18,7 @@ import {
  * UpdateFeatures (57): raises or lowers features.
  *
  * v1 kinds of upgrade, and a dry run.
- * v2 no longer answers for each feature.
+ * v2 no longer returns a result per feature.
  */
 
 const request = struct({

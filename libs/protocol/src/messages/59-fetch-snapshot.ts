@@ -17,9 +17,9 @@ import {
 } from '../schema.js';
 
 /**
- * FetchSnapshot (59): reads a piece of a metadata snapshot.
+ * FetchSnapshot (59): reads a chunk of a metadata snapshot.
  *
- * v1 directory id of the asking replica in a tag.
+ * v1 directory id of the requesting replica in a tag.
  */
 
 const request = struct({
@@ -88,7 +88,7 @@ const response = struct({
   ),
 });
 
-/** FetchSnapshot (59): reads a piece of a metadata snapshot. */
+/** FetchSnapshot (59): reads a chunk of a metadata snapshot. */
 export const FetchSnapshot = api({
   key: 59,
   name: 'FetchSnapshot',

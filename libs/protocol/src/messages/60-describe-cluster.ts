@@ -2,9 +2,9 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, int16, int32, int8, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
- * DescribeCluster (60): id, controller and end points of a cluster.
+ * DescribeCluster (60): id, controller and endpoints of a cluster.
  *
- * v1 end points of brokers or of controllers.
+ * v1 endpoints of brokers or of controllers.
  * v2 brokers that are fenced, on request (KIP-1073).
  */
 
@@ -33,7 +33,7 @@ const response = struct({
   clusterAuthorizedOperations: withDefault(int32, -2147483648),
 });
 
-/** DescribeCluster (60): id, controller and end points of a cluster. */
+/** DescribeCluster (60): id, controller and endpoints of a cluster. */
 export const DescribeCluster = api({
   key: 60,
   name: 'DescribeCluster',

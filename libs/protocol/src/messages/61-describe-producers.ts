@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
- * DescribeProducers (61): the producers that a partition remembers, and since when a transaction is open.
+ * DescribeProducers (61): the active producers of a partition, and their open transactions.
  */
 
 const request = struct({
@@ -40,7 +40,7 @@ const response = struct({
   ),
 });
 
-/** DescribeProducers (61): the producers that a partition remembers, and since when a transaction is open. */
+/** DescribeProducers (61): the active producers of a partition, and their open transactions. */
 export const DescribeProducers = api({
   key: 61,
   name: 'DescribeProducers',

@@ -18,10 +18,10 @@ import {
 /**
  * BrokerRegistration (62): a broker registers with the controller.
  *
- * v1 whether it moves from ZooKeeper.
+ * v1 whether it is migrating from ZooKeeper.
  * v2 its directories (KIP-858).
  * v3 its epoch before a clean shutdown (KIP-966).
- * v4 features whose least level is 0.
+ * v4 features whose minimum level is 0.
  */
 
 const request = struct({

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, int16, int32, int64, nullable, since, struct, tagged, uuid, withDefault } from '../schema.js';
 
 /**
- * BrokerHeartbeat (63): a broker says that it lives, how far its metadata is, and what it wants.
+ * BrokerHeartbeat (63): a broker reports its liveness, its metadata offset and its desired state.
  *
  * v1 directories that went offline.
  * v2 directories that are cordoned.
@@ -26,7 +26,7 @@ const response = struct({
   shouldShutDown: bool,
 });
 
-/** BrokerHeartbeat (63): a broker says that it lives, how far its metadata is, and what it wants. */
+/** BrokerHeartbeat (63): a broker reports its liveness, its metadata offset and its desired state. */
 export const BrokerHeartbeat = api({
   key: 63,
   name: 'BrokerHeartbeat',

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { int16, int32, nullable, string, struct } from '../schema.js';
 
 /**
- * UnregisterBroker (64): forgets a broker that is gone for good.
+ * UnregisterBroker (64): removes the registration of a decommissioned broker.
  */
 
 const request = struct({
@@ -15,7 +15,7 @@ const response = struct({
   errorMessage: nullable(string),
 });
 
-/** UnregisterBroker (64): forgets a broker that is gone for good. */
+/** UnregisterBroker (64): removes the registration of a decommissioned broker. */
 export const UnregisterBroker = api({
   key: 64,
   name: 'UnregisterBroker',

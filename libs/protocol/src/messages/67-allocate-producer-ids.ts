@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { int16, int32, int64, struct, withDefault } from '../schema.js';
 
 /**
- * AllocateProducerIds (67): a broker takes a block of producer ids from the controller.
+ * AllocateProducerIds (67): a broker requests a block of producer ids from the controller.
  */
 
 const request = struct({
@@ -17,7 +17,7 @@ const response = struct({
   producerIdLen: int32,
 });
 
-/** AllocateProducerIds (67): a broker takes a block of producer ids from the controller. */
+/** AllocateProducerIds (67): a broker requests a block of producer ids from the controller. */
 export const AllocateProducerIds = api({
   key: 67,
   name: 'AllocateProducerIds',

@@ -17,7 +17,7 @@ import {
 /**
  * ConsumerGroupDescribe (69): state, members and assignments of groups of the consumer protocol.
  *
- * v1 tells the kind of each member.
+ * v1 returns the type of each member.
  */
 
 const request = struct({

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, struct, uuid, withDefault } from '../schema.js';
 
 /**
- * AssignReplicasToDirs (73): a broker tells in which directory its replicas are (KIP-858).
+ * AssignReplicasToDirs (73): a broker reports the directory of each replica (KIP-858).
  */
 
 const request = struct({
@@ -46,7 +46,7 @@ const response = struct({
   ),
 });
 
-/** AssignReplicasToDirs (73): a broker tells in which directory its replicas are (KIP-858). */
+/** AssignReplicasToDirs (73): a broker reports the directory of each replica (KIP-858). */
 export const AssignReplicasToDirs = api({
   key: 73,
   name: 'AssignReplicasToDirs',

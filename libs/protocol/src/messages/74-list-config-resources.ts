@@ -4,7 +4,7 @@ import { array, ignorable, int16, int32, int8, since, string, struct } from '../
 /**
  * ListConfigResources (74): the resources that have configs of their own.
  *
- * v0 client metrics only; v1 the kinds that are asked for (KIP-1142).
+ * v0 client metrics only; v1 filters by resource type (KIP-1142).
  */
 
 const request = struct({

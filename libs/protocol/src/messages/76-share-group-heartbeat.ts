@@ -2,9 +2,9 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
- * ShareGroupHeartbeat (76): keeps a member of a share group alive, and brings its assignment (KIP-932).
+ * ShareGroupHeartbeat (76): keeps a member of a share group alive, and returns its assignment (KIP-932).
  *
- * v0 was an early access and has gone.
+ * v0 was an early-access version and has been removed.
  */
 
 const request = struct({
@@ -37,7 +37,7 @@ const response = struct({
   ),
 });
 
-/** ShareGroupHeartbeat (76): keeps a member of a share group alive, and brings its assignment (KIP-932). */
+/** ShareGroupHeartbeat (76): keeps a member of a share group alive, and returns its assignment (KIP-932). */
 export const ShareGroupHeartbeat = api({
   key: 76,
   name: 'ShareGroupHeartbeat',

@@ -4,7 +4,7 @@ import { array, bool, int16, int32, nullable, since, string, struct, uint16, uui
 /**
  * AddRaftVoter (80): adds a voter to the metadata quorum (KIP-853).
  *
- * v1 may answer before the change is committed.
+ * v1 may respond before the change is committed.
  */
 
 const request = struct({

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
- * InitializeShareGroupState (83): begins the state of share partitions; between brokers.
+ * InitializeShareGroupState (83): initializes the state of share partitions; between brokers.
  */
 
 const request = struct({
@@ -36,7 +36,7 @@ const response = struct({
   ),
 });
 
-/** InitializeShareGroupState (83): begins the state of share partitions; between brokers. */
+/** InitializeShareGroupState (83): initializes the state of share partitions; between brokers. */
 export const InitializeShareGroupState = api({
   key: 83,
   name: 'InitializeShareGroupState',

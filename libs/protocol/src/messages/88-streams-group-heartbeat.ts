@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, int16, int32, int64, int8, nullable, string, struct, uint16, withDefault } from '../schema.js';
 
 /**
- * StreamsGroupHeartbeat (88): the one request of the streams protocol: topology, tasks, offsets (KIP-1071).
+ * StreamsGroupHeartbeat (88): the streams protocol’s heartbeat, with topology, tasks and offsets (KIP-1071).
  */
 
 const requestKeyValue = struct({
@@ -125,7 +125,7 @@ const response = struct({
   ),
 });
 
-/** StreamsGroupHeartbeat (88): the one request of the streams protocol: topology, tasks, offsets (KIP-1071). */
+/** StreamsGroupHeartbeat (88): the streams protocol’s heartbeat, with topology, tasks and offsets (KIP-1071). */
 export const StreamsGroupHeartbeat = api({
   key: 88,
   name: 'StreamsGroupHeartbeat',

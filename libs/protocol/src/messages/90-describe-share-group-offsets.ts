@@ -14,9 +14,9 @@ import {
 } from '../schema.js';
 
 /**
- * DescribeShareGroupOffsets (90): where share groups begin to read.
+ * DescribeShareGroupOffsets (90): the start offsets of share groups.
  *
- * v1 how far they lag.
+ * v1 their lag.
  */
 
 const request = struct({
@@ -62,7 +62,7 @@ const response = struct({
   ),
 });
 
-/** DescribeShareGroupOffsets (90): where share groups begin to read. */
+/** DescribeShareGroupOffsets (90): the start offsets of share groups. */
 export const DescribeShareGroupOffsets = api({
   key: 90,
   name: 'DescribeShareGroupOffsets',

@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
- * AlterShareGroupOffsets (91): sets where a share group begins to read.
+ * AlterShareGroupOffsets (91): sets a share group’s start offsets.
  */
 
 const request = struct({
@@ -39,7 +39,7 @@ const response = struct({
   ),
 });
 
-/** AlterShareGroupOffsets (91): sets where a share group begins to read. */
+/** AlterShareGroupOffsets (91): sets a share group’s start offsets. */
 export const AlterShareGroupOffsets = api({
   key: 91,
   name: 'AlterShareGroupOffsets',

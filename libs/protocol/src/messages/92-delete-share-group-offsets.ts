@@ -2,7 +2,7 @@ import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
- * DeleteShareGroupOffsets (92): forgets where a share group begins to read.
+ * DeleteShareGroupOffsets (92): deletes a share group’s start offsets.
  */
 
 const request = struct({
@@ -28,7 +28,7 @@ const response = struct({
   ),
 });
 
-/** DeleteShareGroupOffsets (92): forgets where a share group begins to read. */
+/** DeleteShareGroupOffsets (92): deletes a share group’s start offsets. */
 export const DeleteShareGroupOffsets = api({
   key: 92,
   name: 'DeleteShareGroupOffsets',

@@ -1,8 +1,8 @@
-// What control batches hold: keys, and values of transaction markers and of the quorum’s own records.
+// The keys and values of control records: transaction markers and the metadata quorum's records.
 import { message } from '../api.js';
 import { type Decoded, array, int16, int32, int64, since, string, struct, uint16, uuid } from '../schema.js';
 
-/** The second half of a control record’s key, behind an int16 version: 0 abort, 1 commit, 2 and up the quorum’s own. */
+/** A control record's key after its int16 version: 0 is abort, 1 is commit, and higher types belong to the quorum. */
 export const ControlRecordTypeSchema = message({
   name: 'ControlRecordTypeSchema',
   versions: [0, 0],
@@ -29,7 +29,7 @@ const voter = struct({
   voterDirectoryId: since(1, uuid),
 });
 
-/** The value of the record with which a quorum leader begins its reign. */
+/** The record with which a quorum leader starts its epoch. */
 export const LeaderChangeMessage = message({
   name: 'LeaderChangeMessage',
   versions: [0, 1],
@@ -66,7 +66,7 @@ export const SnapshotFooterRecord = message({
 });
 export type SnapshotFooterRecord = Decoded<typeof SnapshotFooterRecord>;
 
-/** The version of the quorum’s own protocol. */
+/** The version of the quorum protocol. */
 export const KRaftVersionRecord = message({
   name: 'KRaftVersionRecord',
   versions: [0, 0],

@@ -1,4 +1,4 @@
-// What consumers of the classic protocol put into JoinGroup and SyncGroup, behind an int16 version.
+// The classic consumer protocol's payloads in JoinGroup and SyncGroup, each after an int16 version.
 import { message } from '../api.js';
 import {
   type Decoded,
@@ -13,7 +13,7 @@ import {
   withDefault,
 } from '../schema.js';
 
-/** What a member brings to JoinGroup: its topics, and what it owned before. */
+/** A member's subscription in JoinGroup: its topics and previously owned partitions. */
 export const ConsumerProtocolSubscription = message({
   name: 'ConsumerProtocolSubscription',
   versions: [0, 3],
@@ -38,7 +38,7 @@ export const ConsumerProtocolSubscription = message({
 });
 export type ConsumerProtocolSubscription = Decoded<typeof ConsumerProtocolSubscription>;
 
-/** What a member gets from SyncGroup: its partitions. */
+/** A member's assignment in SyncGroup. */
 export const ConsumerProtocolAssignment = message({
   name: 'ConsumerProtocolAssignment',
   versions: [0, 3],

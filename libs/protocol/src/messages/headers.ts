@@ -1,8 +1,10 @@
-// The headers in front of every request and response.
+// The request and response headers.
 import { message } from '../api.js';
 import { type Decoded, classic, int16, int32, nullable, string, struct } from '../schema.js';
 
-/** In front of each request. Version 1 with classic bodies, 2 with flexible ones; the client id is classic in both. */
+/**
+ * Version 1 precedes classic requests, and version 2 flexible ones. The client id uses the classic encoding in both.
+ */
 export const RequestHeader = message({
   name: 'RequestHeader',
   versions: [1, 2],
@@ -16,7 +18,7 @@ export const RequestHeader = message({
 });
 export type RequestHeader = Decoded<typeof RequestHeader>;
 
-/** In front of each response. Version 0 with classic bodies and always with ApiVersions, 1 with the other flexible ones. */
+/** Version 0 precedes classic responses and all ApiVersions responses, and version 1 the other flexible ones. */
 export const ResponseHeader = message({
   name: 'ResponseHeader',
   versions: [0, 1],

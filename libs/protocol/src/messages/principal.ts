@@ -1,8 +1,8 @@
-// How a broker tells another on whose behalf it forwards a request.
+// The identity of the client for which a broker forwards a request.
 import { message } from '../api.js';
 import { type Decoded, bool, string, struct } from '../schema.js';
 
-/** The principal inside an Envelope, behind an int16 version. */
+/** The principal in an Envelope, after an int16 version. */
 export const DefaultPrincipalData = message({
   name: 'DefaultPrincipalData',
   versions: [0, 0],

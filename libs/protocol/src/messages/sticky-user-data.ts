@@ -1,8 +1,8 @@
-// What the sticky assignors of Kafka's clients put into a subscription's user data, without any version in front.
+// The subscription user data of Kafka's sticky assignors. It has no version prefix.
 import { message } from '../api.js';
 import { type Decoded, array, int32, since, string, struct } from '../schema.js';
 
-/** Of the eager sticky assignor: what the member had, and from version 1 on in which generation. */
+/** For the eager sticky assignor: the member's previous assignment and, from version 1, its generation. */
 export const StickyUserData = message({
   name: 'StickyUserData',
   versions: [0, 1],
@@ -14,7 +14,7 @@ export const StickyUserData = message({
 });
 export type StickyUserData = Decoded<typeof StickyUserData>;
 
-/** Of the cooperative sticky assignor: the generation; what the member has stands in its owned partitions. */
+/** For the cooperative sticky assignor: the generation. The assignment is in the subscription's owned partitions. */
 export const CooperativeStickyUserData = message({
   name: 'CooperativeStickyUserData',
   versions: [0, 0],

@@ -16,7 +16,7 @@ import {
   withDefault,
 } from '../schema.js';
 
-/** A member’s way to the target. */
+/** The key of a member's current assignment. */
 export const ConsumerGroupCurrentMemberAssignmentKey = recordMessage({
   key: 8,
   name: 'ConsumerGroupCurrentMemberAssignmentKey',
@@ -35,7 +35,7 @@ const topicPartitions = struct({
   assignmentEpochs: tagged(0, nullable(array(int32))),
 });
 
-/** What the member has, and what it still has to give up. */
+/** The member's assigned partitions and those pending revocation. */
 export const ConsumerGroupCurrentMemberAssignmentValue = recordMessage({
   key: 8,
   name: 'ConsumerGroupCurrentMemberAssignmentValue',
@@ -51,7 +51,7 @@ export const ConsumerGroupCurrentMemberAssignmentValue = recordMessage({
 });
 export type ConsumerGroupCurrentMemberAssignmentValue = Decoded<typeof ConsumerGroupCurrentMemberAssignmentValue>;
 
-/** A member. */
+/** The key of a member's metadata. */
 export const ConsumerGroupMemberMetadataKey = recordMessage({
   key: 5,
   name: 'ConsumerGroupMemberMetadataKey',
@@ -64,7 +64,7 @@ export const ConsumerGroupMemberMetadataKey = recordMessage({
 });
 export type ConsumerGroupMemberMetadataKey = Decoded<typeof ConsumerGroupMemberMetadataKey>;
 
-/** What a member said of itself. */
+/** The member's metadata and subscription. */
 export const ConsumerGroupMemberMetadataValue = recordMessage({
   key: 5,
   name: 'ConsumerGroupMemberMetadataValue',
@@ -97,7 +97,7 @@ export const ConsumerGroupMemberMetadataValue = recordMessage({
 });
 export type ConsumerGroupMemberMetadataValue = Decoded<typeof ConsumerGroupMemberMetadataValue>;
 
-/** A group. */
+/** The key of a group's metadata. */
 export const ConsumerGroupMetadataKey = recordMessage({
   key: 3,
   name: 'ConsumerGroupMetadataKey',
@@ -122,7 +122,7 @@ export const ConsumerGroupMetadataValue = recordMessage({
 });
 export type ConsumerGroupMetadataValue = Decoded<typeof ConsumerGroupMetadataValue>;
 
-/** The partitions of a group’s topics, as old brokers wrote them. */
+/** The key of a group's partition metadata, which only older brokers write. */
 export const ConsumerGroupPartitionMetadataKey = recordMessage({
   key: 4,
   name: 'ConsumerGroupPartitionMetadataKey',
@@ -158,7 +158,7 @@ export const ConsumerGroupPartitionMetadataValue = recordMessage({
 });
 export type ConsumerGroupPartitionMetadataValue = Decoded<typeof ConsumerGroupPartitionMetadataValue>;
 
-/** A regular expression that members subscribe to. */
+/** The key of a subscribed regular expression. */
 export const ConsumerGroupRegularExpressionKey = recordMessage({
   key: 16,
   name: 'ConsumerGroupRegularExpressionKey',
@@ -171,7 +171,7 @@ export const ConsumerGroupRegularExpressionKey = recordMessage({
 });
 export type ConsumerGroupRegularExpressionKey = Decoded<typeof ConsumerGroupRegularExpressionKey>;
 
-/** The topics that it matched. */
+/** The topics that the regular expression matched. */
 export const ConsumerGroupRegularExpressionValue = recordMessage({
   key: 16,
   name: 'ConsumerGroupRegularExpressionValue',
@@ -185,7 +185,7 @@ export const ConsumerGroupRegularExpressionValue = recordMessage({
 });
 export type ConsumerGroupRegularExpressionValue = Decoded<typeof ConsumerGroupRegularExpressionValue>;
 
-/** A member’s part of the target. */
+/** The key of a member's target assignment. */
 export const ConsumerGroupTargetAssignmentMemberKey = recordMessage({
   key: 7,
   name: 'ConsumerGroupTargetAssignmentMemberKey',
@@ -198,7 +198,7 @@ export const ConsumerGroupTargetAssignmentMemberKey = recordMessage({
 });
 export type ConsumerGroupTargetAssignmentMemberKey = Decoded<typeof ConsumerGroupTargetAssignmentMemberKey>;
 
-/** What the member is to have. */
+/** The member's target assignment. */
 export const ConsumerGroupTargetAssignmentMemberValue = recordMessage({
   key: 7,
   name: 'ConsumerGroupTargetAssignmentMemberValue',
@@ -215,7 +215,7 @@ export const ConsumerGroupTargetAssignmentMemberValue = recordMessage({
 });
 export type ConsumerGroupTargetAssignmentMemberValue = Decoded<typeof ConsumerGroupTargetAssignmentMemberValue>;
 
-/** A group’s target. */
+/** The key of a group's target assignment metadata. */
 export const ConsumerGroupTargetAssignmentMetadataKey = recordMessage({
   key: 6,
   name: 'ConsumerGroupTargetAssignmentMetadataKey',
@@ -227,7 +227,7 @@ export const ConsumerGroupTargetAssignmentMetadataKey = recordMessage({
 });
 export type ConsumerGroupTargetAssignmentMetadataKey = Decoded<typeof ConsumerGroupTargetAssignmentMetadataKey>;
 
-/** The epoch of the target. */
+/** The epoch of the target assignment. */
 export const ConsumerGroupTargetAssignmentMetadataValue = recordMessage({
   key: 6,
   name: 'ConsumerGroupTargetAssignmentMetadataValue',

@@ -16,7 +16,7 @@ import {
   withDefault,
 } from '../schema.js';
 
-/** A config of a resource was set, or taken away by a null value. */
+/** Sets a resource's config, or deletes it if the value is null. */
 export const ConfigRecord = recordMessage({
   key: 4,
   name: 'ConfigRecord',
@@ -51,7 +51,7 @@ export const ClientQuotaRecord = recordMessage({
 });
 export type ClientQuotaRecord = Decoded<typeof ClientQuotaRecord>;
 
-/** A feature’s level; 0 switches it off. */
+/** Sets a feature's level. Level 0 disables the feature. */
 export const FeatureLevelRecord = recordMessage({
   key: 12,
   name: 'FeatureLevelRecord',
@@ -64,7 +64,7 @@ export const FeatureLevelRecord = recordMessage({
 });
 export type FeatureLevelRecord = Decoded<typeof FeatureLevelRecord>;
 
-/** A block of producer ids was handed out; tells the first id of the next. */
+/** Allocates a block of producer ids, and holds the first id of the next block. */
 export const ProducerIdsRecord = recordMessage({
   key: 15,
   name: 'ProducerIdsRecord',

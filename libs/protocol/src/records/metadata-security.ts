@@ -22,7 +22,7 @@ export const AccessControlEntryRecord = recordMessage({
 });
 export type AccessControlEntryRecord = Decoded<typeof AccessControlEntryRecord>;
 
-/** An ACL went. */
+/** Removes an ACL. */
 export const RemoveAccessControlEntryRecord = recordMessage({
   key: 19,
   name: 'RemoveAccessControlEntryRecord',
@@ -51,7 +51,7 @@ export const UserScramCredentialRecord = recordMessage({
 });
 export type UserScramCredentialRecord = Decoded<typeof UserScramCredentialRecord>;
 
-/** A user’s SCRAM credential went. */
+/** Removes a user's SCRAM credential. */
 export const RemoveUserScramCredentialRecord = recordMessage({
   key: 22,
   name: 'RemoveUserScramCredentialRecord',
@@ -82,7 +82,7 @@ export const DelegationTokenRecord = recordMessage({
 });
 export type DelegationTokenRecord = Decoded<typeof DelegationTokenRecord>;
 
-/** A delegation token went. */
+/** Removes a delegation token. */
 export const RemoveDelegationTokenRecord = recordMessage({
   key: 26,
   name: 'RemoveDelegationTokenRecord',

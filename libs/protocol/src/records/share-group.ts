@@ -3,7 +3,7 @@
 import { recordMessage } from '../api.js';
 import { type Decoded, array, int32, int64, int8, nullable, string, struct, tagged, uuid } from '../schema.js';
 
-/** A member’s place. */
+/** The key of a member's current assignment. */
 export const ShareGroupCurrentMemberAssignmentKey = recordMessage({
   key: 14,
   name: 'ShareGroupCurrentMemberAssignmentKey',
@@ -21,7 +21,7 @@ const topicPartitions = struct({
   partitions: array(int32),
 });
 
-/** What the member has. */
+/** The member's current assignment. */
 export const ShareGroupCurrentMemberAssignmentValue = recordMessage({
   key: 14,
   name: 'ShareGroupCurrentMemberAssignmentValue',
@@ -36,7 +36,7 @@ export const ShareGroupCurrentMemberAssignmentValue = recordMessage({
 });
 export type ShareGroupCurrentMemberAssignmentValue = Decoded<typeof ShareGroupCurrentMemberAssignmentValue>;
 
-/** A member. */
+/** The key of a member's metadata. */
 export const ShareGroupMemberMetadataKey = recordMessage({
   key: 10,
   name: 'ShareGroupMemberMetadataKey',
@@ -49,7 +49,7 @@ export const ShareGroupMemberMetadataKey = recordMessage({
 });
 export type ShareGroupMemberMetadataKey = Decoded<typeof ShareGroupMemberMetadataKey>;
 
-/** What a member said of itself. */
+/** The member's metadata and subscription. */
 export const ShareGroupMemberMetadataValue = recordMessage({
   key: 10,
   name: 'ShareGroupMemberMetadataValue',
@@ -64,7 +64,7 @@ export const ShareGroupMemberMetadataValue = recordMessage({
 });
 export type ShareGroupMemberMetadataValue = Decoded<typeof ShareGroupMemberMetadataValue>;
 
-/** A group. */
+/** The key of a group's metadata. */
 export const ShareGroupMetadataKey = recordMessage({
   key: 11,
   name: 'ShareGroupMetadataKey',
@@ -89,7 +89,7 @@ export const ShareGroupMetadataValue = recordMessage({
 });
 export type ShareGroupMetadataValue = Decoded<typeof ShareGroupMetadataValue>;
 
-/** The share partitions of a group. */
+/** The key of a group's share partition metadata. */
 export const ShareGroupStatePartitionMetadataKey = recordMessage({
   key: 15,
   name: 'ShareGroupStatePartitionMetadataKey',
@@ -112,7 +112,7 @@ const topicInfo = struct({
   topicName: string,
 });
 
-/** Which of them have a state, are getting one, or lose it. */
+/** The share partitions whose state is initialized, initializing or being deleted. */
 export const ShareGroupStatePartitionMetadataValue = recordMessage({
   key: 15,
   name: 'ShareGroupStatePartitionMetadataValue',
@@ -126,7 +126,7 @@ export const ShareGroupStatePartitionMetadataValue = recordMessage({
 });
 export type ShareGroupStatePartitionMetadataValue = Decoded<typeof ShareGroupStatePartitionMetadataValue>;
 
-/** A member’s part of the target. */
+/** The key of a member's target assignment. */
 export const ShareGroupTargetAssignmentMemberKey = recordMessage({
   key: 13,
   name: 'ShareGroupTargetAssignmentMemberKey',
@@ -139,7 +139,7 @@ export const ShareGroupTargetAssignmentMemberKey = recordMessage({
 });
 export type ShareGroupTargetAssignmentMemberKey = Decoded<typeof ShareGroupTargetAssignmentMemberKey>;
 
-/** What the member is to have. */
+/** The member's target assignment. */
 export const ShareGroupTargetAssignmentMemberValue = recordMessage({
   key: 13,
   name: 'ShareGroupTargetAssignmentMemberValue',
@@ -156,7 +156,7 @@ export const ShareGroupTargetAssignmentMemberValue = recordMessage({
 });
 export type ShareGroupTargetAssignmentMemberValue = Decoded<typeof ShareGroupTargetAssignmentMemberValue>;
 
-/** A group’s target. */
+/** The key of a group's target assignment metadata. */
 export const ShareGroupTargetAssignmentMetadataKey = recordMessage({
   key: 12,
   name: 'ShareGroupTargetAssignmentMetadataKey',
@@ -168,7 +168,7 @@ export const ShareGroupTargetAssignmentMetadataKey = recordMessage({
 });
 export type ShareGroupTargetAssignmentMetadataKey = Decoded<typeof ShareGroupTargetAssignmentMetadataKey>;
 
-/** The epoch of the target. */
+/** The epoch of the target assignment. */
 export const ShareGroupTargetAssignmentMetadataValue = recordMessage({
   key: 12,
   name: 'ShareGroupTargetAssignmentMetadataValue',

@@ -1,9 +1,8 @@
-// Records of __share_group_state: what share groups have delivered (KIP-932).
-// On disk: a key is an int16 with the table’s key, then the body; a value is an int16 version, then the body.
+// Records of __share_group_state: the delivery state of share groups (KIP-932).
 import { recordMessage } from '../api.js';
 import { type Decoded, array, int16, int32, int64, int8, string, struct, tagged, uuid } from '../schema.js';
 
-/** A share partition. */
+/** The key of a share partition's snapshot. */
 export const ShareSnapshotKey = recordMessage({
   key: 0,
   name: 'ShareSnapshotKey',
@@ -17,7 +16,7 @@ export const ShareSnapshotKey = recordMessage({
 });
 export type ShareSnapshotKey = Decoded<typeof ShareSnapshotKey>;
 
-/** All of its state. */
+/** The full state of a share partition. */
 export const ShareSnapshotValue = recordMessage({
   key: 0,
   name: 'ShareSnapshotValue',
@@ -43,7 +42,7 @@ export const ShareSnapshotValue = recordMessage({
 });
 export type ShareSnapshotValue = Decoded<typeof ShareSnapshotValue>;
 
-/** A share partition. */
+/** The key of a share partition's update. */
 export const ShareUpdateKey = recordMessage({
   key: 1,
   name: 'ShareUpdateKey',
@@ -57,7 +56,7 @@ export const ShareUpdateKey = recordMessage({
 });
 export type ShareUpdateKey = Decoded<typeof ShareUpdateKey>;
 
-/** What changed since its last snapshot. */
+/** The changes since the share partition's last snapshot. */
 export const ShareUpdateValue = recordMessage({
   key: 1,
   name: 'ShareUpdateValue',

@@ -3,7 +3,7 @@
 import { recordMessage } from '../api.js';
 import { type Decoded, array, int16, int32, int64, int8, nullable, since, string, struct, tagged } from '../schema.js';
 
-/** A transaction. */
+/** The key of a transaction. */
 export const TransactionLogKey = recordMessage({
   key: 0,
   name: 'TransactionLogKey',
@@ -15,7 +15,7 @@ export const TransactionLogKey = recordMessage({
 });
 export type TransactionLogKey = Decoded<typeof TransactionLogKey>;
 
-/** Its producer, state and partitions; a record without a value takes it away. */
+/** The transaction's producer, state and partitions. A tombstone deletes it. */
 export const TransactionLogValue = recordMessage({
   key: 0,
   name: 'TransactionLogValue',

@@ -14,17 +14,17 @@ import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 import { REPLICA_STATE_BYTES, REPLICA_STATE_SINCE, REPLICA_STATE_TAG } from './01-fetch-hot.js';
 
-// The broker's side of 01-fetch-hot: what it reads of consumers and followers, and what it answers when all is well.
+// The broker's specialized codecs for the common Fetch requests and responses.
 
 type Int64 = bigint | number;
 
-/** Bytes that an element has at least, and about what it occupies when decoded. */
+/** The minimum encoded size of a partition, and its approximate decoded size. */
 const PARTITION_BYTES_MIN = 33;
 const PARTITION_DECODED_BYTES = 200;
-const INDIFFERENT = 0x7fff_ffff_ffff_ffffn;
+const NO_HIGH_WATERMARK = 0x7fff_ffff_ffff_ffffn;
 const NO_REPLICA = Object.freeze({ replicaId: -1, replicaEpoch: -1n });
 
-/** Undefined where there are tags: a follower that waits for the watermark. */
+/** Returns undefined, to fall back, if there are tags, such as a follower's high watermark. */
 function readPartition(reader: Reader) {
   const partition = reader.int32();
   const currentLeaderEpoch = reader.int32();
@@ -41,7 +41,7 @@ function readPartition(reader: Reader) {
     logStartOffset,
     partitionMaxBytes,
     replicaDirectoryId: ZERO_UUID,
-    highWatermark: INDIFFERENT,
+    highWatermark: NO_HIGH_WATERMARK,
   };
 }
 
@@ -62,7 +62,7 @@ function readPartitions(reader: Reader, topic: string, topicId: Uuid): Topic | u
   return { topic, topicId, partitions };
 }
 
-/** Who asks, as the last thing of the request; undefined where more is said than that. */
+/** Reads the replica state tag that ends the request. Returns undefined, to fall back, if there are other tags. */
 function readReplicaState(reader: Reader, version: number) {
   const tags = reader.unsignedVarint();
   if (tags === 0) return NO_REPLICA;
@@ -88,7 +88,7 @@ interface Request {
   readonly rackId: string;
 }
 
-export const hotServedRequest: HotReader<Request> = (reader, version) => {
+export const hotBrokerRequest: HotReader<Request> = (reader, version) => {
   const replicaId = version < REPLICA_STATE_SINCE ? reader.int32() : -1;
   const maxWaitMs = reader.int32();
   const minBytes = reader.int32();
@@ -117,7 +117,7 @@ export const hotServedRequest: HotReader<Request> = (reader, version) => {
   };
 };
 
-interface PartitionAnswer {
+interface PartitionResponse {
   readonly partitionIndex: number;
   readonly errorCode: number;
   readonly highWatermark: Int64;
@@ -138,34 +138,34 @@ interface Response {
   readonly responses: readonly {
     readonly topic?: string | undefined;
     readonly topicId?: Uuid | undefined;
-    readonly partitions: readonly PartitionAnswer[];
+    readonly partitions: readonly PartitionResponse[];
   }[];
   readonly nodeEndpoints?: readonly unknown[] | undefined;
 }
 
-/** Whether it holds records and offsets that are numbers, and nothing else. */
+/** Whether the response is the common case: only records and numeric offsets. */
 function isPlain(response: Response, byId: boolean): boolean {
   const { throttleTimeMs, errorCode, sessionId, responses, nodeEndpoints } = response;
   if (!isInt32(throttleTimeMs) || !isInt16(errorCode!) || !isInt32(sessionId!)) return false;
   if (!Array.isArray(responses) || (nodeEndpoints !== undefined && nodeEndpoints.length > 0)) return false;
   for (const { topic, topicId, partitions } of responses as Response['responses']) {
     if (typeof (byId ? topicId : topic) !== 'string' || !Array.isArray(partitions)) return false;
-    for (const partition of partitions as readonly PartitionAnswer[]) if (!isPlainPartition(partition)) return false;
+    for (const partition of partitions as readonly PartitionResponse[]) if (!isPlainPartition(partition)) return false;
   }
   return true;
 }
 
-function isPlainPartition(answer: PartitionAnswer): boolean {
-  const { partitionIndex, errorCode, preferredReadReplica, abortedTransactions, records } = answer;
+function isPlainPartition(result: PartitionResponse): boolean {
+  const { partitionIndex, errorCode, preferredReadReplica, abortedTransactions, records } = result;
   if (!isInt32(partitionIndex) || !isInt16(errorCode) || !isInt32(preferredReadReplica!)) return false;
-  const { highWatermark, lastStableOffset, logStartOffset, divergingEpoch, currentLeader, snapshotId } = answer;
+  const { highWatermark, lastStableOffset, logStartOffset, divergingEpoch, currentLeader, snapshotId } = result;
   if (!Number.isSafeInteger(highWatermark) || !Number.isSafeInteger(lastStableOffset)) return false;
   if (!Number.isSafeInteger(logStartOffset) || !Array.isArray(records)) return false;
   if (divergingEpoch !== undefined || currentLeader !== undefined || snapshotId !== undefined) return false;
   return abortedTransactions === null || (Array.isArray(abortedTransactions) && abortedTransactions.length === 0);
 }
 
-export const hotServedResponse: HotWriter<Response> = (writer, version, response) => {
+export const hotBrokerResponse: HotWriter<Response> = (writer, version, response) => {
   const byId = version >= 13;
   if (!isPlain(response, byId)) return false;
   writer.int32(response.throttleTimeMs);
@@ -183,15 +183,15 @@ export const hotServedResponse: HotWriter<Response> = (writer, version, response
   return true;
 };
 
-function writePartition(writer: Writer, answer: PartitionAnswer): void {
-  writer.int32(answer.partitionIndex);
-  writer.int16(answer.errorCode);
-  writer.int64(answer.highWatermark);
-  writer.int64(answer.lastStableOffset!);
-  writer.int64(answer.logStartOffset!);
-  writer.unsignedVarint(answer.abortedTransactions === null ? 0 : 1);
-  writer.int32(answer.preferredReadReplica!);
-  const chunks = answer.records as readonly Uint8Array[];
+function writePartition(writer: Writer, result: PartitionResponse): void {
+  writer.int32(result.partitionIndex);
+  writer.int16(result.errorCode);
+  writer.int64(result.highWatermark);
+  writer.int64(result.lastStableOffset!);
+  writer.int64(result.logStartOffset!);
+  writer.unsignedVarint(result.abortedTransactions === null ? 0 : 1);
+  writer.int32(result.preferredReadReplica!);
+  const chunks = result.records as readonly Uint8Array[];
   let bytes = 0;
   for (const chunk of chunks) bytes += chunk.length;
   writer.unsignedVarint(bytes + 1);

@@ -3,9 +3,9 @@ import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
 
-// The broker's side of 00-produce-hot: what it reads outside of transactions, and what it answers when all is well.
+// The broker's specialized codecs for Produce: non-transactional requests, and responses without error details.
 
-/** Bytes that an element has at least, and about what it occupies when decoded. */
+/** The minimum encoded size of a partition, and its approximate decoded size. */
 const PARTITION_BYTES_MIN = 6;
 const PARTITION_DECODED_BYTES = 40;
 
@@ -44,7 +44,7 @@ function readPartitions(reader: Reader, name: string, topicId: Uuid): Topic | un
   return { name, topicId, partitionData };
 }
 
-export const hotServedRequest: HotReader<Request> = (reader, version) => {
+export const hotBrokerRequest: HotReader<Request> = (reader, version) => {
   if (reader.compactLength() >= 0) return undefined;
   const acks = reader.int16();
   const timeoutMs = reader.int32();
@@ -53,7 +53,7 @@ export const hotServedRequest: HotReader<Request> = (reader, version) => {
   return { transactionalId: null, acks, timeoutMs, topicData };
 };
 
-interface PartitionAnswer {
+interface PartitionResponse {
   readonly index: number;
   readonly errorCode: number;
   readonly baseOffset: bigint | number;
@@ -68,13 +68,13 @@ interface Response {
   readonly responses: readonly {
     readonly name?: string | undefined;
     readonly topicId?: Uuid | undefined;
-    readonly partitionResponses: readonly PartitionAnswer[];
+    readonly partitionResponses: readonly PartitionResponse[];
   }[];
   readonly throttleTimeMs?: number | undefined;
   readonly nodeEndpoints?: readonly unknown[] | undefined;
 }
 
-/** Whether it holds offsets that are numbers, and no texts or tags. */
+/** Whether the response is the common case: offsets are numbers, and there are no error messages or tags. */
 function isPlain({ responses, throttleTimeMs = 0, nodeEndpoints }: Response, byId: boolean): boolean {
   if (!isInt32(throttleTimeMs) || !Array.isArray(responses)) return false;
   if (nodeEndpoints !== undefined && nodeEndpoints.length > 0) return false;
@@ -85,13 +85,13 @@ function isPlain({ responses, throttleTimeMs = 0, nodeEndpoints }: Response, byI
   return true;
 }
 
-function isPlainPartition(answer: PartitionAnswer): boolean {
-  if (!isInt32(answer.index) || !isInt16(answer.errorCode) || !Number.isSafeInteger(answer.baseOffset)) return false;
-  if (!Number.isSafeInteger(answer.logAppendTimeMs) || !Number.isSafeInteger(answer.logStartOffset)) return false;
-  return answer.recordErrors?.length === 0 && answer.errorMessage === null && answer.currentLeader === undefined;
+function isPlainPartition(result: PartitionResponse): boolean {
+  if (!isInt32(result.index) || !isInt16(result.errorCode) || !Number.isSafeInteger(result.baseOffset)) return false;
+  if (!Number.isSafeInteger(result.logAppendTimeMs) || !Number.isSafeInteger(result.logStartOffset)) return false;
+  return result.recordErrors?.length === 0 && result.errorMessage === null && result.currentLeader === undefined;
 }
 
-export const hotServedResponse: HotWriter<Response> = (writer, version, response) => {
+export const hotBrokerResponse: HotWriter<Response> = (writer, version, response) => {
   const byId = version >= 13;
   if (!isPlain(response, byId)) return false;
   writer.unsignedVarint(response.responses.length + 1);
@@ -107,13 +107,13 @@ export const hotServedResponse: HotWriter<Response> = (writer, version, response
   return true;
 };
 
-function writePartition(writer: Writer, answer: PartitionAnswer): void {
-  writer.int32(answer.index);
-  writer.int16(answer.errorCode);
-  writer.int64(answer.baseOffset);
-  writer.int64(answer.logAppendTimeMs!);
-  writer.int64(answer.logStartOffset!);
-  // No refused record, no text, no tag.
+function writePartition(writer: Writer, result: PartitionResponse): void {
+  writer.int32(result.index);
+  writer.int16(result.errorCode);
+  writer.int64(result.baseOffset);
+  writer.int64(result.logAppendTimeMs!);
+  writer.int64(result.logStartOffset!);
+  // No record errors, error message or tags.
   writer.unsignedVarint(1);
   writer.unsignedVarint(0);
   writer.unsignedVarint(0);
