@@ -47,7 +47,7 @@ describeUnless(volumesUnavailableReason(), 'a three-node cluster with full disks
     await sendUntilAccepted('the first record');
     nodes.volume!(1).fill(CROWDED_BYTES);
     const rejection = await until('a record is rejected', () => send('crowded').then(() => false, String), TIMEOUT_MS);
-    expect(rejection).toContain('the disk is almost full; records are taken again once there is room');
+    expect(rejection).toContain('the disk is almost full; writes will resume once space is available');
     nodes.volume!(1).freeSpace();
     await sendUntilAccepted('a record after space was freed');
   }, 200_000); // prettier-ignore
