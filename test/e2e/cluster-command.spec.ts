@@ -101,8 +101,8 @@ describe('trunkline-broker cluster', () => {
   });
 });
 
-describe('a multi-host cluster set up as OPERATING.md describes', () => {
-  const page = readFileSync(new URL('../../libs/broker/OPERATING.md', import.meta.url), 'utf8');
+describe('a multi-host cluster set up as docs/broker.md describes', () => {
+  const page = readFileSync(new URL('../../docs/broker.md', import.meta.url), 'utf8');
   const blocks = page.slice(page.indexOf('## Starting')).matchAll(/^```\n(.*?)^```/gms);
   const [commands = '', properties = ''] = [...blocks].map(([, block]) => block!);
   const command = (name: string): string => new RegExp(`^trunkline-broker (${name} .*)$`, 'm').exec(commands)![1]!;

@@ -23,7 +23,7 @@ describe('a service that cannot start', () => {
     const output = await startupError(service, { [name]: 'abc' });
     expect(output).toContain('exited with 1');
     expect(output.split('\n').slice(1)).toEqual([
-      `${service} service: ${name}=abc: a whole number from 0 to 65535 is wanted`,
+      `${service} service: ${name}=abc: expected an integer from 0 to 65535`,
     ]);
   });
 
@@ -35,7 +35,7 @@ describe('a service that cannot start', () => {
     const output = await startupError(service, { [name]: String(port) });
     other.close();
     expect(output).toContain('exited with 1');
-    expect(output).toContain(`${service} service: port ${port} is taken: choose another with ${name}`);
+    expect(output).toContain(`${service} service: port ${port} is already in use: choose another with ${name}`);
   });
 
   it.each(['email', 'query'])('%s: names the unreachable broker', async (service) => {

@@ -49,7 +49,11 @@ export const RECOVERY = [
     source: 'damaged data is never served',
     foundBy: 'system',
     changes: [
-      { file: 'libs/log/src/segment-read.ts', find: '!batch.checksumHolds(this.rules.crc32c)', replace: 'false' },
+      {
+        file: 'libs/log/src/segment/segment-read.ts',
+        find: '!batch.checksumHolds(this.rules.crc32c)',
+        replace: 'false',
+      },
     ],
   },
   {
@@ -58,7 +62,7 @@ export const RECOVERY = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/log/src/segment-read.ts',
+        file: 'libs/log/src/segment/segment-read.ts',
         find: 'let error = this.#headerError(bytes, at);',
         replace: 'let error;',
       },
@@ -69,7 +73,11 @@ export const RECOVERY = [
     source: 'damaged data is never replicated',
     foundBy: 'cluster',
     changes: [
-      { file: 'libs/log/src/segment-read.ts', find: 'error = this.#contentError(bytes, at, looksAhead);', replace: '' },
+      {
+        file: 'libs/log/src/segment/segment-read.ts',
+        find: 'error = this.#contentError(bytes, at, looksAhead);',
+        replace: '',
+      },
     ],
   },
   {

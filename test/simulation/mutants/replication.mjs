@@ -7,9 +7,9 @@ export const REPLICATION = [
     changes: [
       {
         file: 'libs/broker/src/replica/partition.ts',
-        find: 'this.#follower = new FollowerRole(this.#commitment, leader, leaderEpoch);',
+        find: 'this.#follower = new FollowerRole(this.#commits, leader, leaderEpoch);',
         replace:
-          'this.#follower = new FollowerRole(this.#commitment, leader, leaderEpoch);\n      void this.#follower.truncate(this.highWatermark);',
+          'this.#follower = new FollowerRole(this.#commits, leader, leaderEpoch);\n      void this.#follower.truncate(this.highWatermark);',
       },
     ],
   },
@@ -31,14 +31,14 @@ export const REPLICATION = [
     foundBy: 'partitions',
     changes: [
       {
-        file: 'libs/broker/src/fetch/reading.ts',
+        file: 'libs/broker/src/fetch/partition-read.ts',
         find: 'const leaderEpoch = Math.max(of.currentLeaderEpoch, NO_EPOCH);',
         replace: 'const leaderEpoch = NO_EPOCH;',
       },
       {
-        file: 'libs/broker/src/fetch/reading.ts',
-        find: 'of.lastFetchedEpoch !== UNKNOWN && this.#parts(partition)',
-        replace: 'reader.replica === undefined && of.lastFetchedEpoch !== UNKNOWN && this.#parts(partition)',
+        file: 'libs/broker/src/fetch/partition-read.ts',
+        find: 'of.lastFetchedEpoch !== UNKNOWN && this.#checkDivergence(partition)',
+        replace: 'reader.replica === undefined && of.lastFetchedEpoch !== UNKNOWN && this.#checkDivergence(partition)',
       },
     ],
   },
@@ -109,7 +109,7 @@ export const REPLICATION = [
     foundBy: 'partitions',
     changes: [
       {
-        file: 'libs/broker/src/fetch/reading.ts',
+        file: 'libs/broker/src/fetch/partition-read.ts',
         find: 'this.reader.readCommitted ? lastStableOffset : highWatermark;',
         replace: 'highWatermark >= lastStableOffset ? log.durableEnd : lastStableOffset;',
       },

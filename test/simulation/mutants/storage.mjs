@@ -6,7 +6,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/log-writer.ts',
+        file: 'libs/log/src/partition/log-writer.ts',
         find: 'for (const segment of segments) await segment.sync();',
         replace: 'segments.length = 0;',
       },
@@ -42,7 +42,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/segment.ts',
+        file: 'libs/log/src/segment/segment.ts',
         find: 'await this.disk.syncDir(this.dir);',
         replace: '',
       },
@@ -54,7 +54,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/log-loader.ts',
+        file: 'libs/log/src/recovery/log-loader.ts',
         find: 'await disk.syncDir(parentOf(this.#dir));',
         replace: '',
       },
@@ -66,7 +66,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/checkpoint-file.ts',
+        file: 'libs/log/src/files/checkpoint-file.ts',
         find: 'await file.write(0, [bytes]);\n    await file.sync();',
         replace: 'await file.write(0, [bytes]);',
       },
@@ -78,7 +78,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/recovery.ts',
+        file: 'libs/log/src/recovery/recovery.ts',
         find: 'const fileBytes = segment.sizeBytes;',
         replace: 'const fileBytes = Math.max(0, segment.sizeBytes - 1);',
       },
@@ -87,11 +87,11 @@ export const STORAGE = [
   {
     name: 'takes a wrong checksum for a torn tail',
     source: 'NATS #7549',
-    foundBy: 'libs/log/src/recovery.spec.ts',
+    foundBy: 'libs/log/src/recovery/recovery.spec.ts',
     changes: [
       {
-        file: 'libs/log/src/recovery.ts',
-        find: 'return hasLostSector(bytes.subarray(0, whole), position, nextOffset);',
+        file: 'libs/log/src/recovery/recovery.ts',
+        find: 'return hasLostSector(bytes.subarray(0, validAt), position, nextOffset);',
         replace: 'return true;',
       },
     ],
@@ -102,8 +102,8 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/segment.ts',
-        find: 'await file.write(at, [await file.read(at, Math.min(PIECE_BYTES, this.sizeBytes - at))]);',
+        file: 'libs/log/src/segment/segment.ts',
+        find: 'await file.write(at, [await file.read(at, Math.min(READ_CHUNK_BYTES, this.sizeBytes - at))]);',
         replace: '',
       },
     ],
@@ -115,7 +115,7 @@ export const STORAGE = [
     changes: [
       {
         file: 'libs/broker/src/replica/partition.ts',
-        find: 'return Math.max(this.#commitment.highWatermark, this.log.startOffset) as Offset; // What is deleted was committed.',
+        find: 'return Math.max(this.#commits.highWatermark, this.log.startOffset) as Offset; // Deleted records were committed.',
         replace: 'return this.log.endOffset;',
       },
     ],
@@ -126,9 +126,9 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/producer-state.ts',
-        find: 'BATCHES_REMEMBERED = 5;',
-        replace: 'BATCHES_REMEMBERED = 1;',
+        file: 'libs/log/src/producers/producer-state.ts',
+        find: 'RETAINED_BATCHES = 5;',
+        replace: 'RETAINED_BATCHES = 1;',
       },
     ],
   },
