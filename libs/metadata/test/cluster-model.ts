@@ -125,8 +125,8 @@ export class ClusterModel {
       previousBrokerEpoch: machine.cleanEpoch,
       heartbeats: true,
     };
-    const heard = { liveness: this.#liveness, nowMs: this.#nowMs };
-    const { brokerEpoch } = this.#commit(controller.registerBroker(request, heard));
+    const context = { liveness: this.#liveness, nowMs: this.#nowMs };
+    const { brokerEpoch } = this.#commit(controller.registerBroker(request, context));
     machine.epoch = brokerEpoch;
     machine.cleanEpoch = -1n;
     this.#check();

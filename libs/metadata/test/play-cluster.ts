@@ -145,9 +145,9 @@ class ClusterPlay {
       'disks-of-1': image.brokers.get(1 as NodeId)?.logDirs ?? [],
     };
     const other = { ...(disks[how] && { logDirs: disks[how] }), ...(how === 'old-build' && { features: [] }) };
-    const heard = { liveness: this.#liveness, nowMs: this.#nowMs };
+    const context = { liveness: this.#liveness, nowMs: this.#nowMs };
     const request = { ...fresh, ...known, ...proof, ...same, ...other, heartbeats: true };
-    this.#commit(controller.registerBroker(request, heard));
+    this.#commit(controller.registerBroker(request, context));
   }
 
   /** `heartbeat 2`. Options: `stop`, `fence`, `failed` (a directory), and `behind` (its metadata offset lags). */

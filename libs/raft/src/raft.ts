@@ -220,8 +220,8 @@ export class Raft {
       else this.#unattached(leaderEpoch);
       return true;
     }
-    const isNews = hasLeader && leaderEpoch === epoch && leader === undefined && endedEpoch !== epoch;
-    if (isNews && !(this.#role instanceof Resigned)) {
+    const isNewInformation = hasLeader && leaderEpoch === epoch && leader === undefined && endedEpoch !== epoch;
+    if (isNewInformation && !(this.#role instanceof Resigned)) {
       this.#follow(this.#replica.peerOf(leaderId), leaderEpoch);
       return true;
     }

@@ -73,8 +73,8 @@ export class Requests {
     if (leaderId === self.id || isOther) return this.#emptyResponse(request, 'INVALID_REQUEST');
     // A parked fetch may already have reported the resignation, but not the preferred successors.
     const isWaiting = leader === undefined && this.role().kind === 'unattached';
-    const isNews = leaderEpoch > epoch || leader?.id === leaderId || isWaiting;
-    if (isNews) this.announcements.onEndEpoch(request);
+    const isNewInformation = leaderEpoch > epoch || leader?.id === leaderId || isWaiting;
+    if (isNewInformation) this.announcements.onEndEpoch(request);
     else this.replica.endedEpoch = Math.max(this.replica.endedEpoch, leaderEpoch);
     return this.#emptyResponse(request, 'NONE');
   }

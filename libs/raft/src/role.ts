@@ -36,7 +36,7 @@ export abstract class RoleState {
   /** Extends the role's timeouts to `untilMs`, because this process was stalled and its peers are not to blame. */
   extendTimeouts(_untilMs: number): void {}
 
-  rejectsPreVoteFrom(_asker: NodeId): boolean {
+  rejectsPreVoteFrom(_candidate: NodeId): boolean {
     return false;
   }
 }

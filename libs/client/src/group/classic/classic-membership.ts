@@ -5,7 +5,7 @@ import { MembershipMachine, type MembershipOptions } from '../membership-machine
 import type { TopicPartition } from '../../topic-partition.js';
 
 /** The time that JoinGroup may take beyond the rebalance timeout, like Java's JOIN_GROUP_TIMEOUT_LAPSE. */
-const JOIN_LAPSE_MS = 5_000;
+const JOIN_TIMEOUT_MARGIN_MS = 5_000;
 /** Consecutive rejoins without backoff, which allows for a new member ID, fencing or a concurrent join. */
 const IMMEDIATE_REJOINS = 4;
 /** The retry delay for errors that clear only when an operator changes permissions or limits. */
@@ -190,7 +190,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
       owned: this.ownership.held,
       held: this.options.isCooperative ? this.ownership.held : this.#heldBefore,
       reason,
-      timeoutMs: this.options.rebalanceTimeoutMs + JOIN_LAPSE_MS,
+      timeoutMs: this.options.rebalanceTimeoutMs + JOIN_TIMEOUT_MARGIN_MS,
     });
   }
 
@@ -231,7 +231,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
       generation: this.#generation,
       protocolName: this.#protocolName,
       assignments,
-      timeoutMs: this.options.rebalanceTimeoutMs + JOIN_LAPSE_MS,
+      timeoutMs: this.options.rebalanceTimeoutMs + JOIN_TIMEOUT_MARGIN_MS,
     });
   }
 
