@@ -306,7 +306,7 @@ describe('broker configs', () => {
     expect(await retention()).toEqual(['retention.ms=7200000:2']);
     expect(await configsOf(broker, BROKER, '')).toEqual(['log.retention.ms=3600000:3']);
     expect(await configsOf(broker, BROKER, '1', 'log.retention.ms')).toEqual(['log.retention.ms=7200000:2']);
-    expect(broker.broker.parts.replicas.partition('u', 0)?.config.retentionMs).toBe(7_200_000);
+    expect(broker.broker.components.replicas.partition('u', 0)?.config.retentionMs).toBe(7_200_000);
     await broker.restart();
     expect(await retention()).toEqual(['retention.ms=7200000:2']);
     expect(await change([BROKER, '1'], [['log.retention.ms', DELETE, null]])).toBe('NONE');

@@ -31,7 +31,7 @@ describe('Metadata', () => {
       { nodeId: 1, host: '127.0.0.1', port: listener?.advertised.port, rack: version === 0 ? null : 'north' },
     ]);
     expect(response.controllerId).toBe(version === 0 ? -1 : 1);
-    expect(response.clusterId).toBe(version < 2 ? null : broker.broker.parts.metadata.image.clusterId);
+    expect(response.clusterId).toBe(version < 2 ? null : broker.broker.components.metadata.image.clusterId);
     const [first] = response.topics;
     expect(first).toMatchObject({
       errorCode: 0,
@@ -66,7 +66,7 @@ describe('Metadata', () => {
     const name = `new-${version}`;
     const { topics } = await broker.send(Metadata, version, { topics: [{ name }, { name }] });
     expect(topics.map((one) => [one.name, one.errorCode, one.partitions.length])).toEqual([[name, 0, 2]]);
-    expect(broker.broker.parts.replicas.partition(name, 1)?.log.endOffset).toBe(0);
+    expect(broker.broker.components.replicas.partition(name, 1)?.log.endOffset).toBe(0);
   });
 
   it('does not auto-create a topic when the request or the broker forbids it', async () => {
@@ -149,7 +149,7 @@ describe('DescribeCluster', () => {
   it.each(versionsOf(DescribeCluster))('v%i describes the cluster', async (version) => {
     const response = await broker.send(DescribeCluster, version, { includeClusterAuthorizedOperations: version > 0 });
     expect(response).toMatchObject({ errorCode: 0, controllerId: 1, endpointType: 1 });
-    expect(response.clusterId).toBe(broker.broker.parts.metadata.image.clusterId);
+    expect(response.clusterId).toBe(broker.broker.components.metadata.image.clusterId);
     expect(response.brokers.map(({ brokerId, host, rack, isFenced }) => [brokerId, host, rack, isFenced])).toEqual([
       [1, '127.0.0.1', 'north', false],
     ]);

@@ -69,7 +69,7 @@ describe('the broker program', () => {
     expect(await program.stop()).toBe(0);
     await client.closed;
     expect(program.stdout).toBe(`ready PLAINTEXT://127.0.0.1:${port}\n`);
-    expect(program.stderr).toContain('SIGTERM: closing');
+    expect(program.stderr).toContain('SIGTERM: shutting down');
   });
 
   it('reads settings from a file, the environment and flags', async () => {
@@ -130,7 +130,7 @@ describe('a failed start exits with code 1 and an error message', () => {
     const first = port;
     port = await freePort();
     const stderr = await stderrOfFailure(start());
-    expect(stderr).toContain(`the data directory ${dir} cannot be used: another process uses it`);
+    expect(stderr).toContain(`the data directory ${dir} cannot be used: it is locked by another process`);
     const client = await RawClient.connect(first);
     expect((await client.send(ApiVersions, 3, software)).errorCode).toBe(0);
     client.close();
@@ -270,6 +270,6 @@ describe('health and metrics', () => {
     port = await freePort();
     const second = start(['--data-dir', join(dir, 'other'), '--http', `127.0.0.1:${http}`]);
     expect(await second.exited).toBe(1);
-    expect([second.stdout, second.stderr]).toEqual(['', expect.stringContaining('choose another place with --http')]);
+    expect([second.stdout, second.stderr]).toEqual(['', expect.stringContaining('choose another address with --http')]);
   });
 });

@@ -17,7 +17,7 @@ describe('a failed log', () => {
     await produce(broker, bad, batchOf(['kept']));
     const reader = broker.connect();
     const parked = fetch(reader, bad, { offset: 1, maxWaitMs: 60_000 });
-    await until('the fetch is waiting', () => broker!.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker!.broker.components.delayed.waiting === 1);
     disk.fail('sync', /bad-0\/.*\.log$/, 'EIO');
     expect((await produce(broker, bad, batchOf(['lost']))).error).toBe('KAFKA_STORAGE_ERROR');
     expect((await parked).error).toBe('KAFKA_STORAGE_ERROR');

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Uuid } from '@trunkline/kernel';
-import { HANDLERS, NO_ANSWER, type RequestContext } from '@trunkline/broker';
+import { HANDLERS, NO_RESPONSE, type RequestContext } from '@trunkline/broker';
 import { Fetch, Produce, errorName } from '@trunkline/protocol';
 import { type TestBroker, until } from '@trunkline/testing';
 import {
@@ -139,10 +139,10 @@ describe('a long-poll fetch', () => {
     const topic = await topicOf();
     const reader = broker.connect();
     const pending = fetch(reader, topic, { maxWaitMs: 60_000 });
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
     expect(await pending).toMatchObject({ values: ['news'], highWatermark: 1n });
-    expect(broker.broker.parts.delayed.waiting).toBe(0);
+    expect(broker.broker.components.delayed.waiting).toBe(0);
     reader.close();
   });
 
@@ -153,7 +153,7 @@ describe('a long-poll fetch', () => {
     let responded = false;
     const options = { maxWaitMs: 60_000, minBytes: size * 3 };
     const pending = reader.send(Fetch, 12, fetchRequest([first, second], options)).finally(() => (responded = true));
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     await produce(broker, first, batchOf(['x']));
     await produce(broker, second, batchOf(['y']));
     await new Promise((resolve) => setImmediate(resolve));
@@ -191,7 +191,7 @@ describe('a long-poll fetch', () => {
     const topic = await topicOf();
     const reader = broker.connect();
     const pending = fetch(reader, topic, { version, maxWaitMs: 60_000 });
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     await deleteTopic(broker, topic);
     expect((await pending).error).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     reader.close();
@@ -200,10 +200,10 @@ describe('a long-poll fetch', () => {
   it('is discarded when its connection closes', async () => {
     const reader = broker.connect();
     const pending = fetch(reader, await topicOf(), { maxWaitMs: 60_000 }).catch(() => 'ended');
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     reader.close();
     expect(await pending).toBe('ended');
-    await until('no fetch is waiting', () => broker.broker.parts.delayed.waiting === 0);
+    await until('no fetch is waiting', () => broker.broker.components.delayed.waiting === 0);
   });
 
   it('delays later responses on its own connection only', async () => {
@@ -212,7 +212,7 @@ describe('a long-poll fetch', () => {
     const order: string[] = [];
     const parked = fetch(reader, topic, { maxWaitMs: 60_000 }).then(() => order.push('fetch'));
     const later = produce(reader, await topicOf(), batchOf(['x'])).then(() => order.push('produce'));
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
     await Promise.all([parked, later]);
     expect(order).toEqual(['fetch', 'produce']);
@@ -224,7 +224,7 @@ describe('a long-poll fetch', () => {
     const topic = await createTopic(stopping, 'last');
     const reader = stopping.connect();
     const pending = fetch(reader, topic, { maxWaitMs: 60_000 });
-    await until('the fetch is waiting', () => stopping.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => stopping.broker.components.delayed.waiting === 1);
     const stopped = stopping.stop();
     expect(await pending).toMatchObject({ error: 'NONE', values: [] });
     await stopped;
@@ -243,7 +243,7 @@ describe('the produce-to-fetch path with flush=os', () => {
   });
   const handle = (key: number, request: unknown, version: number, connectionId: number): unknown => {
     const handler = HANDLERS.find(({ api }) => api.key === key);
-    return handler!.handle(request, broker.broker.parts, { ...context(connectionId), apiVersion: version });
+    return handler!.handle(request, broker.broker.components, { ...context(connectionId), apiVersion: version });
   };
 
   it.each([1, 200])(
@@ -258,14 +258,14 @@ describe('the produce-to-fetch path with flush=os', () => {
         topics: [{ topic: topic.name, topicId: 'AAAAAAAAAAAAAAAAAAAAAA', partitions: [options] }],
       };
       const parked = Array.from({ length: readers }, (_each, at) => handle(Fetch.key, fetchBody, 12, 1000 + at));
-      expect(broker.broker.parts.delayed.waiting).toBe(readers);
+      expect(broker.broker.components.delayed.waiting).toBe(readers);
       let responded = 0;
       for (const each of parked) void Promise.resolve(each).then(() => (responded += 1));
       const produceBody = produceRequest(topic, batchOf(['now']));
       const topicData = produceBody.topicData.map((each) => ({ ...each, topicId: 'AAAAAAAAAAAAAAAAAAAAAA' }));
       await new Promise((resolve) => setImmediate(resolve));
       const ack = handle(Produce.key, { ...produceBody, topicData }, 9, 1);
-      expect(ack).not.toBe(NO_ANSWER);
+      expect(ack).not.toBe(NO_RESPONSE);
       void Promise.resolve(ack).then(() => (responded += 1));
       let tickEnded = false;
       setImmediate(() => (tickEnded = true));

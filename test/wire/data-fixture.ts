@@ -34,14 +34,14 @@ export async function createTopic(
     assignments: [],
     configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
   };
-  const [created] = await broker.parts.metadata.submit((controller) => controller.createTopics([topic]));
+  const [created] = await broker.components.metadata.submit((controller) => controller.createTopics([topic]));
   if (created?.topicId === undefined)
     throw created?.error ?? new ApiError('UNKNOWN_SERVER_ERROR', 'the topic was not created');
   return { name, id: created.topicId };
 }
 
 export async function deleteTopic({ broker }: TestBroker, { id }: TestTopic): Promise<void> {
-  await broker.parts.metadata.submit((controller) => controller.deleteTopics([{ topicId: id }]));
+  await broker.components.metadata.submit((controller) => controller.deleteTopics([{ topicId: id }]));
 }
 
 /** Builds one record batch from the values. */

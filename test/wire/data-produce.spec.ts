@@ -182,7 +182,7 @@ describe('produce before the batch is synced to disk', () => {
       order.push(index);
       return response;
     });
-    const { log } = broker.broker.parts.replicas.partition(topic.name, 0)!;
+    const { log } = broker.broker.components.replicas.partition(topic.name, 0)!;
     await until('all five batches are in the log while the first response is pending', () => log.endOffset === 5);
     expect([order, log.durableEnd]).toEqual([[], 0]);
     disk.release();

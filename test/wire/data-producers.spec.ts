@@ -32,7 +32,7 @@ describe('init-producer-id', () => {
   it('never issues an id twice, across many blocks, concurrent requests and a restart', async () => {
     const seen = new Set<bigint>();
     const many = async (): Promise<void> => {
-      const issued = await Promise.all(Array.from({ length: 1500 }, () => broker.broker.parts.producerIds.next()));
+      const issued = await Promise.all(Array.from({ length: 1500 }, () => broker.broker.components.producerIds.next()));
       for (const id of issued) seen.add(id);
     };
     await many();

@@ -85,7 +85,7 @@ describe.each([12, 13])('a fetch session in v%i', (version) => {
     const session = new Session(broker.connect(), version);
     await session.fetch([topic]);
     const pending = session.fetch([], { maxWaitMs: 60_000 });
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     await produce(broker, topic, batchOf(['news']));
     expect(await pending).toEqual([['news']]);
     await session.end();
@@ -96,11 +96,11 @@ describe.each([12, 13])('a fetch session in v%i', (version) => {
     const session = new Session(broker.connect(), version);
     await session.fetch([topic]);
     const pending = session.fetch([], { maxWaitMs: 60_000 });
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     await deleteTopic(broker, topic);
     expect(await pending).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
     const again = session.fetch([], { maxWaitMs: 50 });
-    await until('the fetch is waiting', () => broker.broker.parts.delayed.waiting === 1);
+    await until('the fetch is waiting', () => broker.broker.components.delayed.waiting === 1);
     expect(await again).toEqual(['UNKNOWN_TOPIC_OR_PARTITION']);
     const recreated = await createTopic(broker, topic.name);
     await produce(broker, recreated, batchOf(['other']));
@@ -134,7 +134,7 @@ describe('fetch sessions', () => {
     const client = broker.connect();
     const sessions = Array.from({ length: 5 }, () => new Session(client, 12));
     for (const session of sessions) expect(await session.fetch([topic])).toEqual([['a']]);
-    expect(broker.broker.parts.fetches.sessions.size).toBe(3);
+    expect(broker.broker.components.fetches.sessions.size).toBe(3);
     expect(sessions.at(-1)!.sessionId).toBe(0);
     client.close();
   });

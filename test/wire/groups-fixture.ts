@@ -20,7 +20,7 @@ export const NO_ID = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid;
 export async function startGroupBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   const config = { 'offsets.topic.num.partitions': '3', 'auto.create.topics.enable': 'false', ...options.config };
   const broker = await startTestBroker({ ...options, config });
-  await broker.broker.parts.groups.find('g', 'PLAINTEXT');
+  await broker.broker.components.groups.find('g', 'PLAINTEXT');
   return broker;
 }
 

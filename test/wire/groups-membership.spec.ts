@@ -76,7 +76,7 @@ describe('JoinGroup', () => {
   it('v0 uses the session timeout as the rebalance timeout', async () => {
     const { memberId } = await join(broker, { group: 'old', version: 0, sessionTimeoutMs: 6_000 });
     await sync(broker, { group: 'old', version: 0, generationId: 1, memberId }, { [memberId]: 'all' });
-    const group = broker.broker.parts.groups.shardOf('old').machine;
+    const group = broker.broker.components.groups.shardOf('old').machine;
     expect(group.describe('old', { wallMs: 0, monotonicMs: 0 })?.members).toHaveLength(1);
     const other = broker.connect();
     const joining = join(other, { group: 'old', version: 0, sessionTimeoutMs: 6_000 });

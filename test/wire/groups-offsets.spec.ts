@@ -143,10 +143,10 @@ describe('OffsetCommit and OffsetFetch', () => {
 
   it('v2 to v4 can set their own retention time', async () => {
     await commit(broker, { 't/0': 1 }, { group: 'brief', version: 4, retentionMs: 1_000 });
-    const stored = broker.broker.parts.groups.shardOf('brief').machine.offset('brief', 't', 0);
+    const stored = broker.broker.components.groups.shardOf('brief').machine.offset('brief', 't', 0);
     expect(stored!.expiresMs - stored!.committedMs).toBe(1_000);
     await commit(broker, { 't/0': 1 }, { group: 'brief', version: 5 });
-    expect(broker.broker.parts.groups.shardOf('brief').machine.offset('brief', 't', 0)!.expiresMs).toBe(-1);
+    expect(broker.broker.components.groups.shardOf('brief').machine.offset('brief', 't', 0)!.expiresMs).toBe(-1);
   });
 
   it('drop the offsets of a deleted topic, even if a topic with the same name is created', async () => {

@@ -77,6 +77,6 @@ describe('protocol vectors', () => {
       (line) => line.replace(/("hex":".*)"/, (_line, hex: string) => `${hex}00"`),
       (folder) => checkFolder(folder, libs),
     );
-    expect(differing).toEqual([{ file: 'messages.jsonl', line: 1, why: expect.stringContaining('behind the end') }]);
+    expect(differing).toEqual([{ file: 'messages.jsonl', line: 1, why: expect.stringContaining('trailing bytes') }]);
   });
 });
