@@ -139,7 +139,7 @@ describe('a failed start exits with code 1 and an error message', () => {
   it('when the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '');
     expect(await stderrOfFailure(start(['--data-dir', join(dir, 'file', 'below')]))).toContain(
-      'there is a file in the way',
+      'the path is not a directory',
     );
     expect(await stderrOfFailure(start(['--data-dir', '/proc/no/such']))).toContain(
       'the data directory /proc/no/such cannot be',
@@ -162,7 +162,7 @@ describe('a failed start exits with code 1 and an error message', () => {
     writeFileSync(join(dir, 'cluster.json'), plan);
     const node = new Program(['cluster', 'start-node', '1', '--base-port', '30000', '--data-dir', dir]);
     programs.push(node);
-    expect(await stderrOfFailure(node)).toContain('has the ports from 20000 on');
+    expect(await stderrOfFailure(node)).toContain('has base port 20000, which cannot change');
     expect(readFileSync(join(dir, 'cluster.json'), 'utf8')).toBe(plan);
   });
 });
