@@ -2,6 +2,7 @@
 import { Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
+import { claimCheck, folder } from 'trunkline/claims';
 import { kafka } from 'trunkline/kafka';
 import { Bus, type Engine, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
 import { json, topic } from 'trunkline';
@@ -14,6 +15,9 @@ interface Order {
   readonly id: string;
 }
 export const OrderPlaced = topic('orders.placed', json<Order>());
+
+export const withClaims = (engine: Engine) =>
+  TrunklineModule.forRoot({ service: 'scans', engine, claims: claimCheck({ store: folder('/mnt/payloads') }) });
 
 export const withPage = (engine: Engine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, asyncApi: { path: '/asyncapi' } });
