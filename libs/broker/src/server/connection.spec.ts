@@ -99,11 +99,7 @@ describe('a request', () => {
     ['of a size above the limit', Uint8Array.of(0x7f, 0xff, 0xff, 0xff), 'a request of 2147483647 bytes'],
     ['of a negative size', Uint8Array.of(0xff, 0xff, 0xff, 0xff), 'a request of -1 bytes'],
     ['without a header', Uint8Array.of(0, 0, 0, 0), 'request header'],
-    [
-      'of an unknown key',
-      Uint8Array.of(0, 0, 0, 10, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff),
-      'no api has the key 32512',
-    ],
+    ['of an unknown key', Uint8Array.of(0, 0, 0, 10, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff), 'unknown API key 32512'],
     [
       'of a key without handler',
       Uint8Array.of(0, 0, 0, 10, 0, 0, 0, 3, 0, 0, 0, 0, 0xff, 0xff),
