@@ -80,7 +80,7 @@ describe('trunkline-broker cluster', () => {
     const killed = (await partition()).leader!;
     process.kill(processes.get(killed)!, 'SIGKILL');
     const advice = await until('the command prints how to restart the node', () =>
-      cluster.lines.find((line) => line.startsWith(`node ${killed} ended (SIGKILL)`)),
+      cluster.lines.find((line) => line.startsWith(`node ${killed} exited (SIGKILL)`)),
     );
     expect(await firstRecord()).toBe('kept');
 
