@@ -2,12 +2,12 @@ import type { Clock, Timer } from '@trunkline/kernel';
 import { TrunklineError } from '../core/error.js';
 import type { BatchHandler, BatchOptions } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
-import { caught } from '../core/thrown-value.js';
+import { caught, propertyOf } from '../core/thrown-value.js';
 
 /**
  * Thrown by a batch handler when only some messages failed. `failures` maps their indexes in the batch to their errors.
  * Each is treated as if its own handler had thrown that error, and the other messages are acknowledged. Any other error
- * fails the entire batch.
+ * fails the entire batch, and so does a key that is not an index of the batch.
  */
 export class BatchFailed extends Error {
   constructor(readonly failures: ReadonlyMap<number, unknown>) {
@@ -88,7 +88,7 @@ export class BatchCollector {
       await (this.handler as BatchHandler<unknown>)(payloads, messages);
       for (const { resolve } of batch) resolve();
     } catch (thrown) {
-      const reason = caught(thrown);
+      const reason = checkedFailure(caught(thrown), batch.length);
       for (const [index, { resolve, reject }] of batch.entries()) {
         if (!(reason instanceof BatchFailed)) reject(reason);
         else if (reason.failures.has(index)) reject(reason.failures.get(index));
@@ -96,4 +96,14 @@ export class BatchCollector {
       }
     }
   }
+}
+
+/** Replaces a `BatchFailed` whose keys match no message, because the failed messages would be acknowledged. */
+function checkedFailure(reason: unknown, size: number): unknown {
+  if (!(reason instanceof BatchFailed)) return reason;
+  const { failures } = reason;
+  const isIndex = (key: number): boolean => Number.isInteger(key) && key >= 0 && key < size;
+  if (typeof propertyOf(failures, 'get') === 'function' && Array.from(failures.keys()).every(isIndex)) return reason;
+  const detail = `BatchFailed needs a Map whose keys are indexes from 0 to ${size - 1}, so the whole batch has failed`;
+  return new TrunklineError('MISUSE', detail, { cause: reason });
 }
