@@ -41,6 +41,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const name = `${kind} ${contract.name}`;
   const defaultOrder = deps.engine.features.orderedByKey ? 'key' : 'none';
   const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
+  checkOrderAndFrom(name, order, options.from ?? 'earliest');
   if (options.transactional === true) checkTransactional(name, order, spec);
   if (order === 'key' && !deps.engine.features.orderedByKey)
     throw unsupportedFeature(deps.engine, name, `order: 'key'`, 'orderedByKey');
@@ -145,4 +146,13 @@ function dedupeInterceptors(
     throw new TrunklineError('MISUSE', `${name}: idempotent.ttlMs must be at least 1, got ${options.ttlMs}`);
   const store = options.store ?? new MemoryDedupeStore(deps.clock);
   return [idempotent({ ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) })];
+}
+
+function checkOrderAndFrom(name: string, order: string, from: string): void {
+  if (order !== 'key' && order !== 'partition' && order !== 'none') {
+    throw new TrunklineError('MISUSE', `${name}: order must be 'key', 'partition' or 'none', got ${order}`);
+  }
+  if (from !== 'earliest' && from !== 'latest') {
+    throw new TrunklineError('MISUSE', `${name}: from must be 'earliest' or 'latest', got ${from}`);
+  }
 }

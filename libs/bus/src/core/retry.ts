@@ -1,5 +1,6 @@
 import { type Random, backoffDelayMs } from '@trunkline/kernel';
 import { TrunklineError } from './error.js';
+import { wrongType } from './input-types.js';
 
 const DAY_MS = 86_400_000;
 
@@ -46,6 +47,7 @@ export function retryPolicy(policy: Partial<RetryPolicy> | undefined, base: Retr
     throw new TrunklineError('MISUSE', `${subject}: retry.attempts must be an integer from 1 to 100, got ${attempts}`);
   }
   const never = policy?.never ?? base.never ?? [];
+  checkErrorClasses(`${subject}: retry.never`, never);
   return { attempts, backoff: checked(policy?.backoff ?? base.backoff), never };
 }
 
@@ -53,6 +55,18 @@ export function retryPolicy(policy: Partial<RetryPolicy> | undefined, base: Retr
 export function retryDelayMs(backoff: Backoff, attempt: number, random: Random): number {
   const { firstMs: initialMs, maxMs, factor } = backoff;
   return backoffDelayMs({ initialMs, maxMs, factor, jitter: 'equal' }, attempt, random);
+}
+
+/** An entry for which `instanceof` throws, such as a class that a circular import left undefined, would break retries. */
+function checkErrorClasses(subject: string, classes: readonly ErrorClass[]): void {
+  if (!Array.isArray(classes)) throw wrongType(subject, 'an array of error classes', classes);
+  for (const [index, type] of classes.entries()) {
+    try {
+      void (new Error() instanceof type);
+    } catch {
+      throw wrongType(`${subject}[${index}]`, 'an error class', type);
+    }
+  }
 }
 
 function checked(backoff: Backoff): Backoff {
