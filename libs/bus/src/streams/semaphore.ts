@@ -1,7 +1,7 @@
 /** A counting semaphore with a FIFO wait queue. The handlers' concurrency bounds the length of that queue. */
 export class Semaphore {
   #inUse = 0;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
 
   constructor(readonly max: number) {}
 
@@ -15,15 +15,16 @@ export class Semaphore {
       if (signal.aborted) return undefined;
       await new Promise<void>((resolve) => {
         const wake = (): void => {
+          this.#waiting.delete(wake);
           signal.removeEventListener('abort', wake);
           resolve();
         };
-        this.#waiting.push(wake);
+        this.#waiting.add(wake);
         signal.addEventListener('abort', wake, { once: true });
       });
     }
     if (signal.aborted) {
-      this.#waiting.shift()?.(); // Pass the permit on to the next waiter.
+      this.#wakeNext(); // Pass the permit on to the next waiter.
       return undefined;
     }
     this.#inUse += 1;
@@ -32,7 +33,12 @@ export class Semaphore {
       if (isReleased) return;
       isReleased = true;
       this.#inUse -= 1;
-      this.#waiting.shift()?.();
+      this.#wakeNext();
     };
+  }
+
+  #wakeNext(): void {
+    const [wake] = this.#waiting;
+    wake?.();
   }
 }
