@@ -56,6 +56,7 @@ import { Schedule } from './queues/schedules.js';
 import { createWorker } from './queues/worker.js';
 import { PreparedMessages } from './send/prepared.js';
 import { checkRequestOptions } from './send/send-checks.js';
+import { deferStreamErrors } from './streams/sources.js';
 import { createStreamConsumer, createUploadConsumer } from './streams/stream-responder.js';
 import { Streams } from './streams/streams.js';
 import { createSubscriber } from './topics/subscriber.js';
@@ -185,6 +186,7 @@ export class Bus implements BusApi {
     parts: Items<NoInfer<PartIn>>,
     options: RequestOptions = {},
   ): Promise<Rep> {
+    deferStreamErrors(parts);
     await this.#beforeSend(call, options);
     return await this.#streams.upload(call, value, parts, options);
   }

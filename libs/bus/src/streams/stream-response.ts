@@ -17,6 +17,7 @@ import { caught } from '../core/thrown-value.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { SendValidator } from '../send/send-validator.js';
+import { ownedBytes } from './sources.js';
 import { CREDIT_MAX, HEARTBEAT_MS } from './stream-frames.js';
 
 export interface StreamResponseDependencies extends Pick<
@@ -104,7 +105,8 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
         const checking = this.deps.validator?.check(call.item, call.name, next.value);
         const checked = isPromise(checking) ? await this.#orAbort(checking) : checking;
         const headers = this.#headers();
-        this.#send(FRAME.item, this.deps.encoder.encode(call.item, call.name, checked ?? next.value, headers), headers);
+        const encoded = this.deps.encoder.encode(call.item, call.name, checked ?? next.value, headers);
+        this.#send(FRAME.item, ownedBytes(encoded, next.value), headers);
       }
     } finally {
       if (!isDone) closeIterator(items);

@@ -12,6 +12,7 @@ import { headerText } from '../core/message.js';
 import type { RequestOptions } from '../core/send-options.js';
 import { keyBytes } from '../send/payload-encoder.js';
 import { checkMessage } from '../send/send-checks.js';
+import { ownedBytes } from './sources.js';
 import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
 import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
 
@@ -144,7 +145,8 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       const checked = isPromise(checking) ? await this.#unlessFinished(checking) : checking;
       if (checking !== undefined && checked === undefined) return false;
       const headers = this.#headers();
-      this.#send(FRAME.item, this.deps.encoder.encode(call.part, call.name, checked ?? next.value, headers), headers);
+      const encoded = this.deps.encoder.encode(call.part, call.name, checked ?? next.value, headers);
+      this.#send(FRAME.item, ownedBytes(encoded, next.value), headers);
       return true;
     } catch (reason) {
       if (this.#responder !== undefined) this.#sendFrame(errorFrame(this.#responder, this.#headers(), reason));
