@@ -1,9 +1,11 @@
-import type { Channels } from '../core/channels.js';
+import { type Channels, channelsOf } from '../core/channels.js';
 import type { Codec } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
 import { decodePayload } from '../core/decoding.js';
 import type { HistoryPoint } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { typeName } from '../core/input-types.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
@@ -27,26 +29,41 @@ interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'lim
   readonly channels: Channels;
 }
 
-/** Reads and decodes the stored messages of a topic or queue. Throws at a message that the contract cannot decode. */
+/**
+ * Reads and decodes the stored messages of a topic or queue, with high-priority jobs after the normal ones. Throws at a
+ * message that the contract cannot decode.
+ */
 export async function* decodedHistory<T, In>(
   deps: HistoryDependencies,
   contract: Topic<T, In> | Queue<T, In>,
   { since, until, partition }: HistoryOptions,
 ): AsyncGenerator<PastMessage<T>, void, undefined> {
-  await deps.channels.ready(contract);
+  const subject = `history ${contract.name}`;
+  if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0)) {
+    throw new TrunklineError('MISUSE', `${subject}: partition must be a non-negative integer, got ${partition}`);
+  }
   const mode = {
-    ...(since && { since: point(since) }),
-    ...(until && { until: point(until) }),
+    ...(since && { since: point(`${subject}: since`, since) }),
+    ...(until && { until: point(`${subject}: until`, until) }),
     ...(partition !== undefined && { partition }),
   };
-  for await (const delivery of readHistory(deps, contract.name, mode)) {
-    const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
-    const codec = contract.codec as Codec<T, never>;
-    const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);
-    yield { payload, message: new DeliveredMessage(delivery) };
+  await deps.channels.ready(contract);
+  for (const { channel } of channelsOf(contract)) {
+    for await (const delivery of readHistory(deps, channel, mode)) {
+      const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
+      const codec = contract.codec as Codec<T, never>;
+      const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);
+      yield { payload, message: new DeliveredMessage(delivery) };
+    }
   }
 }
 
-function point(at: Date | { readonly offset: number }): HistoryPoint {
-  return at instanceof Date ? { timeMs: at.getTime() } : at;
+function point(subject: string, at: Date | { readonly offset: number }): HistoryPoint {
+  if (isDate(at) && !Number.isNaN(at.getTime())) return { timeMs: at.getTime() };
+  if (!isDate(at) && (Number.isInteger(at.offset) || at.offset === Infinity)) return at;
+  throw new TrunklineError('MISUSE', `${subject} must be a valid Date, or { offset } with an integer`);
+}
+
+function isDate(value: unknown): value is Date {
+  return typeName(value) === 'Date';
 }

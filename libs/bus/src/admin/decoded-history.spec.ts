@@ -1,0 +1,33 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { BusWorld } from '@trunkline/testing';
+import type { Bus } from '../bus.js';
+import { text } from '../core/codec.js';
+import { queue } from '../core/contract.js';
+
+const Job = queue('job', text(), { priorities: true });
+
+let bus: Bus;
+beforeEach(async () => {
+  bus = new BusWorld().bus();
+  await bus.start();
+});
+afterEach(() => bus.close());
+
+it('the history of a queue includes its high-priority jobs', async () => {
+  await bus.enqueue(Job, 'urgent', { priority: 'high' });
+  await bus.enqueue(Job, 'normal');
+  const jobs: string[] = [];
+  for await (const { payload, message } of bus.history(Job)) jobs.push(`${message.channel} ${payload}`);
+  expect(jobs).toEqual(['job normal', 'job.high urgent']);
+});
+
+it.each([
+  ['since', 1_700_000_000_000],
+  ['since', '2026-01-01'],
+  ['since', new Date('yesterday')],
+  ['until', { offset: Number.NaN }],
+  ['partition', -1],
+  ['partition', 0.5],
+])('history rejects %s: %p', async (name, value) => {
+  await expect(bus.history(Job, { [name]: value }).next()).rejects.toThrow(`[MISUSE] history job: ${name} must be`);
+});
