@@ -15,6 +15,8 @@ const DEFAULT_MAX_REDRIVES = 3;
  * Dead letters are sent and then marked in batches. After a crash, those that were sent but not marked are sent again.
  */
 const BATCH_SIZE = 100;
+/** A batch also ends at this many bytes, so that large dead letters do not fill the send buffers. */
+const BATCH_BYTES = 1_048_576;
 const RATE_MAX = 1_000_000;
 
 /** The headers that describe the failure. They are removed from a redriven message. */
@@ -55,9 +57,10 @@ export class DeadLetterBox {
   /** Streams the dead letters, oldest first. They are read on demand, not loaded into memory. */
   async *list(): AsyncGenerator<DeadLetter, void, undefined> {
     await this.#createChannels();
-    const redriven = await this.#redrivenOffsets();
+    const markers = await this.#readMarkers();
     for await (const delivery of readHistory(this.deps, this.channel)) {
-      yield toDeadLetter(delivery, redriven.has(delivery.offset));
+      const { offset, timestampMs } = delivery;
+      yield toDeadLetter(delivery, markers.has(markerId(offset, timestampMs)) || markers.has(markerId(offset)));
     }
   }
 
@@ -66,15 +69,22 @@ export class DeadLetterBox {
    * so an interrupted redrive resumes where it stopped. Delivery is at least once.
    */
   async redrive(options: RedriveOptions = {}): Promise<RedriveReport> {
-    const { where = () => true, limit = Infinity, dryRun = false, signal } = options;
+    const { where = () => true, dryRun = false, signal } = options;
+    const limit = options.limit ?? Infinity;
     const maxRedrives = options.maxRedrives ?? options.redrivesMax ?? DEFAULT_MAX_REDRIVES;
+    if (limit !== Infinity && !(Number.isInteger(limit) && limit >= 0)) {
+      const given = `the ${typeof limit} ${limit}`;
+      throw new TrunklineError('MISUSE', `${this.group}: limit must be a non-negative integer, got ${given}`);
+    }
     const pace = this.#createPacer(options.perSecond);
     const report = { matched: 0, redriven: 0, quarantined: 0, isDryRun: dryRun };
     let batch: DeadLetter[] = [];
+    let batchBytes = 0;
     const flush = async (): Promise<void> => {
       await this.#send(batch);
       report.redriven += batch.length;
       batch = [];
+      batchBytes = 0;
     };
     for await (const letter of this.list()) {
       if (letter.isRedriven || !where(letter)) continue;
@@ -86,10 +96,11 @@ export class DeadLetterBox {
       }
       if (dryRun) continue;
       batch.push(letter);
+      batchBytes += letter.value?.byteLength ?? 0;
       const delayMs = pace();
-      if (batch.length < BATCH_SIZE && delayMs === 0) continue;
+      if (batch.length < BATCH_SIZE && batchBytes < BATCH_BYTES && delayMs === 0) continue;
       await flush();
-      await sleep(this.deps.clock, delayMs);
+      if (delayMs > 0) await sleep(this.deps.clock, delayMs, signal);
     }
     await flush();
     return report;
@@ -112,10 +123,13 @@ export class DeadLetterBox {
     };
   }
 
+  /** Marks every dead letter that was sent, even if another one fails, so that the next redrive does not repeat it. */
   async #send(letters: readonly DeadLetter[]): Promise<void> {
     const { batcher } = this.deps;
-    await Promise.all(letters.map((letter) => batcher.send(this.#redrivenMessage(letter))));
-    await Promise.all(letters.map((letter) => batcher.send(this.#marker(letter))));
+    const results = await Promise.allSettled(letters.map((letter) => batcher.send(this.#redrivenMessage(letter))));
+    const sent = letters.filter((_, index) => results[index]?.status === 'fulfilled');
+    await Promise.all(sent.map((letter) => batcher.send(this.#marker(letter))));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
   #redrivenMessage({ key, value, headers, origin, redrives }: DeadLetter): OutgoingMessage {
@@ -126,16 +140,17 @@ export class DeadLetterBox {
     return { channel: origin.channel, value, headers: copy, isCopy: true, ...(key !== null && { key }) };
   }
 
-  #marker({ offset }: DeadLetter): OutgoingMessage {
-    return { channel: this.#markerChannel, value: utf8(String(offset)), headers: new Map() };
+  #marker({ offset, diedAtMs }: DeadLetter): OutgoingMessage {
+    const headers = new Map([[HEADER.originTimestamp, utf8(String(diedAtMs))]]);
+    return { channel: this.#markerChannel, value: utf8(String(offset)), headers };
   }
 
-  async #redrivenOffsets(): Promise<ReadonlySet<number>> {
-    const offsets = new Set<number>();
-    for await (const { value } of readHistory(this.deps, this.#markerChannel)) {
-      if (value !== null) offsets.add(Number(fromUtf8(value)));
+  async #readMarkers(): Promise<ReadonlySet<string>> {
+    const markers = new Set<string>();
+    for await (const { value, headers } of readHistory(this.deps, this.#markerChannel)) {
+      if (value !== null) markers.add(markerId(Number(fromUtf8(value)), headerNumber(headers, HEADER.originTimestamp)));
     }
-    return offsets;
+    return markers;
   }
 
   async #createChannels(): Promise<void> {
@@ -148,6 +163,14 @@ export class DeadLetterBox {
     }
     await channels.create([this.channel, this.#markerChannel].map((channel) => ({ channel, partitions: 1 })));
   }
+}
+
+/**
+ * Offsets are reused when the dead-letter channel is re-created or Redis loses data, so a marker also has the timestamp
+ * of its dead letter. The markers of version 0.1.0 have none, and match by offset alone.
+ */
+function markerId(offset: number, timestampMs?: number): string {
+  return `${offset}@${timestampMs ?? ''}`;
 }
 
 function toDeadLetter({ offset, key, value, headers, timestampMs }: Delivery, isRedriven: boolean): DeadLetter {
