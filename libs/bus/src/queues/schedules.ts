@@ -3,6 +3,7 @@ import { json } from '../core/codec.js';
 import { type Queue, queue } from '../core/contract.js';
 import { RetryLater } from '../core/error.js';
 import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../core/handler-options.js';
+import { HEADER } from '../core/headers.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { errorMessage } from '../core/thrown-value.js';
 import { DELAY_MS_MAX } from '../send/delays/delays.js';
@@ -117,11 +118,12 @@ export class Schedule {
     const mayHaveRun = !this.#withoutSuccessor.delete(message.offset) && message.attempt > 1;
     const hasFailed = mayHaveRun && message instanceof DeliveredMessage && message.delivery.failures !== undefined;
     const isRetry = hasFailed ? atMs <= this.#lastMs : mayHaveRun && atMs === this.#lastMs;
-    if (!isRetry) {
+    const isRedriven = message.headers.has(HEADER.redrives); // It looks like a duplicate, but must run.
+    if (!isRetry && !isRedriven) {
       if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // A duplicate, or from an earlier recurrence.
       await this.#sendSuccessor(atMs, message);
     }
-    if (this.#isRunning && hasFailed) throw this.#postpone(message, 'another run is still in progress');
+    if (this.#isRunning && (hasFailed || isRedriven)) throw this.#postpone(message, 'another run is still in progress');
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {
