@@ -42,3 +42,4 @@ export { PublishCall } from './engine-kit/publish-call.js';
 export { readHistory } from './engine-kit/read-history.js';
 export { SlidingWindowRates } from './engine-kit/sliding-window-rates.js';
 export { type SendCallback, SendBatcher } from './send/send-batcher.js';
+export { checkMessage } from './send/send-checks.js';

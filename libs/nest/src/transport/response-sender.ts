@@ -29,11 +29,12 @@ export class ResponseSender {
   });
 
   /**
-   * `send` must not reject. `isHandlerFailure` decides whether an error of the source fails the handler instead of
-   * being sent to the caller. It applies only until the first response.
+   * `send` must not reject: it resolves with the error if a response was not sent. `isHandlerFailure` decides whether
+   * an error of the source fails the handler instead of being sent to the caller. It applies only until the first
+   * response.
    */
   constructor(
-    readonly send: (packet: RpcResponse) => Promise<void>,
+    readonly send: (packet: RpcResponse) => Promise<Error | void>,
     readonly isHandlerFailure: (error: unknown) => boolean,
   ) {}
 
@@ -93,10 +94,23 @@ export class ResponseSender {
   async #flush(): Promise<void> {
     while (this.#queue.length > 0) {
       const batch = this.#queue.splice(0);
-      await Promise.all(batch.map(this.send));
-      if (batch.at(-1)?.isDisposed === true) this.#resolve();
+      // The last response waits for the others, so that a sequence with a gap never ends as a success.
+      const last = batch.at(-1)?.isDisposed === true ? batch.pop() : undefined;
+      let failure: Error | void = (await Promise.all(batch.map(this.send))).find((result) => result !== undefined);
+      if (failure === undefined && last !== undefined) failure = await this.send(last);
+      if (failure !== undefined) return await this.#endWithError(failure);
+      if (last !== undefined) this.#resolve();
     }
     this.#isSending = false;
+  }
+
+  /** Stops the source and tells the caller. The handler has done its work, so it does not fail. */
+  async #endWithError(failure: Error): Promise<void> {
+    this.#isLast = true;
+    this.#stopped.next();
+    const message = `a response could not be sent: ${failure.message}`;
+    await this.send({ err: { status: 'error', message }, isDisposed: true });
+    this.#resolve();
   }
 }
 

@@ -2,7 +2,7 @@ import { ClientProxy, KafkaHeaders, KafkaParser, type ReadPacket, type WritePack
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type Delivery, type Engine, HEADER, type LimitOptions, type BusLimits, TrunklineError } from '@trunkline/bus';
-import { SendBatcher, resolveLimits } from '@trunkline/bus/engine';
+import { SendBatcher, checkMessage, resolveLimits } from '@trunkline/bus/engine';
 import { type Clock, type Random, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type Observable, from } from 'rxjs';
@@ -162,14 +162,24 @@ export class TrunklineClient extends ClientProxy {
     StartupGate.beforeSend(channel, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
     await this.#engine.ensure([{ channel }]);
     const packet = (await this.serializer.serialize(data as never, { pattern: route })) as KafkaPacket;
-    await this.#batcher.send(
-      outgoing(channel, { ...packet, headers: { ...metadata, ...packet.headers } }, transportHeaders),
-    );
+    const message = outgoing(channel, { ...packet, headers: { ...metadata, ...packet.headers } }, transportHeaders);
+    checkMessage(message, this.#limits);
+    await this.#batcher.send(message);
   }
 
   async #receive(delivery: Delivery): Promise<void> {
-    const id = delivery.headers.get(KafkaHeaders.CORRELATION_ID);
-    if (id === undefined || !this.#pending.has(Buffer.from(id).toString())) return;
+    const idBytes = delivery.headers.get(KafkaHeaders.CORRELATION_ID);
+    const id = idBytes && Buffer.from(idBytes).toString();
+    if (id === undefined || !this.#pending.has(id)) return;
+    try {
+      await this.#handleResponse(delivery);
+    } catch (reason) {
+      // Rejecting would redeliver this response, and block all later ones in the meantime.
+      this.#settle(id, { err: TrunklineError.from(reason, 'DECODE_FAILED') });
+    }
+  }
+
+  async #handleResponse(delivery: Delivery): Promise<void> {
     const record = this.#parser.parse<unknown>(recordOf(delivery, delivery.key, delivery.value));
     const packet = await this.deserializer.deserialize(record);
     const { err, response, isDisposed = false } = packet;

@@ -160,8 +160,8 @@ export class TrunklineServer
     context: TrunklineContext,
     replyTo: ReplyTo,
   ): Promise<void> {
-    const send = (response: RpcResponse): Promise<void> => this.#send(response, replyTo);
-    if (handler === undefined) return await send({ err: NO_MESSAGE_HANDLER, isDisposed: true });
+    const send = (response: RpcResponse): Promise<Error | undefined> => this.#send(response, replyTo);
+    if (handler === undefined) return void (await send({ err: NO_MESSAGE_HANDLER, isDisposed: true }));
     const isHandlerFailure = (error: unknown): boolean => error instanceof KafkaRetriableException;
     await this.#withProcessingHooks(context, () =>
       new ResponseSender(send, isHandlerFailure).sendAll(this.#run(handler, packet, context), context.message.signal),
@@ -186,8 +186,8 @@ export class TrunklineServer
     });
   }
 
-  /** A response that cannot be sent is only logged. The handler has done its work, and the caller will time out. */
-  async #send(response: RpcResponse, { channel, partition, correlationId }: ReplyTo): Promise<void> {
+  /** Never rejects. If the response cannot be sent, it logs the error and resolves with it. */
+  async #send(response: RpcResponse, { channel, partition, correlationId }: ReplyTo): Promise<Error | undefined> {
     try {
       const packet = (await this.serializer.serialize(response.response as never)) as KafkaPacket;
       const headers = new Map([[KafkaHeaders.CORRELATION_ID as string, correlationId]]);
@@ -199,8 +199,11 @@ export class TrunklineServer
       // The responses to one request stay in order, because they share a partition or a key.
       const routing = partition === undefined ? { key: message.key ?? correlationId } : { partition };
       await this.#batcher.send({ ...message, ...routing });
+      return undefined;
     } catch (reason) {
-      this.logger.error(`a response to ${channel} could not be sent: ${asError(reason).message}`);
+      const error = asError(reason);
+      this.logger.error(`a response to ${channel} could not be sent: ${error.message}`);
+      return error;
     }
   }
 }
