@@ -218,6 +218,7 @@ export class Lifecycle implements HandlerControl {
   async #close(deadlineMs: number): Promise<void> {
     if (this.#started === undefined) {
       this.#state = 'closed';
+      for (const consumer of this.#components.consumers.values()) consumer.fail(this.notRunning(consumer.name));
       return;
     }
     if (this.#state !== 'failed') this.#state = 'draining';

@@ -46,3 +46,10 @@ it('health is down once a table has more than maxKeys keys', async () => {
   await until('health is down', () => bus.health().status === 'down');
   expect(table.handler.health().reason).toContain('raise maxKeys');
 });
+
+it('ready rejects if the bus closes without ever starting', async () => {
+  bus = new Bus({ service: 'shop', engine: new MemoryEngine(), clock: nodeClock, random: nodeRandom });
+  const outcome = bus.table(Prices).ready();
+  await bus.close();
+  await expect(outcome).rejects.toMatchObject({ code: 'CLOSED' });
+}, 5_000);
