@@ -1,5 +1,6 @@
 import {
   type Address,
+  ApiError,
   type Clock,
   type Compression,
   type Crc32c,
@@ -348,7 +349,8 @@ async function openComponents(
   const groupOptions = { runId: options.runId, stateBytesMax: limits.groupStateBytesMax };
   const groups = await GroupCoordinator.open({ ...platform, ...groupOptions, metadata, autoTopics, replicas });
   closeStack.add(async () => groups.close());
-  const node = { peers, controllerChannel, activeController, forwarding, quorum };
+  const transactionVerifier = { verify: () => Promise.reject(new ApiError('COORDINATOR_NOT_AVAILABLE')) };
+  const node = { peers, controllerChannel, activeController, forwarding, quorum, transactionVerifier };
   const data = { directoryId, directories, replicas, delayed, fetches, flows, producerIds, groups };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));

@@ -15,6 +15,7 @@ import type { ReplicaManager } from './replica/replica-manager.js';
 import type { ReplicaFlows } from './replica/throttle/replica-flows.js';
 import type { BrokerMetrics } from './server/metrics.js';
 import type { Scheduler } from './server/scheduler.js';
+import type { TransactionVerifier } from './transactions/transaction-verifier.js';
 
 /**
  * The components of a broker, which `broker.ts` wires together once and passes to every handler.
@@ -62,4 +63,6 @@ export interface BrokerComponents {
   readonly producerIds: ProducerIds;
   /** The consumer groups that this node coordinates. */
   readonly groups: GroupCoordinator;
+  /** Confirms transactional writes with their coordinator. */
+  readonly transactionVerifier: TransactionVerifier;
 }
