@@ -131,3 +131,4 @@ export {
 export { DiskRaftStorage, logBatchOf, type DiskRaftStorageOptions, type FoundLog } from './quorum/disk-raft-storage.js';
 export { QuorumMetadataLog, type QuorumMetadataLogOptions } from './quorum/quorum-metadata-log.js';
 export * from './deprecated.js';
+export { type ProtocolFeature, featureLevel, transactionsAvailable } from './image/feature-levels.js';
