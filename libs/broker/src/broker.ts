@@ -323,6 +323,7 @@ async function openComponents(
     nodeId,
     metadata,
     addressOf: links.brokerAddress,
+    voters: () => voters().map(({ id }) => id),
     probe: links.probe,
     clock,
     logger,
@@ -414,7 +415,7 @@ async function register(
   closeStack: CloseStack,
 ): Promise<void> {
   const { metadata, config, random, directories } = components;
-  const { brokerEpoch } = await metadata.submit((controller) =>
+  const registered = metadata.submit((controller) =>
     controller.registerBroker({
       brokerId: config.nodeId,
       incarnationId: random.uuid(),
@@ -424,6 +425,8 @@ async function register(
       logDirs: directories.online.map(({ id }) => id),
     }),
   );
+  const enabled = metadata.submit((controller) => controller.enableAutomaticFeatures());
+  const [{ brokerEpoch }] = await Promise.all([registered, enabled]);
   closeStack.add(() => metadata.submit((controller) => controller.beginBrokerShutdown(config.nodeId, brokerEpoch)));
 }
 

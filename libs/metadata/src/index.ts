@@ -55,7 +55,7 @@ export type { ControllerRegistration } from './controller/nodes/controllers.js';
 export type { MetadataDelta, TopicChange } from './image/delta.js';
 export { DiskMetadataLog, type DiskMetadataLogOptions } from './storage/disk-metadata-log.js';
 export type { FeatureUpdate } from './controller/feature-updates.js';
-export { INITIAL_FEATURES, SUPPORTED_FEATURES } from './controller/features.js';
+export { AUTOMATIC_FEATURES, INITIAL_FEATURES, SUPPORTED_FEATURES } from './controller/features.js';
 export { RESERVED_DIRECTORIES, directoryIn, hasDirectory } from './controller/nodes/directories.js';
 export type { ElectLeaders, ElectionOutcome, TopicPartitions } from './controller/partitions/elections.js';
 export { emptyImage, stepImage, fullDelta, type ImageStep, type LoadedImage } from './image/image-loader.js';

@@ -9,6 +9,7 @@ import {
   sleep,
 } from '@trunkline/kernel';
 import {
+  AUTOMATIC_FEATURES,
   type BrokerHeartbeat,
   type BrokerHeartbeatAnswer,
   BrokerLiveness,
@@ -27,6 +28,8 @@ export interface ActiveControllerOptions {
   readonly metadata: MetadataManager;
   /** The address of a broker, or undefined if it is unknown. */
   readonly addressOf: (id: NodeId) => Address | undefined;
+  /** The current voters, whose supported features count along with the brokers'. Default: none. */
+  readonly voters?: () => readonly NodeId[];
   readonly probe: Probe;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -85,6 +88,7 @@ export class ActiveController {
     const { metadata, clock } = this.#options;
     const liveness = this.#active();
     const nowMs = clock.monotonicMs();
+    this.#enableFeatures(); // First, so that the brokers of a new cluster have the features when they are unfenced.
     const response = await metadata.submit((controller) => {
       const decision = controller.brokerHeartbeat(beat, liveness, nowMs);
       // Reached only if the broker epoch is current.
@@ -118,6 +122,20 @@ export class ActiveController {
       'NOT_CONTROLLER',
       leaderId === -1 ? 'no active controller is known' : `the active controller is node ${leaderId}`,
     );
+  }
+
+  /** Finalizes the features that every node supports by now. A failure is retried with the next heartbeat. */
+  #enableFeatures(): void {
+    const { metadata, logger, voters } = this.#options;
+    if ([...AUTOMATIC_FEATURES.keys()].every((name) => metadata.image.features.has(name))) return;
+    metadata
+      .submit((controller) => controller.enableAutomaticFeatures(voters?.()))
+      .then(
+        (names) => {
+          if (names.length > 0) logger.info(`every node supports ${names.join(', ')}; they are now enabled`);
+        },
+        (reason: unknown) => logger.debug(`could not enable features; retrying: ${asError(reason).message}`),
+      );
   }
 
   #roleChanged(): void {

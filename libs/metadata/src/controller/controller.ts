@@ -17,7 +17,7 @@ import {
   type ElectLeaders,
   type ElectionOutcome,
 } from './partitions/elections.js';
-import { updateFeatures, type FeatureUpdate } from './feature-updates.js';
+import { enableAutomaticFeatures, updateFeatures, type FeatureUpdate, type FeatureUsers } from './feature-updates.js';
 import { Features } from './features.js';
 import type { ConfigResource, TopicImage } from '../image/image.js';
 import { withoutElr } from '../image/record-conversions.js';
@@ -298,17 +298,23 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     updates: readonly FeatureUpdate[],
     { voters = [], ...validation }: ValidateOnlyOptions & { readonly voters?: readonly NodeId[] } = {},
   ): Decision<MetadataRecord, void> {
-    const controllers = voters.map((id) => ({ id, features: this.#controllers.get(id)?.features }));
-    return dropRecordsIfValidating(
-      updateFeatures(this.#features, { brokers: this.#brokers, controllers }, updates),
-      validation,
-    );
+    return dropRecordsIfValidating(updateFeatures(this.#features, this.#featureUsers(voters), updates), validation);
+  }
+
+  /** Finalizes the automatic features that all brokers and `voters` support, and returns their names. */
+  enableAutomaticFeatures(voters: readonly NodeId[] = []): Decision<MetadataRecord, readonly string[]> {
+    return enableAutomaticFeatures(this.#features, this.#featureUsers(voters));
   }
 
   /** Gives a broker a block of producer ids. Throws STALE_BROKER_EPOCH. */
   allocateProducerIds(id: NodeId, brokerEpoch: bigint): Decision<MetadataRecord, ProducerIdBlock> {
     this.#brokers.require(id, brokerEpoch);
     return this.#producerIds.allocate(id, brokerEpoch);
+  }
+
+  #featureUsers(voters: readonly NodeId[]): FeatureUsers {
+    const controllers = voters.map((id) => ({ id, features: this.#controllers.get(id)?.features }));
+    return { brokers: this.#brokers, controllers, kraftVersion: voters.length > 0 ? 1 : 0 };
   }
 
   /** Clears the ELRs when min.insync.replicas changes, because their members were eligible only under the old value. */

@@ -1,6 +1,6 @@
 import { ApiError, type Decision, type NodeId } from '@trunkline/kernel';
 import type { Brokers } from './nodes/brokers.js';
-import { SUPPORTED_FEATURES, type Features } from './features.js';
+import { AUTOMATIC_FEATURES, SUPPORTED_FEATURES, type Features } from './features.js';
 import type { FeatureRange, MetadataRecord } from '../records.js';
 
 /** A change of a feature's level (KIP-584). */
@@ -17,9 +17,12 @@ export interface FeatureUsers {
   readonly brokers: Brokers;
   /** `features` is undefined for a controller that has not registered yet. */
   readonly controllers: readonly { readonly id: NodeId; readonly features: readonly FeatureRange[] | undefined }[];
+  /** 1 if the voters can be changed, and 0 on a single node. The quorum keeps this level, not the metadata log. */
+  readonly kraftVersion?: number;
 }
 
 const METADATA_VERSION = 'metadata.version';
+const KRAFT_VERSION = 'kraft.version';
 
 /**
  * Changes feature levels atomically. Throws INVALID_UPDATE_VERSION for a level that a node does not support or that
@@ -35,12 +38,40 @@ export function updateFeatures(
     const { feature, level } = update;
     if (named.has(feature)) throw new ApiError('INVALID_REQUEST', `The feature ${feature} is listed more than once`);
     named.add(feature);
-    const current = features.level(feature);
+    const current = feature === KRAFT_VERSION ? (users.kraftVersion ?? 0) : features.level(feature);
     checkLevel(update, current);
     checkSupport(update, users);
-    return level === current ? [] : [{ kind: 'feature-level', name: feature, featureLevel: level }];
+    // Disabling a feature that has no level yet is recorded, because it keeps the controller from enabling it.
+    const isOptOut = AUTOMATIC_FEATURES.has(feature) && !features.isSet(feature);
+    return level === current && !isOptOut ? [] : [{ kind: 'feature-level', name: feature, featureLevel: level }];
   });
   return { records, response: undefined };
+}
+
+/**
+ * Finalizes each automatic feature that has no level yet and that every registered broker and voter supports, and
+ * returns their names. A voter that has never registered has never run, so it does not delay them.
+ */
+export function enableAutomaticFeatures(
+  features: Features,
+  { brokers, controllers }: FeatureUsers,
+): Decision<MetadataRecord, readonly string[]> {
+  if (brokers.size === 0) return { records: [], response: [] };
+  const nodes = [...brokers, ...controllers];
+  const ready = [...AUTOMATIC_FEATURES].filter(
+    ([name, level]) =>
+      !features.isSet(name) &&
+      nodes.every((node) => node.features === undefined || supports(node.features, name, level)),
+  );
+  return {
+    records: ready.map(([name, featureLevel]) => ({ kind: 'feature-level', name, featureLevel })),
+    response: ready.map(([name]) => name),
+  };
+}
+
+function supports(ranges: readonly FeatureRange[], feature: string, level: number): boolean {
+  const range = ranges.find(({ name }) => name === feature);
+  return level >= (range?.minSupportedVersion ?? 0) && level <= (range?.maxSupportedVersion ?? 0);
 }
 
 function checkLevel({ feature, level, kind }: FeatureUpdate, current: number): void {
@@ -55,6 +86,9 @@ function checkLevel({ feature, level, kind }: FeatureUpdate, current: number): v
   }
   if (level < current && feature === METADATA_VERSION) {
     throw reject(`it stays at ${current}: the cluster's metadata is written in that format`);
+  }
+  if (level !== current && feature === KRAFT_VERSION) {
+    throw reject(`it stays at ${current}: a cluster has level 1, and a single node without voters has level 0`);
   }
 }
 
@@ -71,10 +105,12 @@ function checkSupport({ feature, level }: FeatureUpdate, { brokers, controllers 
     ...[...brokers].map(({ id, features }) => ({ who: `broker ${id}`, features })),
   ];
   for (const { who: node, features } of nodes) {
+    if (supports(features, feature, level)) continue;
     const range = features.find(({ name }) => name === feature);
-    const [min, max] = [range?.minSupportedVersion ?? 0, range?.maxSupportedVersion ?? 0];
-    if (level >= min && level <= max) continue;
-    const support = range === undefined ? 'does not support it' : `supports only ${min} to ${max}`;
+    const support =
+      range === undefined
+        ? 'does not support it'
+        : `supports only ${range.minSupportedVersion} to ${range.maxSupportedVersion}`;
     throw new ApiError('INVALID_UPDATE_VERSION', `Feature ${feature} cannot be at level ${level}: ${node} ${support}`);
   }
 }

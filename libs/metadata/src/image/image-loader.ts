@@ -143,8 +143,7 @@ class Draft {
         return;
       case 'feature-level':
         this.#features ??= new Map(this.#before.features);
-        if (record.featureLevel === 0) this.#features.delete(record.name);
-        else this.#features.set(record.name, record.featureLevel);
+        this.#features.set(record.name, record.featureLevel);
         return;
       case 'producer-ids':
         this.#nextProducerId = record.nextProducerId;

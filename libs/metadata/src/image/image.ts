@@ -94,7 +94,7 @@ export interface MetadataImage {
   /** Empty in a single-node cluster. */
   readonly controllers: ReadonlyMap<NodeId, ControllerImage>;
   readonly configs: ConfigsImage;
-  /** The cluster's finalized feature levels. */
+  /** The cluster's finalized feature levels. A feature that an operator has disabled has level 0. */
   readonly features: ReadonlyMap<string, number>;
   /** The first producer id that has not been allocated. */
   readonly nextProducerId: bigint;

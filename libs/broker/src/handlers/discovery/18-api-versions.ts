@@ -51,10 +51,12 @@ function rangesOf(handlers: readonly AnyHandler[]): ResponseOf<typeof ApiVersion
 }
 
 function features(
-  { metadata: { image } }: BrokerComponents,
+  { metadata: { image }, quorum }: BrokerComponents,
   apiVersion: number,
 ): Partial<ResponseOf<typeof ApiVersions>> {
   const supported = SUPPORTED_FEATURES.filter((one) => one.minSupportedVersion > 0 || apiVersion >= ZERO_LEVELS_FROM);
+  const levels = new Map([...image.features, ['kraft.version', quorum === undefined ? 0 : 1]]);
+  const finalized = [...levels].filter(([, level]) => level > 0);
   return {
     supportedFeatures: supported.map(({ name, minSupportedVersion, maxSupportedVersion }) => ({
       name,
@@ -62,7 +64,7 @@ function features(
       maxVersion: maxSupportedVersion,
     })),
     finalizedFeaturesEpoch: BigInt(image.endOffset - 1),
-    finalizedFeatures: [...image.features].map(([name, level]) => ({
+    finalizedFeatures: finalized.map(([name, level]) => ({
       name,
       maxVersionLevel: level,
       minVersionLevel: level,
