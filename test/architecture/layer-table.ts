@@ -45,7 +45,11 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   metadata: { imports: ['kernel', 'records', 'protocol', 'raft', 'log'], pure: PURE },
   bus: { imports: ['kernel'], pure: PURE, thirdParty: ['@standard-schema/spec'] },
 
-  broker: { imports: ['kernel', 'records', 'protocol', 'raft', 'log', 'metadata', 'coordinator'], pure: PURE },
+  broker: {
+    imports: ['kernel', 'records', 'protocol', 'raft', 'log', 'metadata', 'coordinator'],
+    pure: PURE,
+    thirdParty: ['re2js'],
+  },
   claims: { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['aws4fetch'] },
   postgres: { imports: ['kernel', 'bus', 'platform'], pure: false },
   'engine-memory': { imports: ['kernel', 'bus', 'platform'], pure: false },
