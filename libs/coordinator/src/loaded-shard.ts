@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import { type GateMode, KeyGates } from './key-gates.js';
 import type { LogKeeper } from './log-keeper.js';
-import type { Now, StateMachine } from './state-machine.js';
+import type { Now, ShardMarker, StateMachine } from './state-machine.js';
 
 /** A request that has no response yet. */
 export interface PendingRequest {
@@ -20,8 +20,11 @@ interface Task<Input> {
   readonly request: PendingRequest | undefined;
 }
 
-/** The decisions made since the last append. */
+/** Consecutive decisions that the log accepts or rejects together, or one marker. */
 interface Batch<Record> {
+  /** A transactional decision or a marker, which shares its batch with nothing else. */
+  readonly isolated: boolean;
+  readonly marker?: { readonly marker: ShardMarker; readonly request: PendingRequest };
   readonly records: Record[];
   readonly replies: (() => void)[];
   readonly held: HeldKey[];
@@ -59,7 +62,8 @@ export interface ShardEvents {
  */
 export class LoadedShard<Input, Record> {
   readonly #gates = new KeyGates<Task<Input>>();
-  #batch: Batch<Record> = { records: [], replies: [], held: [] };
+  /** The decisions made since the last append, in order. */
+  #batches: Batch<Record>[] = [];
   #flushing = false;
   #stopped = false;
   #wake: { readonly atMs: number; readonly timer: Timer } | undefined;
@@ -88,6 +92,16 @@ export class LoadedShard<Input, Record> {
     else if (task.request !== undefined) task.request.waitsForLog = true;
   }
 
+  /**
+   * Queues a marker after all decisions made so far. It takes no gate: a decision must be valid whether or not the
+   * markers in flight are committed.
+   */
+  submitMarker(marker: ShardMarker, request: PendingRequest, reply: () => void): void {
+    request.waitsForLog = true;
+    this.#batches.push({ isolated: true, marker: { marker, request }, records: [], replies: [reply], held: [] });
+    this.#scheduleFlush();
+  }
+
   /** Stops deciding, appending and responding. */
   stop(): void {
     this.#stopped = true;
@@ -105,10 +119,19 @@ export class LoadedShard<Input, Record> {
     }
     const mode = this.machine.modeOf(input);
     this.#gates.hold(key, mode);
-    this.#batch.held.push({ key, mode, request, sinceMs: this.clock.monotonicMs() });
-    for (const record of records) this.#batch.records.push(record);
-    for (const reply of replies) this.#batch.replies.push(reply);
+    const batch = this.#batchFor(this.machine.isTransactional?.(input) === true);
+    batch.held.push({ key, mode, request, sinceMs: this.clock.monotonicMs() });
+    for (const record of records) batch.records.push(record);
+    for (const reply of replies) batch.replies.push(reply);
     this.#scheduleFlush();
+  }
+
+  #batchFor(isolated: boolean): Batch<Record> {
+    const last = this.#batches.at(-1);
+    if (last !== undefined && !last.isolated && !isolated) return last;
+    const batch: Batch<Record> = { isolated, records: [], replies: [], held: [] };
+    this.#batches.push(batch);
+    return batch;
   }
 
   #scheduleFlush(): void {
@@ -121,7 +144,7 @@ export class LoadedShard<Input, Record> {
   async #flush(): Promise<void> {
     while (!this.#stopped) {
       const snapshot = this.keeper.snapshotIsDue(this.machine.entries);
-      if (!snapshot && this.#batch.records.length === 0) break;
+      if (!snapshot && this.#batches.length === 0) break;
       try {
         if (snapshot)
           await this.#withCommitTimeout(this.keeper.snapshot(this.machine.snapshot(), () => !this.#stopped));
@@ -135,26 +158,36 @@ export class LoadedShard<Input, Record> {
   }
 
   async #append(): Promise<void> {
-    const batch = this.#batch;
-    this.#batch = { records: [], replies: [], held: [] };
-    let done: Promise<void>;
-    try {
-      done = this.keeper.append(batch.records);
-    } catch (reason) {
-      // Nothing was written. The in-memory changes of shared inputs stay valid, so only their requests fail.
-      if (batch.held.some(({ mode }) => mode === 'exclusive')) throw reason;
-      for (const { request } of batch.held) if (request !== undefined) this.events.rejected(request, reason);
-      this.#release(batch);
-      return;
+    const batches = this.#batches;
+    this.#batches = [];
+    const written: Batch<Record>[] = [];
+    const commits: Promise<void>[] = [];
+    for (const batch of batches) {
+      try {
+        commits.push(batch.marker ? this.keeper.appendMarker(batch.marker.marker) : this.keeper.append(batch.records));
+        written.push(batch);
+      } catch (reason) {
+        // Nothing of this batch was written. The in-memory changes of shared inputs stay valid, so only they fail.
+        if (batch.held.some(({ mode }) => mode === 'exclusive')) {
+          void Promise.allSettled(commits); // The reload waits for them.
+          throw reason;
+        }
+        for (const { request } of batch.marker ? [batch.marker] : batch.held) {
+          if (request !== undefined) this.events.rejected(request, reason);
+        }
+      }
     }
-    await this.#withCommitTimeout(done);
+    if (commits.length > 0) await this.#withCommitTimeout(commits.length === 1 ? commits[0]! : Promise.all(commits));
     if (this.#stopped) return;
-    for (const record of batch.records) this.machine.replay(record);
-    for (const reply of batch.replies) reply();
-    this.#release(batch);
+    for (const { marker, records, replies } of written) {
+      if (marker !== undefined) this.machine.replayMarker?.(marker.marker);
+      for (const record of records) this.machine.replay(record);
+      for (const reply of replies) reply();
+    }
+    this.#release(batches.flatMap(({ held }) => held));
   }
 
-  async #withCommitTimeout(done: Promise<void>): Promise<void> {
+  async #withCommitTimeout(done: Promise<unknown>): Promise<void> {
     let timer = this.clock.after(this.commitTimeoutMs, () => timedOut());
     const timedOut = (): void => {
       timer = this.clock.after(this.commitTimeoutMs, timedOut);
@@ -163,8 +196,8 @@ export class LoadedShard<Input, Record> {
     await done.finally(() => timer.cancel());
   }
 
-  /** Releases the batch's gates and runs the tasks that were queued behind them. */
-  #release({ held }: Batch<Record>): void {
+  /** Releases the gates and runs the tasks that were queued behind them. */
+  #release(held: readonly HeldKey[]): void {
     const { now } = this;
     const slow = new Set<string>();
     for (const { key, mode, sinceMs } of held) {

@@ -1,5 +1,5 @@
-import type { Clock } from '@trunkline/kernel';
-import type { RecordCodec, ShardLog, ShardRecord } from './state-machine.js';
+import { type Clock, invariant } from '@trunkline/kernel';
+import type { RecordCodec, ShardLog, ShardMarker, ShardRecord } from './state-machine.js';
 
 const CHUNK_RECORDS_MAX = 4_096;
 const CHUNK_BYTES_MAX = 512 * 1024;
@@ -36,13 +36,22 @@ export class LogKeeper<Record> {
   }
 
   /**
-   * Passes every record to `replay`, in order. Rejects if the log cannot be read. Stops when `isWanted` returns false.
+   * Passes every record to `replay` and every marker to `replayMarker`, in order. Rejects if the log cannot be read.
+   * Stops when `isWanted` returns false.
    */
-  async readAll(replay: (record: Record) => void, isWanted: () => boolean): Promise<void> {
+  async readAll(
+    replay: (record: Record) => void,
+    isWanted: () => boolean,
+    replayMarker?: (marker: ShardMarker) => void,
+  ): Promise<void> {
     for await (const chunk of this.log.readAll()) {
       if (!isWanted()) return;
       for (const record of chunk) {
         this.#count(record);
+        if (record.marker !== undefined) {
+          replayMarker?.(record.marker);
+          continue;
+        }
         const decoded = this.codec.decode(record);
         if (decoded !== undefined) replay(decoded);
       }
@@ -53,6 +62,15 @@ export class LogKeeper<Record> {
   /** Resolves when all records are committed. Throws synchronously if the log accepts no writes. */
   append(records: readonly Record[]): Promise<void> {
     return this.#append(records.map((record) => this.codec.encode(record)));
+  }
+
+  /** Resolves when the marker is committed. Throws synchronously if the log rejects it. */
+  appendMarker(marker: ShardMarker): Promise<void> {
+    invariant(this.log.appendMarker !== undefined, 'markers are written only to a log that supports them');
+    return this.log.appendMarker(marker, this.clock.nowMs()).then(() => {
+      this.#size.records += 1;
+      this.#size.bytes += MARKER_BYTES;
+    });
   }
 
   /** @param entries The number of records that the live state needs. */
@@ -92,11 +110,14 @@ export class LogKeeper<Record> {
 }
 
 /** The approximate size of a record in the log. */
-function sizeOf({ key, value }: ShardRecord): number {
+function sizeOf({ key, value, marker }: ShardRecord): number {
+  if (marker !== undefined) return MARKER_BYTES;
   return RECORD_OVERHEAD_BYTES + key.byteLength + (value?.byteLength ?? 0);
 }
 
 const RECORD_OVERHEAD_BYTES = 10;
+/** A marker is a batch of its own, and so are the records of the transaction before it. */
+const MARKER_BYTES = 140;
 
 function* chunks<Record>(records: Iterable<Record>, codec: RecordCodec<Record>): Generator<readonly ShardRecord[]> {
   let chunk: ShardRecord[] = [];

@@ -1,7 +1,7 @@
 import { ApiError, type Clock, type Logger, type Timer, asError } from '@trunkline/kernel';
 import { LoadedShard, type PendingRequest, type ShardEvents } from './loaded-shard.js';
 import { LogKeeper } from './log-keeper.js';
-import type { Now, RecordCodec, Reply, ShardLog, StateMachine } from './state-machine.js';
+import type { Now, RecordCodec, Reply, ShardLog, ShardMarker, StateMachine } from './state-machine.js';
 
 /** Limits and timeouts of one shard's runtime. */
 export interface ShardRuntimeConfig {
@@ -94,6 +94,7 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
       await keeper.readAll(
         (record) => machine.replay(record),
         () => !this.#closed,
+        (marker) => machine.replayMarker?.(marker),
       );
     } catch (reason) {
       this.#onLoadFailed(asError(reason));
@@ -108,7 +109,7 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
   async #serveWhen(committed: Promise<void>, machine: Machine, keeper: LogKeeper<Record>): Promise<void> {
     const { clock, config, logger, name } = this.#options;
     const warning = clock.after(config.commitTimeoutMs, () => {
-      logger.warn(`${name}: its groups are unavailable until enough in-sync replicas have the loaded records`);
+      logger.warn(`${name}: the coordinator is unavailable until enough in-sync replicas have the loaded records`);
     });
     this.#loading = warning;
     try {
@@ -127,7 +128,9 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     const { clock, config, logger, name } = this.#options;
     // A shard that has lost leadership is about to be closed, which is not an error for the operator.
     const isExpected = reason instanceof ApiError && reason.code === 'NOT_LEADER_OR_FOLLOWER';
-    logger[isExpected ? 'debug' : 'error'](`${name}: groups could not be loaded`, { reason: reason.message });
+    logger[isExpected ? 'debug' : 'error'](`${name}: the coordinator's state could not be loaded`, {
+      reason: reason.message,
+    });
     this.#unavailableError = new ApiError('NOT_COORDINATOR', `${name} could not be loaded`);
     this.#loading = clock.after(config.reloadDelayMs, () => void this.load());
   }
@@ -153,6 +156,21 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
    * log failed.
    */
   submit<Result>(createInput: (reply: Reply<Result>) => Input): Promise<Result> {
+    return this.#accept<Result>((shard, request, reply) => shard.submit({ input: createInput(reply), request }));
+  }
+
+  /**
+   * Ends a producer's transaction in this shard. Resolves once the marker is committed and applied.
+   *
+   * @throws {ApiError} The errors of `submit`; INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED from the log.
+   */
+  writeMarker(marker: ShardMarker): Promise<void> {
+    return this.#accept<void>((shard, request, reply) => shard.submitMarker(marker, request, reply));
+  }
+
+  #accept<Result>(
+    start: (shard: LoadedShard<Input, Record>, request: PendingRequest, reply: Reply<Result>) => void,
+  ): Promise<Result> {
     const { config, name } = this.#options;
     const shard = this.#shard;
     if (shard === undefined || this.#draining) return Promise.reject(this.#unavailableError);
@@ -164,12 +182,11 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     return new Promise((resolve, reject) => {
       const request: PendingRequest = { fail: reject, key: '', waitsForLog: false, settled: false };
       this.#requests.add(request);
-      const input = createInput((response) => {
+      start(shard, request, (response) => {
         request.settled = true;
         this.#requests.delete(request);
         resolve(response);
       });
-      shard.submit({ input, request });
     });
   }
 
@@ -232,10 +249,13 @@ const NOT_AVAILABLE_CAUSES = new Set([
   'REQUEST_TIMED_OUT',
 ]);
 const NOT_COORDINATOR_CAUSES = new Set(['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR']);
+/** Errors about the producer of a transactional record or marker, which its sender handles. */
+const PRODUCER_CAUSES = new Set(['INVALID_PRODUCER_EPOCH', 'INVALID_TXN_STATE', 'TRANSACTION_COORDINATOR_FENCED']);
 
 /** Maps a log error to a coordinator error, because group clients do not expect partition error codes. */
 function toCoordinatorError(reason: Error): ApiError {
   const code = reason instanceof ApiError ? reason.code : '';
+  if (reason instanceof ApiError && PRODUCER_CAUSES.has(code)) return reason;
   if (NOT_AVAILABLE_CAUSES.has(code)) return new ApiError('COORDINATOR_NOT_AVAILABLE', reason.message);
   if (NOT_COORDINATOR_CAUSES.has(code)) return new ApiError('NOT_COORDINATOR', reason.message);
   return new ApiError('UNKNOWN_SERVER_ERROR', reason.message);

@@ -36,6 +36,13 @@ export interface StateMachine<Input, Record> extends ReplicatedState<Record> {
   keyOf(input: Input): string;
   modeOf(input: Input): 'shared' | 'exclusive';
   decide(input: Input, now: Now): Step<Record>;
+  /**
+   * Whether the input writes records of a producer's transaction. The log may reject those, for example from a fenced
+   * producer, so they are appended separately from the records of other inputs. Such an input must be `shared`.
+   */
+  isTransactional?(input: Input): boolean;
+  /** Applies the end of a transaction. Like `replay`, it is called in log order. */
+  replayMarker?(marker: ShardMarker): void;
   /** Called after the log has been replayed. Builds the in-memory state, with deadlines counted from `now`. */
   loaded(now: Now): void;
   /**
@@ -64,12 +71,33 @@ export interface RecordCodec<Record> {
 export interface ShardRecord {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
+  /** The producer in whose open transaction the record was written. */
+  readonly producer?: ShardProducer;
+  /** Marks a snapshot's copy of a record whose position in the log matters. */
+  readonly isCopy?: boolean;
+  /** Set only by `ShardLog.readAll`: the record is this marker, and its key and value have no meaning. */
+  readonly marker?: ShardMarker;
+}
+
+/** A transactional producer. */
+export interface ShardProducer {
+  readonly producerId: bigint;
+  readonly producerEpoch: number;
+}
+
+/** The end of a producer's transaction in a shard's log. */
+export interface ShardMarker extends ShardProducer {
+  /** False for an abort. */
+  readonly committed: boolean;
+  readonly coordinatorEpoch: number;
+  /** From 2, the marker has a higher epoch than the transaction's records. It is not stored. Default: 0. */
+  readonly transactionVersion?: number;
 }
 
 /**
  * The log of one shard: the runtime's view of a partition of an internal topic.
  *
- * At most one append is in flight.
+ * The runtime makes one or more appends in one tick, and then waits until all of them have settled.
  */
 export interface ShardLog {
   /** Offset of the next record. */
@@ -80,6 +108,8 @@ export interface ShardLog {
    * accepts no writes; in that case nothing was written.
    */
   append(records: readonly ShardRecord[], wallMs: number): Promise<void>;
+  /** Appends a transaction marker, as `append` does records. Also throws if the producer or coordinator is fenced. */
+  appendMarker?(marker: ShardMarker, wallMs: number): Promise<void>;
   /** Reads from the log start to the current end, in chunks. Rejects with an ApiError. */
   readAll(): AsyncIterable<readonly ShardRecord[]>;
   /**

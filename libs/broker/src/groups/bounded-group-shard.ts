@@ -9,6 +9,7 @@ import {
   type JoinRequest,
   type MemberOrigin,
   type Now,
+  type ShardMarker,
   type Step,
   type SyncRequest,
 } from '@trunkline/coordinator';
@@ -18,11 +19,14 @@ import {
   groupRecordBytes,
   joiningMemberBytes,
   offsetBytes,
+  pendingOffsetsBytes,
   storedMemberBytes,
 } from './group-memory.js';
 
 /** New groups are rejected at this share of a limit, which leaves the rest for the groups that exist. */
 const NEW_GROUP_SHARE = 0.75;
+/** Pending offsets that will replace committed ones may exceed the limit by this share. */
+const PENDING_RESERVE_SHARE = 0.25;
 /** Commit metadata up to this length can always replace an existing offset's, so that consumers keep their position. */
 const SMALL_METADATA_LENGTH = 128;
 /** Clients offer one protocol for each assignor. Comparing the members' lists takes quadratic time. */
@@ -49,6 +53,8 @@ export class BoundedGroupShard extends GroupShard {
   #memory: GroupMemory;
   #storedBytes = 0;
   #memberBytes = 0;
+  /** The part of `#storedBytes` that is pending offsets. */
+  #pendingBytes = 0;
 
   constructor(
     config: GroupConfig,
@@ -83,7 +89,14 @@ export class BoundedGroupShard extends GroupShard {
     const topicsBefore = this.offsets(groupId).size;
     super.replay(record);
     const topics = this.offsets(groupId).size - topicsBefore; // Each topic of a group has a map of its own.
-    this.#count(offsetBytes(groupId, record.value) - offsetBytes(groupId, before) + topics * groupBytes(groupId), 0);
+    const after = this.offset(groupId, record.topic, record.partition);
+    this.#count(offsetBytes(groupId, after) - offsetBytes(groupId, before) + topics * groupBytes(groupId), 0);
+    this.#recountPending();
+  }
+
+  override replayMarker(marker: ShardMarker): void {
+    super.replayMarker(marker);
+    this.#recountPending();
   }
 
   override decide(input: GroupInput, now: Now): Step<GroupRecord> {
@@ -139,16 +152,33 @@ export class BoundedGroupShard extends GroupShard {
     return assignedBytes === 0 || growth <= 0 || this.#memory.memberBytes + growth <= this.#memory.bytesMax;
   }
 
-  #admitsCommit({ groupId, offsets }: CommitRequest): boolean {
+  #admitsCommit({ groupId, offsets, transaction }: CommitRequest): boolean {
     let growth = 0;
     for (const committed of offsets) {
       const before = this.offset(groupId, committed.topic, committed.partition);
-      if (before !== undefined && committed.metadata.length <= SMALL_METADATA_LENGTH) continue;
-      growth += Math.max(0, offsetBytes(groupId, committed) - offsetBytes(groupId, before));
+      const isSmallUpdate = before !== undefined && committed.metadata.length <= SMALL_METADATA_LENGTH;
+      if (transaction === undefined) {
+        if (!isSmallUpdate) growth += Math.max(0, offsetBytes(groupId, committed) - offsetBytes(groupId, before));
+      } else if (!isSmallUpdate || !this.#hasReserveFor(groupId, committed)) {
+        const textLength = groupId.length + committed.topic.length + committed.metadata.length;
+        growth += pendingOffsetsBytes({ size: 1, textLength });
+      }
     }
     if (growth === 0) return true;
     const { bytesMax, storedBytes } = this.#memory;
     return storedBytes + growth <= (this.#exists(groupId) ? bytesMax : bytesMax * NEW_GROUP_SHARE);
+  }
+
+  /** Transactional consumers keep their position at the limit too: their offsets may exceed it by a reserve. */
+  #hasReserveFor(groupId: string, { topic, partition }: CommitRequest['offsets'][number]): boolean {
+    const { bytesMax, storedBytes } = this.#memory;
+    return storedBytes <= bytesMax * (1 + PENDING_RESERVE_SHARE) && !this.pendingOffsets.has(groupId, topic, partition);
+  }
+
+  #recountPending(): void {
+    const bytes = pendingOffsetsBytes(this.pendingOffsets);
+    this.#count(bytes - this.#pendingBytes, 0);
+    this.#pendingBytes = bytes;
   }
 
   #exists(groupId: string): boolean {

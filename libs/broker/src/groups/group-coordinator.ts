@@ -12,6 +12,7 @@ import {
   type GroupInput,
   type GroupRecord,
   type GroupShard,
+  type ShardMarker,
   ShardRuntime,
   groupRecordCodec,
 } from '@trunkline/coordinator';
@@ -33,6 +34,7 @@ import type { GroupMemory } from './group-memory.js';
 import { groupConfigOf, shardRuntimeConfigOf } from './group-settings.js';
 import { InProcessMembers } from './in-process-members.js';
 import { PartitionShardLog } from './partition-shard-log.js';
+import { TransactionGuards } from './transaction-guards.js';
 
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig;
@@ -79,6 +81,7 @@ export class GroupCoordinator {
   readonly inProcessMembers: InProcessMembers;
   /** The estimated size of the state of all shards. */
   readonly memory: GroupMemory;
+  readonly transactionGuards = new TransactionGuards();
   readonly #rejections: RateLimitedLog;
   readonly #options: GroupCoordinatorOptions;
   readonly #shards = new Map<number, RunningShard>();
@@ -106,8 +109,7 @@ export class GroupCoordinator {
    * without knowing. A stale coordinator would keep members alive whose partitions the new coordinator has reassigned.
    */
   shardOf(groupId: string): GroupShardRuntime {
-    const partitionCount = this.#topic?.partitions.length ?? 0;
-    const shard = partitionCount === 0 ? undefined : this.#shards.get(partitionOfGroup(groupId, partitionCount));
+    const shard = this.#shards.get(this.partitionOf(groupId));
     if (shard === undefined) throw new ApiError('NOT_COORDINATOR', 'this node does not coordinate the group');
     const { clock, config } = this.#options;
     const silentMs = config.integer('broker.session.timeout.ms');
@@ -118,6 +120,27 @@ export class GroupCoordinator {
       );
     }
     return shard.runtime;
+  }
+
+  /** The group's partition of `__consumer_offsets`, or -1 while that topic does not exist. */
+  partitionOf(groupId: string): number {
+    const partitionCount = this.#topic?.partitions.length ?? 0;
+    return partitionCount === 0 ? -1 : partitionOfGroup(groupId, partitionCount);
+  }
+
+  /**
+   * Writes a transaction marker to a partition of `__consumer_offsets`, and resolves once the transaction's pending
+   * offsets are committed or dropped. Every marker for that topic must take this path.
+   *
+   * @throws {ApiError} INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED. Retriable: NOT_LEADER_OR_FOLLOWER,
+   * NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE.
+   */
+  writeMarker(partitionIndex: number, marker: ShardMarker): Promise<void> {
+    this.transactionGuards.markerArrived(partitionIndex, marker);
+    const shard = this.#shards.get(partitionIndex);
+    if (shard !== undefined) return shard.runtime.writeMarker(marker);
+    const message = `this node does not lead ${OFFSETS_TOPIC}-${partitionIndex}`;
+    return Promise.reject(new ApiError('NOT_LEADER_OR_FOLLOWER', message));
   }
 
   /** All shards of this node. */

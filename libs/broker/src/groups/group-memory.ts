@@ -4,6 +4,8 @@ import type { GroupRecord, JoinRequest, StoredMember, StoredOffset } from '@trun
 
 const GROUP_BYTES = 800;
 const OFFSET_BYTES = 300;
+/** Includes the maps of a transaction and a group that have no other pending offset. */
+const PENDING_OFFSET_BYTES = 1_500;
 const MEMBER_BYTES = 1_000;
 const PROTOCOL_BYTES = 300;
 /** The coordinator keeps the topics of consumers' subscriptions in a set. */
@@ -26,6 +28,17 @@ export function groupBytes(groupId: string): number {
 /** The group id counts for each offset, because each record of the log and of its snapshots repeats it. */
 export function offsetBytes(groupId: string, offset: Pick<StoredOffset, 'metadata'> | null | undefined): number {
   return offset ? OFFSET_BYTES + groupId.length + 2 * offset.metadata.length : 0;
+}
+
+/** `textLength` is the total length of the offsets' group ids, topic names and metadata. */
+export function pendingOffsetsBytes({
+  size,
+  textLength,
+}: {
+  readonly size: number;
+  readonly textLength: number;
+}): number {
+  return size * PENDING_OFFSET_BYTES + 2 * textLength;
 }
 
 /** A group's record without its members. */

@@ -1,6 +1,13 @@
-import { ApiError, type Compression, type Crc32c, type Offset } from '@trunkline/kernel';
-import type { ShardLog, ShardRecord } from '@trunkline/coordinator';
-import { BatchBuilder, RecordBatch, batchesIn } from '@trunkline/records';
+import { ApiError, EMPTY_BYTES, type Compression, type Crc32c, type Offset } from '@trunkline/kernel';
+import type { ShardLog, ShardMarker, ShardProducer, ShardRecord } from '@trunkline/coordinator';
+import {
+  BatchBuilder,
+  RecordBatch,
+  type RecordHeader,
+  batchesIn,
+  buildEndTransactionMarker,
+  endTransactionMarkerOf,
+} from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
 
 /** A batch is closed before it grows beyond this, unless one record alone is larger. */
@@ -8,6 +15,8 @@ const BATCH_BYTES_MAX = 1024 * 1024;
 const READ_BYTES_MAX = 1024 * 1024;
 /** The limit on a decompressed batch. This broker writes uncompressed batches here, but an imported log may differ. */
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
+/** Stores `ShardRecord.isCopy`. Kafka's tools ignore the headers of coordinator records. */
+const COPY_HEADER: RecordHeader = { key: 'trunkline.copy', value: null };
 
 /**
  * Stores a coordinator shard's records as batches in a partition of an internal topic. They commit at the high
@@ -36,6 +45,16 @@ export class PartitionShardLog implements ShardLog {
       committed.push(Promise.reject(reason)); // The first batch is in the log, so this must not throw as if nothing was.
     }
     return Promise.all(committed).then(() => {});
+  }
+
+  appendMarker(marker: ShardMarker, wallMs: number): Promise<void> {
+    const { producerId, producerEpoch, coordinatorEpoch, committed } = marker;
+    this.partition.mustLead();
+    this.partition.mustHaveMinIsr();
+    const options = { crc32c: this.crc32c, producerId, producerEpoch };
+    return this.#append(
+      buildEndTransactionMarker({ type: committed ? 'COMMIT' : 'ABORT', coordinatorEpoch }, wallMs, options),
+    );
   }
 
   async *readAll(): AsyncGenerator<readonly ShardRecord[]> {
@@ -88,17 +107,20 @@ export class PartitionShardLog implements ShardLog {
     return committed;
   }
 
+  /** A batch has the records of one transaction, or of none. */
   *#batches(records: readonly ShardRecord[], timestampMs: number): Generator<Uint8Array> {
-    let builder = new BatchBuilder({ crc32c: this.crc32c });
-    for (const { key, value } of records) {
-      const isFull = builder.sizeBytes + key.byteLength + (value?.byteLength ?? 0) > BATCH_BYTES_MAX;
-      if (isFull && builder.recordCount > 0) {
-        yield builder.build();
-        builder = new BatchBuilder({ crc32c: this.crc32c });
+    let builder: BatchBuilder | undefined;
+    let batchProducer: ShardProducer | undefined;
+    for (const { key, value, producer, isCopy } of records) {
+      const isFull = (builder?.sizeBytes ?? 0) + key.byteLength + (value?.byteLength ?? 0) > BATCH_BYTES_MAX;
+      if (builder === undefined || isFull || !isSameProducer(producer, batchProducer)) {
+        if (builder !== undefined) yield builder.build();
+        builder = new BatchBuilder({ crc32c: this.crc32c, ...producer, isTransactional: producer !== undefined });
+        batchProducer = producer;
       }
-      builder.add({ key, value, timestampMs });
+      builder.add({ key, value, timestampMs, ...(isCopy === true && { headers: [COPY_HEADER] }) });
     }
-    if (builder.recordCount > 0) yield builder.build();
+    if (builder !== undefined) yield builder.build();
   }
 
   #recordsOf(batch: RecordBatch, startOffset: Offset): readonly ShardRecord[] {
@@ -106,10 +128,29 @@ export class PartitionShardLog implements ShardLog {
       throw new ApiError('CORRUPT_MESSAGE', `${this.partition.name}: wrong checksum at offset ${batch.baseOffset}`);
     }
     const records: ShardRecord[] = [];
-    if (batch.isControl) return records;
-    for (const { key, value, offset } of batch.records(this.compression, DECOMPRESSED_BYTES_MAX)) {
-      if (key !== null && offset >= startOffset) records.push({ key, value });
+    if (batch.isControl) return batch.baseOffset >= startOffset ? markerRecordsOf(batch) : records;
+    const transaction = batch.isTransactional && { producer: producerOf(batch) };
+    for (const { key, value, offset, headers } of batch.records(this.compression, DECOMPRESSED_BYTES_MAX)) {
+      if (key === null || offset < startOffset) continue;
+      const isCopy = headers.some((header) => header.key === COPY_HEADER.key);
+      records.push({ key, value, ...transaction, ...(isCopy && { isCopy }) });
     }
     return records;
   }
+}
+
+function producerOf({ producerId, producerEpoch }: RecordBatch): ShardProducer {
+  return { producerId, producerEpoch };
+}
+
+function isSameProducer(left: ShardProducer | undefined, right: ShardProducer | undefined): boolean {
+  return left?.producerId === right?.producerId && left?.producerEpoch === right?.producerEpoch;
+}
+
+/** Returns no record for a control batch that is not a transaction marker. */
+function markerRecordsOf(batch: RecordBatch): readonly ShardRecord[] {
+  const end = endTransactionMarkerOf(batch);
+  if (end === undefined) return [];
+  const marker = { ...producerOf(batch), committed: end.type === 'COMMIT', coordinatorEpoch: end.coordinatorEpoch };
+  return [{ key: EMPTY_BYTES, value: null, marker }];
 }

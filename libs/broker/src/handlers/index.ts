@@ -18,6 +18,7 @@ import { deleteTopics } from './admin/20-delete-topics.js';
 import { deleteRecords } from './records/21-delete-records.js';
 import { initProducerId } from './records/22-init-producer-id.js';
 import { offsetForLeaderEpoch } from './records/23-offset-for-leader-epoch.js';
+import { txnOffsetCommit } from './groups/28-txn-offset-commit.js';
 import { describeConfigs } from './admin/32-describe-configs.js';
 import { alterConfigs } from './admin/33-alter-configs.js';
 import { alterReplicaLogDirs } from './admin/34-alter-replica-log-dirs.js';
@@ -75,6 +76,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     deleteRecords,
     initProducerId,
     offsetForLeaderEpoch,
+    txnOffsetCommit,
     describeConfigs,
     forwarded(alterConfigs),
     alterReplicaLogDirs,

@@ -5,8 +5,12 @@ import { restartSession } from './rebalance.js';
 import type { CommitAnswer, CommitRequest, CommittedOffset, GroupError } from './requests.js';
 import type { DecisionContext } from './decision-context.js';
 
+/** The maximum number of open transactions with an offset for one partition of a group. */
+const TRANSACTIONS_PER_PARTITION_MAX = 1_000;
+
 /**
- * Handles OffsetCommit. Members of the current generation may commit; while the group is empty, any client may.
+ * Handles OffsetCommit and TxnOffsetCommit. Members of the current generation may commit; while the group is empty, any
+ * client may. A transactional producer that names no member may always commit.
  *
  * `group` is undefined if the group has never had a member. The commit then creates an offsets-only group.
  */
@@ -22,12 +26,26 @@ export function decideCommit(
     return;
   }
   const member = group?.members.get(request.memberId);
-  if (member !== undefined) restartSession(context, member);
-  const entry = context.stored.get(request.groupId);
-  let capacity = context.config.offsetsPerGroupMax - (entry?.offsetCount ?? 0);
+  if (member !== undefined && request.transaction === undefined) restartSession(context, member);
+  writeOffsets(context, request, reply);
+}
+
+/** Writes the offsets of a commit whose member has been validated, and responds. */
+export function writeOffsets(context: DecisionContext, request: CommitRequest, reply: Reply<CommitAnswer>): void {
+  const { groupId, transaction } = request;
+  if (transaction?.hasEnded?.() === true) {
+    context.respond(reply, { error: 'INVALID_TXN_STATE', offsets: [] });
+    return;
+  }
+  const { pending } = context.stored;
+  const entry = context.stored.get(groupId);
+  let capacity = context.config.offsetsPerGroupMax - (entry?.offsetCount ?? 0) - pending.countOf(groupId);
   const errors = request.offsets.map((committed): GroupError => {
     if (committed.metadata.length > context.config.offsetMetadataLengthMax) return 'OFFSET_METADATA_TOO_LARGE';
-    if (!isKnown(entry, committed)) {
+    const transactions = pending.transactionsOn(groupId, committed.topic, committed.partition);
+    if (transaction !== undefined && transactions >= TRANSACTIONS_PER_PARTITION_MAX)
+      return 'INVALID_COMMIT_OFFSET_SIZE';
+    if (transactions === 0 && !isKnown(entry, committed)) {
       if (capacity <= 0) return 'INVALID_COMMIT_OFFSET_SIZE';
       capacity -= 1;
     }
@@ -45,11 +63,13 @@ function validateCommit(stored: StoredGroups, group: LiveGroup | undefined, requ
     return stored.get(request.groupId) === undefined ? request.unknownGroup : 'UNKNOWN_MEMBER_ID';
   }
   if (generation < 0 && group.phase === 'Empty') return 'NONE';
-  if (generation < 0 && memberId === '' && instanceId === null) return 'UNKNOWN_MEMBER_ID';
+  if (generation < 0 && memberId === '' && instanceId === null) {
+    return request.transaction === undefined ? 'UNKNOWN_MEMBER_ID' : 'NONE';
+  }
   const error = group.check(memberId, instanceId);
   if (error !== 'NONE') return error;
   if (generation !== group.generation) return 'ILLEGAL_GENERATION';
-  return group.phase === 'CompletingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE';
+  return group.phase === 'CompletingRebalance' && request.transaction === undefined ? 'REBALANCE_IN_PROGRESS' : 'NONE';
 }
 
 function isKnown(entry: StoredEntry | undefined, { topic, partition }: CommittedOffset): boolean {
@@ -61,5 +81,6 @@ function record(context: DecisionContext, request: CommitRequest, committed: Com
   const committedMs = context.now.wallMs;
   const expiresMs = request.retentionMs < 0 ? -1 : committedMs + request.retentionMs;
   const value = { offset, leaderEpoch, metadata, committedMs, expiresMs, topicId };
-  context.record({ kind: 'offset', groupId: request.groupId, topic, partition, value });
+  const offsetRecord = { kind: 'offset', groupId: request.groupId, topic, partition, value } as const;
+  context.record(request.transaction ? { ...offsetRecord, producer: request.transaction.producer } : offsetRecord);
 }

@@ -15,13 +15,19 @@ function removeOffset(context: DecisionContext, groupId: string, topic: string, 
   context.record({ kind: 'offset', groupId, topic, partition, value: null });
 }
 
-/** Writes tombstones for the group and all its offsets. */
+/** Writes tombstones for the group's committed and pending offsets of a topic. */
+function removeTopic(context: DecisionContext, groupId: string, topic: string): void {
+  const committed = context.stored.get(groupId)?.offsets.get(topic)?.keys() ?? [];
+  const partitions = new Set([...committed, ...context.stored.pending.partitionsOf(groupId, topic)]);
+  for (const partition of partitions) removeOffset(context, groupId, topic, partition);
+}
+
+/** Writes tombstones for the group and all its offsets, including pending ones. */
 export function removeGroup(context: DecisionContext, groupId: string): void {
   const entry = context.stored.get(groupId);
   if (entry === undefined) return;
-  for (const [topic, partitions] of entry.offsets) {
-    for (const partition of partitions.keys()) removeOffset(context, groupId, topic, partition);
-  }
+  const topics = new Set([...entry.offsets.keys(), ...context.stored.pending.topicsOf(groupId)]);
+  for (const topic of topics) removeTopic(context, groupId, topic);
   if (entry.group !== null) context.record({ kind: 'group', groupId, value: null });
 }
 
@@ -62,7 +68,9 @@ export function decideDeleteOffsets(
   }
   const errors = partitions.map(({ topic, partition }): GroupError => {
     if (group?.isSubscribedTo(topic) === true) return 'GROUP_SUBSCRIBED_TO_TOPIC';
-    if (entry?.offsets.get(topic)?.has(partition) === true) removeOffset(context, groupId, topic, partition);
+    const isCommitted = entry?.offsets.get(topic)?.has(partition) === true;
+    if (isCommitted || context.stored.pending.has(groupId, topic, partition))
+      removeOffset(context, groupId, topic, partition);
     return 'NONE';
   });
   context.respond(reply, { error: 'NONE', partitions: errors });
@@ -75,10 +83,7 @@ export function decideForgetTopics(
   topics: ReadonlySet<string>,
   reply: Reply<void>,
 ): void {
-  const entry = context.stored.get(groupId);
-  for (const topic of topics) {
-    for (const partition of entry?.offsets.get(topic)?.keys() ?? []) removeOffset(context, groupId, topic, partition);
-  }
+  for (const topic of topics) removeTopic(context, groupId, topic);
   context.respond(reply, undefined);
 }
 
@@ -87,15 +92,17 @@ export function decideForgetTopics(
  *
  * The offsets of an empty group expire together, counted from when it became empty. In an offsets-only group each
  * expires counted from its commit. The same holds in a stable consumer group, for topics it no longer subscribes to.
+ * A pending offset keeps its partition's committed offset and its group.
  */
 export function decideExpire(context: DecisionContext, groupId: string, group: GroupView | undefined): void {
   const entry = context.stored.get(groupId);
   if (entry === undefined) return;
-  let left = entry.offsetCount;
+  const { pending } = context.stored;
+  let left = entry.offsetCount + pending.countOf(groupId);
   for (const [topic, partitions] of entry.offsets) {
     if (group?.isSubscribedTo(topic) === true) continue;
     for (const [partition, stored] of partitions) {
-      if (!isExpired(context, group, stored)) continue;
+      if (!isExpired(context, group, stored) || pending.has(groupId, topic, partition)) continue;
       removeOffset(context, groupId, topic, partition);
       left -= 1;
     }

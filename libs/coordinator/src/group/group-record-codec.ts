@@ -12,7 +12,7 @@ import {
   Writer,
 } from '@trunkline/protocol';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
-import type { GroupRecord, StoredGroup, StoredOffset } from './group-records.js';
+import type { GroupRecord, OffsetRecord, StoredGroup, StoredOffset } from './group-records.js';
 
 /** The versions that Apache Kafka 4.3.1 writes. An offset uses version 1 only if it has its own expiry time. */
 const GROUP_VERSION = 3;
@@ -49,11 +49,12 @@ function encodeGroup({ groupId, value }: Extract<GroupRecord, { kind: 'group' }>
   return { key, value: value && prefixed(GroupMetadataValue, GROUP_VERSION, GROUP_VERSION, groupBody(value)) };
 }
 
-function encodeOffset({ groupId, topic, partition, value }: Extract<GroupRecord, { kind: 'offset' }>): ShardRecord {
+function encodeOffset({ groupId, topic, partition, value, producer, source }: OffsetRecord): ShardRecord {
   const key = prefixed(OffsetCommitKey, OffsetCommitKey.key, 0, { group: groupId, topic, partition });
   if (value === null) return { key, value };
   const version = value.expiresMs === -1 ? OFFSET_VERSION : EXPIRING_OFFSET_VERSION;
-  return { key, value: prefixed(OffsetCommitValue, version, version, offsetBody(value)) };
+  const bytes = prefixed(OffsetCommitValue, version, version, offsetBody(value));
+  return { key, value: bytes, ...(producer && { producer }), ...(source === 'snapshot' && { isCopy: true }) };
 }
 
 function groupBody(group: StoredGroup): Encodable<typeof GroupMetadataValue> {
@@ -88,7 +89,7 @@ function offsetBody(stored: StoredOffset): Encodable<typeof OffsetCommitValue> {
 }
 
 /** Throws MALFORMED if a key or value of a known type cannot be parsed, which means a foreign or corrupt log. */
-function decode({ key, value }: ShardRecord): GroupRecord | undefined {
+function decode({ key, value, producer, isCopy }: ShardRecord): GroupRecord | undefined {
   const reader = new Reader(key, 'coordinator key');
   const kind = reader.int16();
   if (kind === GroupMetadataKey.key) {
@@ -97,7 +98,8 @@ function decode({ key, value }: ShardRecord): GroupRecord | undefined {
   }
   if (kind !== OffsetCommitKey.key && kind !== LegacyOffsetCommitKey.key) return undefined;
   const { group, topic, partition } = OffsetCommitKey.read(reader, 0);
-  return { kind: 'offset', groupId: group, topic, partition, value: value && storedOffset(value) };
+  const origin = { ...(producer && { producer }), ...(isCopy === true && { source: 'snapshot' as const }) };
+  return { kind: 'offset', groupId: group, topic, partition, value: value && storedOffset(value), ...origin };
 }
 
 function storedGroup(bytes: Uint8Array): StoredGroup {

@@ -1,4 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
+import type { ShardProducer } from '../state-machine.js';
 
 /** A member as stored in `__consumer_offsets`. */
 export interface StoredMember {
@@ -42,13 +43,22 @@ export interface StoredOffset {
   readonly topicId: Uuid;
 }
 
+/** The offset of a group for one partition. A tombstone also deletes the partition's pending offsets. */
+export interface OffsetRecord {
+  readonly kind: 'offset';
+  readonly groupId: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly value: StoredOffset | null;
+  /** Set if the offset is pending until this producer's transaction ends. */
+  readonly producer?: ShardProducer;
+  /**
+   * `snapshot`: a copy of an earlier record, which changes nothing if that record was replayed too.
+   * `marker`: a pending offset that takes effect. It is derived from a commit marker, and never written.
+   */
+  readonly source?: 'snapshot' | 'marker';
+}
+
 /** A record in the log of a group shard. A null value is a tombstone. */
 export type GroupRecord =
-  | { readonly kind: 'group'; readonly groupId: string; readonly value: StoredGroup | null }
-  | {
-      readonly kind: 'offset';
-      readonly groupId: string;
-      readonly topic: string;
-      readonly partition: number;
-      readonly value: StoredOffset | null;
-    };
+  { readonly kind: 'group'; readonly groupId: string; readonly value: StoredGroup | null } | OffsetRecord;

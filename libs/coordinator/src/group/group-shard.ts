@@ -1,5 +1,5 @@
 import { DeadlineHeap } from '@trunkline/kernel';
-import type { Now, StateMachine, Step } from '../state-machine.js';
+import type { Now, ShardMarker, StateMachine, Step } from '../state-machine.js';
 import { decideCommit } from './commit.js';
 import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from './describe.js';
 import { decideDeleteGroup, decideDeleteOffsets, decideExpire, decideForgetTopics } from './expiry.js';
@@ -8,6 +8,7 @@ import type { GroupRecord, StoredMember, StoredOffset } from './group-records.js
 import { decideJoin, validateJoin } from './join.js';
 import { LiveGroup } from './live-group.js';
 import { decideHeartbeat, decideLeave, decideTick } from './membership.js';
+import type { PendingOffsetsView } from './pending-offsets.js';
 import { joinError, prepareRebalance, syncError } from './rebalance.js';
 import type { GroupInput, JoinRequest } from './requests.js';
 import { StoredGroups } from './stored-groups.js';
@@ -48,8 +49,16 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return input.kind === 'commit' || input.kind === 'heartbeat' ? 'shared' : 'exclusive';
   }
 
+  isTransactional(input: GroupInput): boolean {
+    return input.kind === 'commit' && input.request.transaction !== undefined;
+  }
+
   replay(record: GroupRecord): void {
     this.#stored.replay(record);
+  }
+
+  replayMarker(marker: ShardMarker): void {
+    this.#stored.replayMarker(marker, (record) => this.replay(record));
   }
 
   /**
@@ -117,12 +126,18 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return this.#stored.records;
   }
 
-  /** Returns the groups that have offsets for any of `topics`. */
+  /** Returns the groups that have committed or pending offsets for any of `topics`. */
   groupsWithOffsetsOf(topics: ReadonlySet<string>): readonly string[] {
     return [...this.#stored.ids()].filter((groupId) => {
       const offsets = this.#stored.get(groupId)?.offsets;
-      return offsets !== undefined && [...topics].some((topic) => offsets.has(topic));
+      if (offsets !== undefined && [...topics].some((topic) => offsets.has(topic))) return true;
+      return [...this.#stored.pending.topicsOf(groupId)].some((topic) => topics.has(topic));
     });
+  }
+
+  /** The offsets of open transactions. */
+  get pendingOffsets(): PendingOffsetsView {
+    return this.#stored.pending;
   }
 
   /** Returns the committed offset, or undefined. Offsets whose records are not committed yet are not visible. */

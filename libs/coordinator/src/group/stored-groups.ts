@@ -1,5 +1,7 @@
 import type { ReplicatedState } from '@trunkline/kernel';
-import type { GroupRecord, StoredGroup, StoredMember, StoredOffset } from './group-records.js';
+import type { ShardMarker } from '../state-machine.js';
+import type { GroupRecord, OffsetRecord, StoredGroup, StoredMember, StoredOffset } from './group-records.js';
+import { PendingOffsets, type PendingOffsetsView } from './pending-offsets.js';
 
 /** The stored state of one group. */
 export interface StoredEntry {
@@ -33,11 +35,18 @@ class Entry implements StoredEntry {
  * The durable state of a shard: the groups and offsets in its log. Only `replay` changes it.
  *
  * Each record contains the complete value of its key, so replaying a snapshot on top of the records that it summarises
- * leaves the state unchanged.
+ * leaves the state unchanged. The order of a partition's committed and pending offsets matters as well, so a snapshot
+ * marks those records as copies, and a copy is ignored if its original was replayed.
  */
 export class StoredGroups implements ReplicatedState<GroupRecord> {
   readonly #entries = new Map<string, Entry>();
+  readonly #pending = new PendingOffsets();
   #records = 0;
+
+  /** The offsets of open transactions. A group that has only these exists too. */
+  get pending(): PendingOffsetsView {
+    return this.#pending;
+  }
 
   get(groupId: string): StoredEntry | undefined {
     return this.#entries.get(groupId);
@@ -62,7 +71,7 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
 
   /** The number of keys that have a value. */
   get records(): number {
-    return this.#records;
+    return this.#records + this.#pending.size;
   }
 
   replay(record: GroupRecord): void {
@@ -75,24 +84,52 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
     }
   }
 
+  /** Ends a transaction. The offsets that take effect are passed to `replay`, which must call this class's `replay`. */
+  replayMarker(marker: ShardMarker, replay: (record: GroupRecord) => void): void {
+    const { records, groupIds } = this.#pending.complete(marker);
+    for (const record of records) replay(record);
+    for (const groupId of groupIds) this.#dropIfEmpty(groupId);
+  }
+
   /** Yields the complete state as records. Consume it fully before the next replay that changes the state. */
   *snapshot(): Generator<GroupRecord> {
+    yield* this.#pending.snapshot('before-committed');
     for (const [groupId, { group, offsets }] of this.#entries) {
       if (group !== null) yield { kind: 'group', groupId, value: group };
       for (const [topic, partitions] of offsets) {
-        for (const [partition, value] of partitions) yield { kind: 'offset', groupId, topic, partition, value };
+        for (const [partition, value] of partitions) {
+          const record = { kind: 'offset', groupId, topic, partition, value } as const;
+          yield this.#pending.has(groupId, topic, partition) ? { ...record, source: 'snapshot' } : record;
+        }
       }
     }
+    yield* this.#pending.snapshot('after-committed');
   }
 
   #apply(entry: Entry, record: GroupRecord): void {
     const before = recordCount(entry);
     if (record.kind === 'group') entry.group = record.value;
-    else if (record.value === null) entry.removeOffset(record.topic, record.partition);
-    else entry.setOffset(record.topic, record.partition, record.value);
+    else this.#applyOffset(entry, record);
     const after = recordCount(entry);
     this.#records += after - before;
-    if (after === 0) this.#entries.delete(record.groupId);
+    if (after === 0) this.#dropIfEmpty(record.groupId);
+  }
+
+  #applyOffset(entry: Entry, record: OffsetRecord): void {
+    const { topic, partition, value, producer, source } = record;
+    if (value === null) {
+      entry.removeOffset(topic, partition);
+      this.#pending.delete(record);
+    } else if (producer !== undefined) this.#pending.add(record, value, producer);
+    else if (source !== 'snapshot' || entry.offsets.get(topic)?.has(partition) !== true) {
+      entry.setOffset(topic, partition, value);
+      if (source !== 'marker') this.#pending.supersede(record);
+    }
+  }
+
+  #dropIfEmpty(groupId: string): void {
+    const entry = this.#entries.get(groupId);
+    if (entry !== undefined && recordCount(entry) + this.#pending.countOf(groupId) === 0) this.#entries.delete(groupId);
   }
 }
 

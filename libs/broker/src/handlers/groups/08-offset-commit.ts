@@ -1,8 +1,9 @@
 import { type ApiError, ZERO_UUID } from '@trunkline/kernel';
-import type { CommitAnswer, CommittedOffset } from '@trunkline/coordinator';
+import type { CommitAnswer } from '@trunkline/coordinator';
 import type { MetadataImage, TopicImage } from '@trunkline/metadata';
 import { OffsetCommit, type OffsetCommitRequest, type OffsetCommitResponse, errorCode } from '@trunkline/protocol';
 import { handler } from '../../server/handler.js';
+import { knownOffsets } from './known-offsets.js';
 
 /** From this version on, a stale epoch and an unknown group have different errors (KIP-848). */
 const MEMBER_EPOCH_SINCE = 9;
@@ -24,7 +25,7 @@ export const offsetCommit = handler({
   async handle(request, components, { apiVersion }) {
     const { image } = components.metadata;
     const topics = request.topics.map((topic) => ({ topic, known: topicOf(image, topic, apiVersion) }));
-    const offsets = topics.flatMap(({ topic, known }) => (known === undefined ? [] : offsetsOf(topic, known)));
+    const offsets = topics.flatMap(({ topic, known }) => knownOffsets(topic.partitions, known));
     const response = offsets.length === 0 ? NOTHING_KNOWN : await commit();
     const errors = response.offsets.values();
     const codeOf = ({ known }: (typeof topics)[number], partition: number): number => {
@@ -61,20 +62,6 @@ const NOTHING_KNOWN: CommitAnswer = { error: 'NONE', offsets: [] };
 function topicOf(image: MetadataImage, { name, topicId }: TopicRequest, apiVersion: number): TopicImage | undefined {
   if (apiVersion < TOPIC_ID_SINCE) return image.topics.byName(name);
   return topicId === ZERO_UUID ? undefined : image.topics.byId(topicId);
-}
-
-/** The offsets of the partitions that exist, in request order. */
-function offsetsOf({ partitions }: TopicRequest, { name, id, partitions: there }: TopicImage): CommittedOffset[] {
-  return partitions
-    .filter(({ partitionIndex }) => there[partitionIndex] !== undefined)
-    .map(({ partitionIndex, committedOffset, committedLeaderEpoch, committedMetadata }) => ({
-      topic: name,
-      topicId: id,
-      partition: partitionIndex,
-      offset: committedOffset,
-      leaderEpoch: committedLeaderEpoch,
-      metadata: committedMetadata ?? '',
-    }));
 }
 
 function respond(

@@ -28,6 +28,7 @@ interface TopicQuery {
 interface GroupQuery {
   readonly groupId: string;
   readonly topics: readonly TopicQuery[] | null;
+  readonly requireStable: boolean;
 }
 
 /**
@@ -35,8 +36,8 @@ interface GroupQuery {
  *
  * Without a commit, or for an unknown topic, partition or group, the result is offset -1, leader epoch -1, empty
  * metadata and no error. An unknown topic id (v10+) gets UNKNOWN_TOPIC_ID. Null topics (v2+) return every committed
- * offset. An offset of an earlier topic with the same name is ignored. Only offsets in the log are returned, so without
- * transactions RequireStable (v7+) never waits. Member id and epoch (v9+) belong to the new group protocol and are
+ * offset. An offset of an earlier topic with the same name is ignored. With RequireStable (v7+), a partition for which
+ * an open transaction has an offset gets UNSTABLE_OFFSET_COMMIT; otherwise it gets its last committed offset. Member id and epoch (v9+) belong to the new group protocol and are
  * ignored.
  */
 export const offsetFetch = handler({
@@ -52,9 +53,12 @@ export const offsetFetch = handler({
   },
 });
 
-function queriesOf({ groupId, topics, groups }: OffsetFetchRequest, apiVersion: number): readonly GroupQuery[] {
-  if (apiVersion >= BATCH_SINCE) return groups;
-  return [{ groupId, topics: topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null }];
+function queriesOf(
+  { groupId, topics, groups, requireStable }: OffsetFetchRequest,
+  apiVersion: number,
+): readonly GroupQuery[] {
+  if (apiVersion >= BATCH_SINCE) return groups.map((group) => ({ ...group, requireStable }));
+  return [{ groupId, topics: topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null, requireStable }];
 }
 
 function fetchGroup(
@@ -68,8 +72,8 @@ function fetchGroup(
     const { image } = components.metadata;
     const topics =
       params.topics === null
-        ? budget.take(params.groupId, () => allOffsets(machine, params.groupId, image, apiVersion), topicsBytes)
-        : params.topics.map((topic) => fetchTopic(machine, params.groupId, topic, image, apiVersion, budget));
+        ? budget.take(params.groupId, () => allOffsets(machine, params, image, apiVersion), topicsBytes)
+        : params.topics.map((topic) => fetchTopic(machine, params, topic, image, apiVersion, budget));
     return { groupId: params.groupId, topics, errorCode: 0 };
   } catch (reason) {
     return errorResult(params, partitionError(reason), apiVersion);
@@ -78,7 +82,7 @@ function fetchGroup(
 
 function fetchTopic(
   machine: GroupShard,
-  groupId: string,
+  { groupId, requireStable }: GroupQuery,
   { name, topicId, partitionIndexes }: TopicQuery,
   image: MetadataImage,
   apiVersion: number,
@@ -89,6 +93,7 @@ function fetchTopic(
   const isUnknownId = byId && topic === undefined;
   const partitions = partitionIndexes.map((index): PartitionResponse => {
     if (isUnknownId) return emptyResult(index, errorCode('UNKNOWN_TOPIC_ID'));
+    if (requireStable && machine.pendingOffsets.has(groupId, topic?.name ?? name, index)) return unstableResult(index);
     const stored = machine.offset(groupId, topic?.name ?? name, index);
     if (stored === undefined || !belongsTo(stored, topic?.id)) return emptyResult(index);
     return budget.take(stored, () => committedResult(index, stored), partitionBytes);
@@ -96,15 +101,22 @@ function fetchTopic(
   return { name, topicId, partitions };
 }
 
-/** Versions that use topic ids omit topics that no longer exist. */
-function allOffsets(machine: GroupShard, groupId: string, image: MetadataImage, apiVersion: number): TopicResponse[] {
+/** As in Kafka, it omits partitions that have only a pending offset, and with topic ids also deleted topics. */
+function allOffsets(
+  machine: GroupShard,
+  { groupId, requireStable }: GroupQuery,
+  image: MetadataImage,
+  apiVersion: number,
+): TopicResponse[] {
   const topics: TopicResponse[] = [];
   for (const [name, offsets] of machine.offsets(groupId)) {
     const topicId = image.topics.byName(name)?.id;
     if (topicId === undefined && apiVersion >= TOPIC_ID_SINCE) continue;
     const partitions: PartitionResponse[] = [];
-    for (const [index, stored] of offsets)
-      if (belongsTo(stored, topicId)) partitions.push(committedResult(index, stored));
+    for (const [index, stored] of offsets) {
+      if (requireStable && machine.pendingOffsets.has(groupId, name, index)) partitions.push(unstableResult(index));
+      else if (belongsTo(stored, topicId)) partitions.push(committedResult(index, stored));
+    }
     if (partitions.length > 0) topics.push({ name, topicId: topicId ?? ZERO_UUID, partitions });
   }
   return topics;
@@ -128,6 +140,10 @@ function committedResult(partitionIndex: number, { offset, leaderEpoch, metadata
 
 function emptyResult(partitionIndex: number, code = 0): PartitionResponse {
   return { partitionIndex, committedOffset: -1n, committedLeaderEpoch: -1, metadata: '', errorCode: code };
+}
+
+function unstableResult(partitionIndex: number): PartitionResponse {
+  return emptyResult(partitionIndex, errorCode('UNSTABLE_OFFSET_COMMIT'));
 }
 
 /** Up to v1, a group-level error is reported for each partition. */

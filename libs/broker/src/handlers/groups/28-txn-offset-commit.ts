@@ -1,0 +1,115 @@
+import { ApiError } from '@trunkline/kernel';
+import type { CommitAnswer, CommittedOffset } from '@trunkline/coordinator';
+import { OFFSETS_TOPIC } from '@trunkline/metadata';
+import {
+  TxnOffsetCommit,
+  type TxnOffsetCommitRequest,
+  type TxnOffsetCommitResponse,
+  errorCode,
+} from '@trunkline/protocol';
+import type { BrokerComponents } from '../../components.js';
+import { handler } from '../../server/handler.js';
+import { partitionError } from '../partition-error.js';
+import { knownOffsets } from './known-offsets.js';
+import { requireGroupId } from './group-request.js';
+
+/** Older clients do not retry COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296). */
+const LOAD_IN_PROGRESS_SINCE = 2;
+/** From this version on, clients know TRANSACTION_ABORTABLE. */
+const ABORTABLE_SINCE = 4;
+/** From this version on, the request adds the group's partition to the transaction (KIP-890). */
+const IMPLICIT_ADD_SINCE = 5;
+const VERIFICATIONS_MAX = 3;
+
+/**
+ * TxnOffsetCommit (28), v0 to v5: stores a group's offsets as part of a transaction. They are pending until the
+ * transaction's marker reaches the group's partition of `__consumer_offsets`.
+ *
+ * The transaction coordinator first confirms that this partition is in the producer's open transaction, or adds it
+ * (v5+). The member, generation and instance id (v3+) are checked if the request has any of them. An unknown partition
+ * gets UNKNOWN_TOPIC_OR_PARTITION, whatever happens to the others.
+ */
+export const txnOffsetCommit = handler({
+  api: TxnOffsetCommit,
+  async handle(request, components, { apiVersion }) {
+    const { topics } = components.metadata.image;
+    const offsets = request.topics.flatMap(({ name, partitions }) => knownOffsets(partitions, topics.byName(name)));
+    let errorOfNext: () => number = () => 0;
+    try {
+      if (offsets.length > 0) {
+        const response = await commit(request, offsets, components, apiVersion);
+        const errors = response.offsets.values();
+        errorOfNext = () => errorCode(errors.next().value ?? response.error);
+      }
+    } catch (reason) {
+      const code = errorCode(errorForVersion(partitionError(reason).code, apiVersion));
+      errorOfNext = () => code;
+    }
+    return respond(request, (topic, partition) =>
+      topics.byName(topic)?.partitions[partition] === undefined
+        ? errorCode('UNKNOWN_TOPIC_OR_PARTITION')
+        : errorOfNext(),
+    );
+  },
+  failed: (request, { code }, { apiVersion }) => respond(request, () => errorCode(errorForVersion(code, apiVersion))),
+});
+
+async function commit(
+  request: TxnOffsetCommitRequest,
+  offsets: readonly CommittedOffset[],
+  { groups, transactionVerifier }: BrokerComponents,
+  apiVersion: number,
+): Promise<CommitAnswer> {
+  const { transactionalId, groupId, producerId, producerEpoch, generationId, memberId, groupInstanceId } = request;
+  requireGroupId(groupId);
+  // The guard sees only the markers that reach this shard, so a later leader's shard must not take the commit.
+  const shard = groups.shardOf(groupId);
+  const partition = groups.partitionOf(groupId);
+  const producer = { producerId, producerEpoch };
+  const verifyOnly = apiVersion < IMPLICIT_ADD_SINCE;
+  for (let attempt = 0; attempt < VERIFICATIONS_MAX; attempt += 1) {
+    const { hasEnded, release } = groups.transactionGuards.open(partition, producer);
+    try {
+      await transactionVerifier.verify({ transactionalId, ...producer, topic: OFFSETS_TOPIC, partition, verifyOnly });
+      if (hasEnded()) continue; // The marker may have been that of the previous transaction.
+      const committing = {
+        groupId,
+        generation: generationId,
+        memberId,
+        instanceId: groupInstanceId,
+        unknownGroup: 'ILLEGAL_GENERATION' as const,
+        retentionMs: -1,
+        offsets,
+        transaction: { producer, hasEnded },
+      };
+      return await shard.submit<CommitAnswer>((reply) => ({ kind: 'commit', request: committing, reply }));
+    } finally {
+      release();
+    }
+  }
+  throw new ApiError('CONCURRENT_TRANSACTIONS', `transactions of producer ${producerId} kept ending meanwhile`);
+}
+
+/** Replaces an error that clients of this version would treat as fatal, or do not know. */
+function errorForVersion(code: string, apiVersion: number): string {
+  if (code === 'TRANSACTION_ABORTABLE') return apiVersion < ABORTABLE_SINCE ? 'INVALID_TXN_STATE' : code;
+  const meansRetry =
+    code === 'COORDINATOR_LOAD_IN_PROGRESS' ||
+    code === 'NETWORK_EXCEPTION' ||
+    (code === 'CONCURRENT_TRANSACTIONS' && apiVersion < IMPLICIT_ADD_SINCE);
+  if (!meansRetry) return code;
+  return apiVersion < LOAD_IN_PROGRESS_SINCE ? 'COORDINATOR_NOT_AVAILABLE' : 'COORDINATOR_LOAD_IN_PROGRESS';
+}
+
+function respond(
+  { topics }: TxnOffsetCommitRequest,
+  codeOf: (topic: string, partition: number) => number,
+): TxnOffsetCommitResponse {
+  return {
+    throttleTimeMs: 0,
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: codeOf(name, partitionIndex) })),
+    })),
+  };
+}
