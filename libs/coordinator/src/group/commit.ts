@@ -12,15 +12,17 @@ const TRANSACTIONS_PER_PARTITION_MAX = 1_000;
  * Handles OffsetCommit and TxnOffsetCommit. Members of the current generation may commit; while the group is empty, any
  * client may. A transactional producer that names no member may always commit.
  *
- * `group` is undefined if the group has never had a member. The commit then creates an offsets-only group.
+ * `group` is undefined if the group has never had a member. The commit then creates an offsets-only group. `verdict`
+ * is the result of the member check for a group of another type, and replaces the classic rules.
  */
 export function decideCommit(
   context: DecisionContext,
   group: LiveGroup | undefined,
   request: CommitRequest,
   reply: Reply<CommitAnswer>,
+  verdict?: GroupError,
 ): void {
-  const error = validateCommit(context.stored, group, request);
+  const error = verdict ?? validateCommit(context.stored, group, request);
   if (error !== 'NONE') {
     context.respond(reply, { error, offsets: [] });
     return;
@@ -30,8 +32,7 @@ export function decideCommit(
   writeOffsets(context, request, reply);
 }
 
-/** Writes the offsets of a commit whose member has been validated, and responds. */
-export function writeOffsets(context: DecisionContext, request: CommitRequest, reply: Reply<CommitAnswer>): void {
+function writeOffsets(context: DecisionContext, request: CommitRequest, reply: Reply<CommitAnswer>): void {
   const { groupId, transaction } = request;
   if (transaction?.hasEnded?.() === true) {
     context.respond(reply, { error: 'INVALID_TXN_STATE', offsets: [] });
