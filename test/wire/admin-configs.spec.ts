@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { AdjustableLogger } from '@trunkline/broker';
+import { silentLogger } from '@trunkline/kernel';
 import {
   AlterConfigs,
   DeleteTopics,
@@ -26,9 +28,12 @@ const DELETE = 1;
 const APPEND = 2;
 const SUBTRACT = 3;
 
+const debugLines: string[] = [];
+const logger = new AdjustableLogger({ ...silentLogger, debug: (line) => debugLines.push(line) }, 'INFO');
+
 let broker: TestBroker;
 beforeAll(async () => {
-  broker = await startTestBroker({ config: { 'num.partitions': '3' } });
+  broker = await startTestBroker({ config: { 'num.partitions': '3' }, logger });
   await create(broker, [topic('t'), topic('u')]);
 });
 afterAll(() => broker.stop());
@@ -159,7 +164,7 @@ describe('DescribeConfigs', () => {
       'INVALID_REQUEST',
       'NONE',
       'NONE',
-      'INVALID_REQUEST',
+      'NONE',
       'INVALID_REQUEST',
       'NONE',
     ]);
@@ -251,7 +256,7 @@ describe('IncrementalAlterConfigs', () => {
       't INVALID_REQUEST',
       'nowhere UNKNOWN_TOPIC_OR_PARTITION',
       'x INVALID_REQUEST',
-      '1 INVALID_REQUEST',
+      '1 INVALID_CONFIG',
     ]);
     expect([await configsOf(broker, TOPIC, 't'), await configsOf(broker, TOPIC, 'u')]).toEqual([
       [],
@@ -354,5 +359,32 @@ describe('ListConfigResources', () => {
     expect((await list(1, TOPIC)).toSorted()).toEqual(['2:t', '2:u']);
     expect(await list(1)).toEqual(expect.arrayContaining(['16:m', '32:g', '4:1', '2:t', '2:u']));
     expect(await list(1, 99)).toEqual(['UNSUPPORTED_VERSION']);
+  });
+});
+
+describe('broker loggers', () => {
+  const LOGGER = [BROKER_LOGGER, '1'] as const;
+
+  it('changes what the broker logs, without storing the level', async () => {
+    const { endOffset } = broker.broker.components.metadata.image;
+    expect(await change(LOGGER, [['root', SET, 'DEBUG']], { validateOnly: true })).toBe('NONE');
+    expect(await configsOf(broker, ...LOGGER)).toEqual(['root=INFO:6']);
+    broker.broker.components.logger.debug('hidden');
+    expect(await change(LOGGER, [['root', SET, 'DEBUG']])).toBe('NONE');
+    broker.broker.components.logger.debug('shown');
+    expect(await configsOf(broker, ...LOGGER)).toEqual(['root=DEBUG:6']);
+    expect(debugLines).toEqual(['shown']);
+    expect(broker.broker.components.metadata.image.endOffset).toBe(endOffset);
+  });
+
+  it('rejects other loggers, levels, operations and brokers', async () => {
+    const { level } = logger;
+    expect(await change(LOGGER, [['kafka.server', SET, 'WARN']])).toBe('INVALID_CONFIG');
+    expect(await change(LOGGER, [['root', SET, 'loud']])).toBe('INVALID_CONFIG');
+    expect(await change(LOGGER, [['root', DELETE, null]])).toBe('INVALID_REQUEST');
+    expect(await change(LOGGER, [['root', APPEND, 'WARN']])).toBe('INVALID_REQUEST');
+    expect(await change([BROKER_LOGGER, '2'], [['root', SET, 'WARN']])).toBe('INVALID_REQUEST');
+    expect(await replace(LOGGER, { root: 'WARN' })).toBe('INVALID_REQUEST');
+    expect(logger.level).toBe(level);
   });
 });

@@ -62,7 +62,14 @@ describe('Metadata', () => {
     expect(await names(13, null)).toEqual(['a', 'b']);
   });
 
-  it.each([1, 4, 9, 13])('v%i returns an auto-created topic, ready for use, in the first response', async (version) => {
+  it.each([0, 3])('v%i reports a topic that it auto-creates as unknown, and returns it next time', async (version) => {
+    const request = { topics: [{ name: `new-${version}` }, { name: 'a' }] };
+    const lookUp = async () => codes((await broker.send(Metadata, version, request)).topics);
+    expect(await lookUp()).toEqual([`new-${version} UNKNOWN_TOPIC_OR_PARTITION`, 'a NONE']);
+    expect(await lookUp()).toEqual([`new-${version} NONE`, 'a NONE']);
+  });
+
+  it.each([4, 9, 13])('v%i returns an auto-created topic, ready for use, in the first response', async (version) => {
     const name = `new-${version}`;
     const { topics } = await broker.send(Metadata, version, { topics: [{ name }, { name }] });
     expect(topics.map((one) => [one.name, one.errorCode, one.partitions.length])).toEqual([[name, 0, 2]]);
@@ -288,6 +295,9 @@ describe('ApiVersions', () => {
     const levels = [
       { name: 'metadata.version', maxVersionLevel: 30, minVersionLevel: 30 },
       { name: 'eligible.leader.replicas.version', maxVersionLevel: 1, minVersionLevel: 1 },
+      { name: 'transaction.version', maxVersionLevel: 2, minVersionLevel: 2 },
+      { name: 'group.version', maxVersionLevel: 1, minVersionLevel: 1 },
+      { name: 'share.version', maxVersionLevel: 1, minVersionLevel: 1 },
     ];
     expect(response.finalizedFeatures).toEqual(version < 3 ? [] : levels);
     expect(response.finalizedFeaturesEpoch >= 0n).toBe(version >= 3);

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
-import { Broker } from '@trunkline/broker';
+import { AdjustableLogger, Broker, type LoggerLevel } from '@trunkline/broker';
 import type { Logger } from '@trunkline/kernel';
 import {
   NodeDisk,
@@ -77,7 +77,8 @@ async function runCluster(args: readonly string[]): Promise<void> {
 
 async function run(args: readonly string[]): Promise<void> {
   const settings = readSettings(await readFlags(args), process.env);
-  const logger = await loggerOf(settings);
+  const sink = await sinkOf(settings);
+  const logger = new AdjustableLogger(sink, settings.logLevel.toUpperCase() as LoggerLevel);
   for (const warning of settings.warnings) logger.warn(warning);
   const { heapBytes, descriptors } = processLimits();
   const { connectionsMax } = settings.broker.limits;
@@ -100,7 +101,7 @@ async function run(args: readonly string[]): Promise<void> {
     compression,
     defer: setImmediate,
     onDefect: (defect) => {
-      logger.error(`exiting because of an internal error: ${defect.stack ?? defect.message}`);
+      sink.error(`exiting because of an internal error: ${defect.stack ?? defect.message}`);
       process.exit(70);
     },
     onEnded: ({ message }) => {
@@ -146,10 +147,11 @@ async function readFlags(args: readonly string[]): Promise<FlagValues> {
   return readCommandLine(args);
 }
 
-async function loggerOf({ logFormat, logLevel }: Settings): Promise<Logger> {
-  if (logFormat === 'plain') return stderrLogger(logLevel);
+/** Writes every level, because clients can change the level while the broker runs. */
+async function sinkOf({ logFormat }: Settings): Promise<Logger> {
+  if (logFormat === 'plain') return stderrLogger('debug');
   const { jsonLogger } = await import('./json-logger.js');
-  return jsonLogger(logLevel);
+  return jsonLogger('debug');
 }
 
 /** The first signal shuts down gracefully and exits with code 0; a second one exits immediately. */

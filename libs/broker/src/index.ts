@@ -1,3 +1,4 @@
+export { AdjustableLogger, type LoggerLevel } from './adjustable-logger.js';
 export * from './broker.js';
 export * from './config.js';
 export type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';

@@ -51,6 +51,8 @@ import { describeTopicPartitions } from './discovery/75-describe-topic-partition
 import { addRaftVoter } from './quorum/80-add-raft-voter.js';
 import { removeRaftVoter } from './quorum/81-remove-raft-voter.js';
 import { updateRaftVoter } from './quorum/82-update-raft-voter.js';
+import { rejectedOnSingleNode } from './quorum/single-node-voters.js';
+import { withLoggerLevels } from './admin/broker-loggers.js';
 import { forwarded } from './controller/forwarded.js';
 
 /**
@@ -83,7 +85,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     describeLogDirs,
     forwarded(createPartitions),
     deleteGroups,
-    forwarded(incrementalAlterConfigs),
+    withLoggerLevels(forwarded(incrementalAlterConfigs)),
     offsetDelete,
     describeCluster,
     describeProducers,
@@ -105,8 +107,8 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     endQuorumEpoch,
     forwarded(describeQuorum),
     fetchSnapshot,
-    forwarded(addRaftVoter),
-    forwarded(removeRaftVoter),
+    forwarded(rejectedOnSingleNode(addRaftVoter)),
+    forwarded(rejectedOnSingleNode(removeRaftVoter)),
     updateRaftVoter,
   ]),
 );

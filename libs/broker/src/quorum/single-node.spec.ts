@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { AddRaftVoter, DescribeQuorum, Vote, errorName } from '@trunkline/protocol';
+import { AddRaftVoter, DescribeQuorum, RemoveRaftVoter, Vote, errorName } from '@trunkline/protocol';
 import { ZERO_UUID } from '@trunkline/kernel';
 import { type TestBroker, type TestCluster, startTestBroker, startTestCluster } from '@trunkline/testing';
 
@@ -41,14 +41,15 @@ describe('a single node', () => {
 
   it('accepts no voters, and does not vote', async () => {
     broker = await startTestBroker();
-    const added = await broker.send(AddRaftVoter, 1, {
-      clusterId: null,
-      timeoutMs: 1,
-      voterId: 2,
-      voterDirectoryId: ZERO_UUID,
-      listeners: [],
-    });
-    expect(errorName(added.errorCode)).toBe('NOT_LEADER_OR_FOLLOWER');
+    const voter = { clusterId: null, voterId: 2, voterDirectoryId: broker.broker.components.directoryId };
+    const listeners = [{ name: 'CONTROLLER', host: '127.0.0.1', port: 1 }];
+    const add = async (changed: object) =>
+      errorName((await broker!.send(AddRaftVoter, 1, { ...voter, timeoutMs: 1, listeners, ...changed })).errorCode);
+    expect(await add({})).toBe('UNSUPPORTED_VERSION');
+    expect(await add({ voterId: 1 })).toBe('DUPLICATE_VOTER');
+    expect(await add({ voterDirectoryId: ZERO_UUID })).toBe('INVALID_REQUEST');
+    expect(await add({ clusterId: 'other' })).toBe('INCONSISTENT_CLUSTER_ID');
+    expect(errorName((await broker.send(RemoveRaftVoter, 0, voter)).errorCode)).toBe('VOTER_NOT_FOUND');
     await expect(broker.connect().send(Vote, 2, { topics: [] })).rejects.toThrow(/closed by the broker/);
   });
 

@@ -75,7 +75,7 @@ export function definitionsOf(type: ConfigResourceType): ConfigDefinitions {
     case CONFIG_RESOURCE_TYPES.clientMetrics:
       return CLIENT_METRICS_CONFIG_DEFINITIONS;
     case CONFIG_RESOURCE_TYPES.brokerLogger:
-      throw new ApiError('INVALID_REQUEST', 'Logger levels cannot be changed through the Kafka protocol');
+      throw new ApiError('INVALID_REQUEST', 'Send logger levels to their own broker, with IncrementalAlterConfigs');
   }
 }
 

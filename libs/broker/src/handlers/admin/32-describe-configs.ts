@@ -13,6 +13,7 @@ import {
 import { DescribeConfigs, type DescribeConfigsRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
 import { handler } from '../../server/handler.js';
+import { loggerConfigs } from './broker-loggers.js';
 import { ownConfig } from './own-config.js';
 import { partitionError } from '../partition-error.js';
 import { DESCRIBED_MAX, requireAtMost } from './request-size.js';
@@ -23,13 +24,11 @@ type ResourceRequest = DescribeConfigsRequest['resources'][number];
 type ResourceResult = ResponseOf<typeof DescribeConfigs>['results'][number];
 
 /**
- * DescribeConfigs (32), v1 to v4: returns the configs, with their sources, of a topic, this broker, a group or a client
- * metrics subscription. An empty broker name returns only the cluster-wide defaults that were set.
+ * DescribeConfigs (32), v1 to v4: returns the configs, with their sources, of a topic, this broker, its loggers, a
+ * group or a client metrics subscription. An empty broker name returns only the cluster-wide defaults that were set.
  *
  * Null or empty keys select all configs, and unknown keys are omitted. Another broker's configs get INVALID_REQUEST. As
  * in Kafka, the error message of a success is empty, not null.
- *
- * Broker loggers are not supported.
  */
 export const describeConfigs = handler<typeof DescribeConfigs>({
   api: DescribeConfigs,
@@ -55,11 +54,10 @@ interface Describing {
 
 function describe(resource: ResourceRequest, describing: Describing): ResourceResult {
   const { resourceType, resourceName, configurationKeys } = resource;
-  const { request, components, budget } = describing;
+  const { components, budget } = describing;
   const build = (): Configs => {
     const key = configsKey(resource, components);
-    const all =
-      describing.configs.get(key) ?? entriesOf(resource, components).map((entry) => configResult(entry, request));
+    const all = describing.configs.get(key) ?? configsOf(resource, describing);
     describing.configs.set(key, all);
     const wanted = new Set(configurationKeys);
     return wanted.size === 0 ? all : all.filter(({ name }) => wanted.has(name));
@@ -70,6 +68,12 @@ function describe(resource: ResourceRequest, describing: Describing): ResourceRe
   } catch (reason) {
     return errorResult(resource, partitionError(reason));
   }
+}
+
+function configsOf(resource: ResourceRequest, { request, components }: Describing): Configs {
+  const { resourceType, resourceName } = resource;
+  if (resourceType === CONFIG_RESOURCE_TYPES.brokerLogger) return loggerConfigs(resourceName, components);
+  return entriesOf(resource, components).map((entry) => configResult(entry, request));
 }
 
 /** Resources with the same overrides have the same configs, so thousands of topics share a few lists. */

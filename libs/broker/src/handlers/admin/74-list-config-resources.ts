@@ -6,11 +6,11 @@ import { handler } from '../../server/handler.js';
 type NamesOf = (image: MetadataImage) => readonly string[];
 type Resource = ResponseOf<typeof ListConfigResources>['configResources'][number];
 
-/** Lists the names of each resource type: all topics and brokers, and other resources only if they have overrides. */
+/** Lists the names of each resource type: all topics, brokers and loggers, and others if they have overrides. */
 const NAMES: ReadonlyMap<number, NamesOf> = new Map<number, NamesOf>([
   [CONFIG_RESOURCE_TYPES.group, ({ configs }) => configs.names(CONFIG_RESOURCE_TYPES.group)],
   [CONFIG_RESOURCE_TYPES.clientMetrics, ({ configs }) => configs.names(CONFIG_RESOURCE_TYPES.clientMetrics)],
-  [CONFIG_RESOURCE_TYPES.brokerLogger, () => []],
+  [CONFIG_RESOURCE_TYPES.brokerLogger, ({ brokers }) => Array.from(brokers.keys(), String)],
   [CONFIG_RESOURCE_TYPES.broker, ({ brokers }) => Array.from(brokers.keys(), String)],
   [CONFIG_RESOURCE_TYPES.topic, ({ topics }) => Array.from(topics, ({ name }) => name)],
 ]);
@@ -19,7 +19,7 @@ const NAMES: ReadonlyMap<number, NamesOf> = new Map<number, NamesOf>([
  * ListConfigResources (74): v0 lists client metrics subscriptions; v1 lists resources of the requested types, or of all
  * types (KIP-1142).
  *
- * An unknown type gets UNSUPPORTED_VERSION for the whole request. Broker loggers are not supported.
+ * An unknown type gets UNSUPPORTED_VERSION for the whole request.
  */
 export const listConfigResources = handler<typeof ListConfigResources>({
   api: ListConfigResources,

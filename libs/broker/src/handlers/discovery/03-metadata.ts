@@ -19,17 +19,31 @@ type TopicResponse = ResponseBody['topics'][number];
 type PartitionResponse = TopicResponse['partitions'][number];
 type Wanted = NonNullable<MetadataRequest['topics']>[number];
 
+/** The outcome of a request's auto-creation. */
+interface Creation {
+  readonly failures: ReadonlyMap<string, ApiError>;
+  /** The topics that this response reports as unknown even if they were created. */
+  readonly hidden: ReadonlySet<string>;
+}
+
+const NOTHING_CREATED: Creation = { failures: new Map(), hidden: new Set() };
+
 /** From this version on, topics can be requested by id. */
 const BY_ID_FROM = 12;
+/** From this version on, a client chooses whether its request may create topics. */
+const CHOOSES_CREATION_FROM = 4;
 /** From this version on, clients know LISTENER_NOT_FOUND. */
 const LISTENER_NOT_FOUND_FROM = 6;
 
 /**
  * Metadata (3), v0 to v13: returns brokers, topics, partitions and their leaders.
  *
- * An auto-created topic is created before the response, which includes it. Topics are returned in request order, each
- * once. A topic that could not be created gets UNKNOWN_TOPIC_OR_PARTITION, or INVALID_TOPIC_EXCEPTION if its name is
- * the reason.
+ * Topics are returned in request order, each once. A topic that could not be created gets UNKNOWN_TOPIC_OR_PARTITION, or
+ * INVALID_TOPIC_EXCEPTION if its name is the reason.
+ *
+ * An auto-created topic is created before the response. Up to v3 every lookup creates, and clients check that a topic is
+ * gone with one, so that response still has UNKNOWN_TOPIC_OR_PARTITION, as in Kafka. From v4 the client has requested
+ * the creation, and the response includes the topic: a kafkajs consumer fails on the error.
  *
  * Authorization is not supported, and REBOOTSTRAP_REQUIRED is never returned.
  */
@@ -38,8 +52,11 @@ export const metadata = handler<typeof Metadata>({
   handle: (request, components, context) => {
     const wanted = wantedTopics(request, context.apiVersion);
     const missing = wanted === undefined ? [] : creatable(wanted, request, components);
-    if (missing.length === 0) return response(wanted, request, components, context, new Map());
-    return create(missing, components).then((failures) => response(wanted, request, components, context, failures));
+    if (missing.length === 0) return response(wanted, request, components, context, NOTHING_CREATED);
+    const hidden = new Set(context.apiVersion < CHOOSES_CREATION_FROM ? missing : []);
+    return create(missing, components).then((failures) =>
+      response(wanted, request, components, context, { failures, hidden }),
+    );
   },
   failed: ({ topics }, error) => ({
     brokers: [],
@@ -96,7 +113,7 @@ function response(
   request: MetadataRequest,
   components: BrokerComponents,
   { apiVersion, listenerName }: RequestContext,
-  failures: ReadonlyMap<string, ApiError>,
+  { failures, hidden }: Creation,
 ): ResponseBody {
   const { image } = components.metadata;
   const view = new LeaderView(image, listenerName);
@@ -107,7 +124,7 @@ function response(
       ? Array.from(image.topics, reported)
       : wanted.map((one): TopicResponse => {
           const topic = topicOf(image, one);
-          return topic === undefined ? missing(one, failures) : reported(topic);
+          return topic === undefined || hidden.has(topic.name) ? missing(one, failures) : reported(topic);
         });
   const { brokers } = view;
   const controller = brokers[brokers.length > 1 ? components.random.below(brokers.length) : 0];
