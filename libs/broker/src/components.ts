@@ -13,6 +13,7 @@ import type { ProducerIds } from './producer-ids.js';
 import type { Purgatory } from './replica/purgatory.js';
 import type { ReplicaManager } from './replica/replica-manager.js';
 import type { ReplicaFlows } from './replica/throttle/replica-flows.js';
+import type { MarkerWriter } from './replica/transactions/marker-writer.js';
 import type { BrokerMetrics } from './server/metrics.js';
 import type { Scheduler } from './server/scheduler.js';
 import type { TransactionVerifier } from './transactions/transaction-verifier.js';
@@ -58,6 +59,8 @@ export interface BrokerComponents {
   /** Requests that wait for a watermark. */
   readonly delayed: Purgatory;
   readonly fetches: Fetches;
+  /** Writes transaction markers to the partitions that this node leads. */
+  readonly markers: MarkerWriter;
   /** Replication traffic between this node and others, and its throttles. */
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;

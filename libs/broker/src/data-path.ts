@@ -31,6 +31,7 @@ import { ReplicaManager } from './replica/replica-manager.js';
 import { Replication, type ReplicationPeers } from './replica/replication.js';
 import { replicationSettings } from './replica/replication-settings.js';
 import { ReplicaFlows } from './replica/throttle/replica-flows.js';
+import { MarkerWriter } from './replica/transactions/marker-writer.js';
 
 export interface DataPathOptions {
   readonly config: BrokerConfig;
@@ -73,6 +74,7 @@ export class DataPath {
   readonly replicas: ReplicaManager;
   readonly delayed: Purgatory;
   readonly fetches: Fetches;
+  readonly markers: MarkerWriter;
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;
   /** Called when a directory fails, after it has been taken offline. */
@@ -101,6 +103,7 @@ export class DataPath {
     });
     directories.onPlaced = (identity, directory) => this.#assignments.placed(identity, directory);
     directories.onFailed = (directory, reason) => this.#directoryFailed(directory.path, reason);
+    this.markers = new MarkerWriter(this.replicas, clock, options.crc32c);
     this.delayed = new Purgatory(clock);
     this.fetches = new Fetches({
       clock,

@@ -1,4 +1,5 @@
 export * from './log.js';
+export type * from './transactions/log-transactions.js';
 export { DEFAULT_LOG_CONFIG, type LogIdentity, type LogOptions, type LogDependencies } from './log-options.js';
 export * from './manager/log-manager-config.js';
 export * from './manager/log-manager.js';

@@ -1,5 +1,6 @@
 import type { Epoch, Offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
+import type { LogTransactions } from './transactions/log-transactions.js';
 
 /**
  * Determines when an append counts as durable.
@@ -42,6 +43,8 @@ export interface Log {
   readonly durableEnd: Offset;
   /** The total size of all segments. */
   readonly sizeBytes: number;
+  /** The log's transactions. Every log of this package has them. */
+  readonly transactions?: LogTransactions;
   /** Whether a read has found damaged records that are still in the log. */
   readonly isDamaged?: boolean;
   /** Called whenever a read finds damaged records. One listener. */

@@ -1,5 +1,5 @@
 import { ApiError, type Epoch, type NodeId, type Offset, type Uuid } from '@trunkline/kernel';
-import type { AppendInfo, Log, LogRead } from '@trunkline/log';
+import type { AppendInfo, CommittedRead, Log, LogRead } from '@trunkline/log';
 import type { TopicConfig } from '@trunkline/metadata';
 import { type ProduceRules, RecordBatch } from '@trunkline/records';
 import { CommitTracker, type WaitsFor } from './commit-tracker.js';
@@ -15,12 +15,13 @@ import type {
   ReplicationContext,
 } from './partition-types.js';
 import { produceRules } from './produce-rules.js';
+import { TransactionGate } from './transactions/transaction-gate.js';
 import type { CommitWaiter } from './uncommitted.js';
 
 /** The leader epoch of a client that sent none. */
 export const NO_EPOCH = -1;
 
-const NOTHING: LogRead = { chunks: [], sizeBytes: 0, nextOffset: 0 as Offset };
+const NOTHING: CommittedRead = { chunks: [], sizeBytes: 0, nextOffset: 0 as Offset, aborted: [] };
 
 /**
  * A replica of a partition on this node: its log, its watermarks and their waiters.
@@ -31,8 +32,6 @@ const NOTHING: LogRead = { chunks: [], sizeBytes: 0, nextOffset: 0 as Offset };
  *
  * The watermark of a leader without followers is the durable end of its log. With followers, `LeaderReplication`
  * computes it. A follower takes it from its leader, up to its own durable end.
- *
- * There are no transactions, so the last stable offset equals the watermark.
  */
 export class Partition implements IsrProposer {
   readonly topic: string;
@@ -51,6 +50,7 @@ export class Partition implements IsrProposer {
   #serves = false;
   #replication: LeaderReplication | undefined;
   #follower: FollowerRole | undefined;
+  #gate: TransactionGate | undefined;
   #epochStart: Offset;
   #ended: ApiError | undefined;
 
@@ -125,7 +125,13 @@ export class Partition implements IsrProposer {
   }
   /** No transaction is open below this offset. It bounds `read_committed`. */
   get lastStableOffset(): Offset {
-    return lastStableOffset(this.highWatermark, undefined);
+    const { highWatermark, log } = this;
+    const stable = lastStableOffset(highWatermark, log.transactions?.firstUnstableOffset(highWatermark));
+    return Math.max(stable, log.startOffset) as Offset; // The start of an open transaction may have been deleted.
+  }
+  /** The checks that transactional batches and markers must pass before they are appended. */
+  get transactions(): TransactionGate {
+    return (this.#gate ??= new TransactionGate(this.log));
   }
   /** The offset at which this leader's epoch started. */
   get epochStartOffset(): Offset {
@@ -175,7 +181,11 @@ export class Partition implements IsrProposer {
    */
   append(batch: RecordBatch, waiter: CommitWaiter | undefined, waitsFor: WaitsFor = 'commit'): AppendInfo {
     this.mustLead();
-    const appended = this.log.appendAsLeader(batch, this.#state.leaderEpoch);
+    const { leaderEpoch } = this.#state;
+    const appended =
+      this.#gate !== undefined && batch.isTransactional
+        ? this.#gate.append(batch, leaderEpoch)
+        : this.log.appendAsLeader(batch, leaderEpoch);
     const nextOffset = (appended.lastOffset + 1) as Offset;
     const until = this.#replication === undefined ? 'commit' : waitsFor;
     if (!appended.duplicate) this.#commits.appended(nextOffset, batch.sizeBytes, waiter, until);
@@ -238,6 +248,15 @@ export class Partition implements IsrProposer {
     return from >= until ? NOTHING : this.log.read(from, until, bytesMax, atLeastOne);
   }
 
+  /** Like {@link read} up to the last stable offset, with the aborted transactions among the batches. */
+  readCommitted(from: Offset, bytesMax: number, atLeastOne: boolean): CommittedRead | Promise<CommittedRead> {
+    this.mustHold(from);
+    const { lastStableOffset: until, log } = this;
+    if (from >= until) return NOTHING;
+    if (log.transactions !== undefined) return log.transactions.read(from, until, bytesMax, atLeastOne);
+    return Promise.resolve(log.read(from, until, bytesMax, atLeastOne)).then((read) => ({ ...NOTHING, ...read }));
+  }
+
   /** Throws ApiError OFFSET_OUT_OF_RANGE for an offset outside the log. */
   mustHold(at: Offset): void {
     const { startOffset, endOffset } = this.log;
@@ -284,6 +303,7 @@ export class Partition implements IsrProposer {
     this.#state = state;
     if (isSame) return this.#changeReplicas(state);
     this.#serves = false;
+    this.#gate?.revokeAll();
     const wasFollower = this.#follower;
     this.#follower = undefined;
     this.#replication = undefined;

@@ -3,7 +3,13 @@ import { type Offset, offset } from '@trunkline/kernel';
 const DIGITS = 20;
 
 /** The suffixes of a segment's files, as in Kafka. */
-export const SUFFIX = { log: '.log', offsets: '.index', times: '.timeindex', producers: '.snapshot' } as const;
+export const SUFFIX = {
+  log: '.log',
+  offsets: '.index',
+  times: '.timeindex',
+  producers: '.snapshot',
+  transactions: '.txnindex',
+} as const;
 export type Suffix = (typeof SUFFIX)[keyof typeof SUFFIX];
 
 export const EPOCH_FILE = 'leader-epoch-checkpoint';

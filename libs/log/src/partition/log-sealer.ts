@@ -3,6 +3,7 @@ import type { LogCheckpoints } from './log-checkpoints.js';
 import type { LogWriter } from './log-writer.js';
 import type { Segment } from '../segment/segment.js';
 import type { SegmentChain } from '../segment/segment-chain.js';
+import type { PartitionTransactions } from '../transactions/partition-transactions.js';
 
 /** Writes what lets the next start skip a scan: indexes, producer snapshots and the recovery point, in that order. */
 export class LogSealer {
@@ -10,6 +11,7 @@ export class LogSealer {
     private readonly chain: SegmentChain,
     private readonly writer: LogWriter,
     private readonly checkpoints: LogCheckpoints,
+    private readonly transactions: Pick<PartitionTransactions, 'writeIndex'>,
     /** Where the log ended when it was opened, as long as the files of its last clean close still describe it. */
     private checkpointedEnd: Offset | undefined,
   ) {}
@@ -24,6 +26,7 @@ export class LogSealer {
     await this.writer.flush(end);
     if (!this.chain.all.includes(segment)) return;
     await segment.writeIndexes();
+    await this.transactions.writeIndex(segment, end);
     await this.checkpoints.writeSnapshot(end, snapshot);
     segment.sealed = true;
     await this.advanceRecoveryPoint();
@@ -35,6 +38,7 @@ export class LogSealer {
     if (this.checkpointedEnd === end) return this.checkpoints.writeEpochs();
     await this.writer.flush(end);
     await this.chain.active.writeIndexes();
+    await this.transactions.writeIndex(this.chain.active, end);
     await this.checkpoints.writeSnapshot(end, snapshot());
     await this.checkpoints.writeEpochs();
     await this.checkpoints.writeRecoveryPoint(end);

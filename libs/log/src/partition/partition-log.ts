@@ -12,12 +12,15 @@ import { LogReader } from './log-reader.js';
 import { LogSealer } from './log-sealer.js';
 import { LogWriter, PENDING_BYTES_MAX, storageError } from './log-writer.js';
 import { encodeSnapshot } from '../producers/producer-snapshot.js';
-import type { BatchMetadata, ProducerState } from '../producers/producer-state.js';
+import type { BatchMetadata } from '../producers/producer-entry.js';
+import type { ProducerState } from '../producers/producer-state.js';
 import { activeHasExpired, segmentsToDelete } from './retention.js';
 import { SegmentChain } from '../segment/segment-chain.js';
 import { emptyRead } from '../segment/segment-read.js';
 import { TailCache } from './tail-cache.js';
 import { searchFromStart } from '../segment/time-lookup.js';
+import type { LogTransactions } from '../transactions/log-transactions.js';
+import { PartitionTransactions } from '../transactions/partition-transactions.js';
 
 const QUEUED_TASKS_MAX = 4096;
 
@@ -39,6 +42,7 @@ export class PartitionLog implements Log {
   readonly #checkpoints: LogCheckpoints;
   readonly #epochs: EpochCache;
   readonly #producers: ProducerState;
+  readonly #transactions: PartitionTransactions;
   readonly #writer: LogWriter;
   readonly #reader: LogReader;
   readonly #sealer: LogSealer;
@@ -68,8 +72,15 @@ export class PartitionLog implements Log {
       onDurable: (end) => this.onDurable?.(end),
       onFailed: (reason) => this.#handleFailure(reason),
     });
+    this.#transactions = new PartitionTransactions(options, {
+      epochs: this.#epochs,
+      producers: this.#producers,
+      chain: this.#chain,
+      read: (...range) => this.read(...range),
+      files: { read: (range) => this.#reader.read(range), exclusively: (task) => this.#queue.run(task) },
+    });
     const checkpointedEnd = loaded.isCheckpointed ? loaded.endOffset : undefined;
-    this.#sealer = new LogSealer(this.#chain, this.#writer, this.#checkpoints, checkpointedEnd);
+    this.#sealer = new LogSealer(this.#chain, this.#writer, this.#checkpoints, this.#transactions, checkpointedEnd);
     this.#reader = new LogReader(options, {
       chain: this.#chain,
       epochs: this.#epochs,
@@ -84,7 +95,9 @@ export class PartitionLog implements Log {
    * if the directory holds another topic's data or the log is damaged. The message gives the location and a remedy.
    */
   static async open(options: LogOptions): Promise<PartitionLog> {
-    return new PartitionLog(options, await loadLog(options));
+    const log = new PartitionLog(options, await loadLog(options));
+    await log.#transactions.opened(log.endOffset);
+    return log;
   }
 
   get dir(): string {
@@ -114,6 +127,9 @@ export class PartitionLog implements Log {
   /** The error that failed the log, after which it rejects appends and reads. Undefined while the log is healthy. */
   get failed(): Error | undefined {
     return this.#writer.failed;
+  }
+  get transactions(): LogTransactions {
+    return this.#transactions;
   }
   get isDamaged(): boolean {
     return this.#reader.foundDamageFrom(this.#startOffset);
@@ -190,9 +206,9 @@ export class PartitionLog implements Log {
     await this.#runMaintenance(() => this.#checkpoints.writeEpochs());
   }
 
-  /** See `ProducerState.firstUnstableOffset`: where a read_committed reader must stop. */
+  /** See `LogTransactions.firstUnstableOffset`: where a read_committed reader must stop. */
   firstUnstableOffset(highWatermark: Offset): Offset | undefined {
-    return this.#producers.firstUnstableOffset(highWatermark);
+    return this.#transactions.firstUnstableOffset(highWatermark);
   }
 
   activeProducers(): readonly ActiveProducer[] {
@@ -211,14 +227,14 @@ export class PartitionLog implements Log {
 
   async truncateTo(to: Offset): Promise<void> {
     this.#assertOpen();
-    await this.#truncate((log) => truncateLog(log, to));
+    await this.#truncate(to, (log) => truncateLog(log, to));
   }
 
   async restartAt(to: Offset): Promise<void> {
     this.#assertOpen();
     const isEmpty = this.#startOffset === this.#endOffset;
     invariant(isEmpty || to >= this.#endOffset, 'a non-empty log restarts at or after its end offset');
-    await this.#truncate((log) => restartLog(log, to));
+    await this.#truncate(to, (log) => restartLog(log, to));
   }
 
   async advanceStartOffset(to: Offset): Promise<void> {
@@ -255,6 +271,7 @@ export class PartitionLog implements Log {
     this.#assertOpen();
     await this.#runMaintenance(async () => {
       await this.#sealer.advanceRecoveryPoint();
+      this.#transactions.releaseIfIdle();
       for (const segment of this.#chain.all) await segment.releaseIfIdle();
     });
   }
@@ -268,6 +285,7 @@ export class PartitionLog implements Log {
   async close(): Promise<void> {
     if (this.#stopped === 'closed') return;
     this.#stopped = 'closed';
+    this.#transactions.close();
     try {
       const seal = (): Promise<void> => this.#sealer.close(this.#endOffset, () => this.#producerSnapshot());
       if (this.failed === undefined) await this.#queue.run(seal);
@@ -283,6 +301,7 @@ export class PartitionLog implements Log {
   /** Releases all resources without writing anything, because the directory is about to be deleted or set aside. */
   async abandon(): Promise<void> {
     this.#stopped = 'closed';
+    this.#transactions.close();
     this.onDurable = undefined;
     this.onFailed = undefined;
     this.#writer.abandon(new Error(`${this.dir} was closed without flushing`));
@@ -315,7 +334,8 @@ export class PartitionLog implements Log {
   }
 
   #append(batch: RecordBatch, memory: 'owned' | 'borrowed'): AppendInfo {
-    if (this.#chain.mustRoll(batch, this.#endOffset, this.#config)) this.#roll();
+    const isIndexFull = batch.isControl && this.#transactions.isFull(this.#config.indexBytesMax);
+    if (isIndexFull || this.#chain.mustRoll(batch, this.#endOffset, this.#config)) this.#roll();
     const { baseOffset, lastOffset, leaderEpoch } = batch;
     if (leaderEpoch !== this.#epochs.latest && this.#epochs.begin(leaderEpoch, baseOffset))
       this.#checkpoints.epochsChanged();
@@ -343,11 +363,14 @@ export class PartitionLog implements Log {
     this.#sealer.invalidate();
     const snapshot = this.#producerSnapshot();
     const before = this.#chain.roll(at);
+    this.#transactions.rolled(before, at);
     this.#runMaintenance(() => this.#sealer.seal(before, at, snapshot)).catch(() => {}); // A failure has already failed the log and been reported.
   }
 
   #producerSnapshot(): Uint8Array {
-    return encodeSnapshot(this.#producers.entries(), this.options.crc32c);
+    const { transactions } = this.#producers;
+    if (this.replicatedEnd !== undefined) transactions.forgetReplicated(this.replicatedEnd());
+    return encodeSnapshot(this.#producers.entries(), this.options.crc32c, transactions.unreplicated);
   }
 
   async #readFiles(from: number, until: number, bytesMax: number, atLeastOne: boolean): Promise<LogRead> {
@@ -365,7 +388,7 @@ export class PartitionLog implements Log {
   }
 
   /** Runs a truncation. Nothing may be appended until it resolves. */
-  async #truncate(truncate: (log: LogState) => Promise<OffsetRange>): Promise<void> {
+  async #truncate(to: Offset, truncate: (log: LogState) => Promise<OffsetRange>): Promise<void> {
     this.#stopped ??= 'truncating';
     this.#sealer.invalidate();
     await this.#runMaintenance(async () => {
@@ -376,7 +399,9 @@ export class PartitionLog implements Log {
       const [producers, writer, tail] = [this.#producers, this.#writer, this.#tail];
       const state = { deps, dir, chain, checkpoints, epochs, producers, writer, tail, rules, ...ends };
       try {
-        const after = await this.#reader.whileTruncating(() => truncate(state));
+        const after = await this.#reader.whileTruncating(() =>
+          this.#transactions.whileTruncating(to, () => truncate(state)),
+        );
         ({ startOffset: this.#startOffset, endOffset: this.#endOffset } = after);
       } catch (reason) {
         if (reason instanceof SegmentDamage) this.#writer.fail(reason); // The truncation cannot be completed.

@@ -17,10 +17,9 @@ export async function loadSnapshot(
 ): Promise<boolean> {
   const name = fileName(at, SUFFIX.producers);
   if (!names.has(name)) return false;
-  const entries = decodeSnapshot(await readWhole(deps.disk, `${dir}/${name}`), deps.crc32c);
-  if (entries === undefined) return false;
-  producers.clear();
-  for (const entry of entries) producers.restore(entry);
+  const snapshot = decodeSnapshot(await readWhole(deps.disk, `${dir}/${name}`), deps.crc32c);
+  if (snapshot === undefined) return false;
+  producers.load(snapshot, at);
   return true;
 }
 

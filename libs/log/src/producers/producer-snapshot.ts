@@ -1,21 +1,34 @@
 import type { Crc32c, Offset } from '@trunkline/kernel';
-import type { BatchMetadata, ProducerEntry } from './producer-state.js';
+import type { CompletedTransaction } from '../transactions/transaction-tracker.js';
+import type { BatchMetadata, ProducerEntry } from './producer-entry.js';
 
 /** This differs from Kafka's version 1, which stores only the last batch of each producer. */
 const VERSION = 16;
 const HEADER_BYTES = 10;
 const ENTRY_BYTES = 39;
 const BATCH_METADATA_BYTES = 24;
+const TRANSACTION_BYTES = 16;
+
+/** The producer state of a log at one offset. */
+export interface ProducerSnapshot {
+  readonly entries: readonly ProducerEntry[];
+  /** The transactions whose markers were not known to be below the high watermark. */
+  readonly unreplicated: readonly CompletedTransaction[];
+}
 
 /**
- * Encodes a snapshot: the version, a checksum of the rest, the entry count, and the entries with their retained
- * batches.
+ * Encodes a snapshot: the version, a checksum of the rest, the entry count, the entries with their retained batches,
+ * and the unreplicated transactions up to the end. A release that does not know the last part ignores it.
  */
-export function encodeSnapshot(entries: Iterable<ProducerEntry>, crc32c: Crc32c): Uint8Array {
+export function encodeSnapshot(
+  entries: Iterable<ProducerEntry>,
+  crc32c: Crc32c,
+  unreplicated: readonly CompletedTransaction[] = [],
+): Uint8Array {
   const all = [...entries];
   const size = all.reduce(
     (sum, { batches: marks }) => sum + ENTRY_BYTES + marks.length * BATCH_METADATA_BYTES,
-    HEADER_BYTES,
+    HEADER_BYTES + unreplicated.length * TRANSACTION_BYTES,
   );
   const bytes = new Uint8Array(size);
   const view = new DataView(bytes.buffer);
@@ -39,12 +52,17 @@ export function encodeSnapshot(entries: Iterable<ProducerEntry>, crc32c: Crc32c)
       at += BATCH_METADATA_BYTES;
     }
   }
+  for (const { firstOffset, markerOffset } of unreplicated) {
+    setLong(view, at, firstOffset);
+    setLong(view, at + 8, markerOffset);
+    at += TRANSACTION_BYTES;
+  }
   view.setUint32(2, crc32c(bytes.subarray(6)));
   return bytes;
 }
 
 /** Returns undefined if the bytes are not a valid snapshot. The caller then replays the log from an older one. */
-export function decodeSnapshot(bytes: Uint8Array, crc32c: Crc32c): ProducerEntry[] | undefined {
+export function decodeSnapshot(bytes: Uint8Array, crc32c: Crc32c): ProducerSnapshot | undefined {
   if (bytes.byteLength < HEADER_BYTES) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getInt16(0) !== VERSION || view.getUint32(2) !== crc32c(bytes.subarray(6))) return undefined;
@@ -67,7 +85,18 @@ export function decodeSnapshot(bytes: Uint8Array, crc32c: Crc32c): ProducerEntry
       marks.push(readBatchMetadata(view, at));
     entries.push(entry);
   }
-  return entries;
+  const unreplicated: CompletedTransaction[] = [];
+  for (; at + TRANSACTION_BYTES <= bytes.byteLength; at += TRANSACTION_BYTES) {
+    unreplicated.push({ firstOffset: getLong(view, at), markerOffset: getLong(view, at + 8) });
+  }
+  return { entries, unreplicated };
+}
+
+/** The producer id and first offset of each open transaction. */
+export function openTransactionsOf(entries: readonly ProducerEntry[]): [bigint, number][] {
+  return entries
+    .filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0)
+    .map(({ producerId, currentTxnStartOffset }) => [producerId, currentTxnStartOffset]);
 }
 
 function readBatchMetadata(view: DataView, at: number): BatchMetadata {

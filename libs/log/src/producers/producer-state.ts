@@ -1,34 +1,19 @@
-import { ApiError, type Offset } from '@trunkline/kernel';
+import { ApiError } from '@trunkline/kernel';
 import { endTransactionMarkerOf, type RecordBatch } from '@trunkline/records';
 import type { ActiveProducer } from '../log.js';
+import { ABORTED_PER_SEGMENT_MAX } from '../transactions/aborted-table.js';
+import { TransactionTracker } from '../transactions/transaction-tracker.js';
+import type { BatchMetadata, ProducerEntry } from './producer-entry.js';
+import { openTransactionsOf, type ProducerSnapshot } from './producer-snapshot.js';
 import type { ProducerBudget } from './producer-budget.js';
 
 /** The number of batches retained per producer, which is the Java client's limit on requests in flight. */
 export const RETAINED_BATCHES = 5;
 /** The limit on producers per log. At the limit, the producers that have been idle longest are evicted. */
 export const PRODUCERS_MAX = 100_000;
+/** The limit on open transactions per log. Their producers cannot be evicted. */
+export const OPEN_TRANSACTIONS_MAX = PRODUCERS_MAX / 2;
 const SEQUENCE_MAX = 0x7fff_ffff;
-
-/** The metadata of a batch from an idempotent producer, which is kept to detect duplicates. */
-export interface BatchMetadata {
-  readonly firstSequence: number;
-  readonly lastSequence: number;
-  readonly firstOffset: Offset;
-  readonly lastOffset: Offset;
-  readonly timestampMs: number;
-}
-
-export interface ProducerEntry {
-  readonly producerId: bigint;
-  epoch: number;
-  coordinatorEpoch: number;
-  currentTxnStartOffset: number;
-  lastTimestampMs: number;
-  /** The time of the last write by the broker's clock. Expiry uses it, because producers may send any timestamp. */
-  seenAtMs: number;
-  /** The most recent batches, oldest first. */
-  batches: BatchMetadata[];
-}
 
 /**
  * The state of the idempotent and transactional producers in a log (KIP-98), derived from its batches. `check`
@@ -36,16 +21,24 @@ export interface ProducerEntry {
  */
 export class ProducerState {
   readonly #entries = new Map<bigint, ProducerEntry>();
-  /** The first offset of each open transaction, by producer id. */
-  readonly #openTransactions = new Map<bigint, number>();
-  /** Transactions whose marker has been written but is not yet below the high watermark. */
-  #completedTransactions: { readonly firstOffset: number; readonly markerOffset: number }[] = [];
+  /** A replay may span many segments. The entries that it drops are rebuilt on demand. */
+  readonly transactions = new TransactionTracker(2 * ABORTED_PER_SEGMENT_MAX);
+  #hasTransactions = false;
 
   /** @param budget Shared by all logs of a broker. Default: only this log's own limit applies. */
   constructor(private readonly budget?: ProducerBudget) {}
 
   get size(): number {
     return this.#entries.size;
+  }
+
+  /** Whether any producer here is known to have used transactions. */
+  get hasTransactions(): boolean {
+    return this.#hasTransactions;
+  }
+
+  entry(producerId: bigint): Readonly<ProducerEntry> | undefined {
+    return this.#entries.get(producerId);
   }
 
   entries(): Iterable<ProducerEntry> {
@@ -55,24 +48,32 @@ export class ProducerState {
   restore(entry: ProducerEntry): void {
     if (!this.#entries.has(entry.producerId)) this.budget?.add(this, entry.seenAtMs);
     this.#entries.set(entry.producerId, entry);
-    if (entry.currentTxnStartOffset >= 0) this.#openTransactions.set(entry.producerId, entry.currentTxnStartOffset);
+  }
+
+  /** Replaces the state with that of a snapshot taken at offset `at`. */
+  load({ entries, unreplicated }: ProducerSnapshot, at: number): void {
+    this.clear();
+    for (const entry of entries) this.restore(entry);
+    this.transactions.reset(at, openTransactionsOf(entries), unreplicated);
+    this.#hasTransactions = entries.some((entry) => entry.currentTxnStartOffset >= 0 || entry.coordinatorEpoch >= 0);
   }
 
   clear(): void {
     const { size } = this;
     this.#entries.clear();
     this.budget?.removed(this, size);
-    this.#openTransactions.clear();
-    this.#completedTransactions = [];
+    this.transactions.reset(0);
+    this.#hasTransactions = false;
   }
 
   /**
    * Validates a batch from a client or coordinator before it is appended. Returns the original batch's metadata if it
-   * is a duplicate. Throws ApiError INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_TXN_STATE or
-   * TRANSACTION_COORDINATOR_FENCED.
+   * is a duplicate. Throws ApiError INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_TXN_STATE,
+   * TRANSACTION_COORDINATOR_FENCED or THROTTLING_QUOTA_EXCEEDED. A coordinator's batch has no sequence to check.
    */
   check(batch: RecordBatch): BatchMetadata | undefined {
     const entry = this.#entries.get(batch.producerId);
+    if (this.transactions.openCount >= OPEN_TRANSACTIONS_MAX) checkOpensNoTransaction(batch, entry);
     if (entry === undefined) return undefined; // An unknown producer may start at any sequence.
     const epoch = batch.producerEpoch;
     if (epoch < entry.epoch) {
@@ -82,9 +83,10 @@ export class ProducerState {
       );
     }
     if (batch.isControl) return this.#checkMarker(batch, entry);
-    const duplicate = epoch === entry.epoch ? findDuplicate(entry, batch) : undefined;
+    const isSequenced = batch.baseSequence >= 0;
+    const duplicate = isSequenced && epoch === entry.epoch ? findDuplicate(entry, batch) : undefined;
     if (duplicate !== undefined) return duplicate;
-    checkSequence(entry, batch);
+    if (isSequenced) checkSequence(entry, batch);
     if (entry.currentTxnStartOffset >= 0 && !batch.isTransactional) {
       throw new ApiError(
         'INVALID_TXN_STATE',
@@ -106,6 +108,12 @@ export class ProducerState {
     }
     if (batch.isControl) return this.#applyMarker(batch, entry);
     const { baseOffset, lastOffset, baseSequence, lastSequence } = batch;
+    if (batch.isTransactional && entry.currentTxnStartOffset < 0) {
+      entry.currentTxnStartOffset = baseOffset;
+      this.#hasTransactions = true;
+      this.transactions.wrote(entry.producerId, baseOffset);
+    }
+    if (baseSequence < 0) return;
     if (entry.batches.length === RETAINED_BATCHES) entry.batches.shift();
     entry.batches.push({
       firstSequence: baseSequence,
@@ -114,26 +122,6 @@ export class ProducerState {
       lastOffset,
       timestampMs: batch.maxTimestamp,
     });
-    if (batch.isTransactional && entry.currentTxnStartOffset < 0) {
-      entry.currentTxnStartOffset = baseOffset;
-      this.#openTransactions.set(entry.producerId, baseOffset);
-    }
-  }
-
-  /**
-   * Returns the offset at which a read_committed consumer must stop: the start of the oldest transaction that is open
-   * or whose marker is not yet below `highWatermark`. Returns undefined if there is no such transaction.
-   */
-  firstUnstableOffset(highWatermark: number): Offset | undefined {
-    if (this.#openTransactions.size === 0 && this.#completedTransactions.length === 0) return undefined;
-    this.#completedTransactions = this.#completedTransactions.filter(
-      ({ markerOffset }) => markerOffset >= highWatermark,
-    );
-    let first = Number.POSITIVE_INFINITY;
-    for (const { firstOffset } of this.#completedTransactions) first = Math.min(first, firstOffset);
-    for (const { currentTxnStartOffset: start } of this.#entries.values())
-      if (start >= 0) first = Math.min(first, start);
-    return first === Number.POSITIVE_INFINITY ? undefined : (first as Offset);
   }
 
   /** Removes the producers that have been idle for `expirationMs` and have no open transaction. */
@@ -183,10 +171,9 @@ export class ProducerState {
     const marker = endTransactionMarkerOf(batch);
     if (marker === undefined) return;
     entry.coordinatorEpoch = marker.coordinatorEpoch;
-    if (entry.currentTxnStartOffset < 0) return;
-    this.#completedTransactions.push({ firstOffset: entry.currentTxnStartOffset, markerOffset: batch.lastOffset });
     entry.currentTxnStartOffset = -1;
-    this.#openTransactions.delete(entry.producerId);
+    this.#hasTransactions = true;
+    this.transactions.ended(entry.producerId, batch.lastOffset, marker.type === 'ABORT');
   }
 
   #entryFor(producerId: bigint, nowMs: number): ProducerEntry {
@@ -213,6 +200,11 @@ export class ProducerState {
     this.#entries.delete(producerId);
     this.budget?.removed(this, 1);
   }
+}
+
+function checkOpensNoTransaction(batch: RecordBatch, entry: ProducerEntry | undefined): void {
+  if (!batch.isTransactional || batch.isControl || (entry?.currentTxnStartOffset ?? -1) >= 0) return;
+  throw new ApiError('THROTTLING_QUOTA_EXCEEDED', `the partition has ${OPEN_TRANSACTIONS_MAX} open transactions`);
 }
 
 function findDuplicate({ batches }: ProducerEntry, batch: RecordBatch): BatchMetadata | undefined {
