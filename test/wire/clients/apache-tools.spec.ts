@@ -12,6 +12,7 @@ import {
   whyLeftOut,
 } from '@trunkline/testing';
 import { run } from './client-process.js';
+import { KafkaTools } from './kafka-tools.js';
 
 const jars = apacheKafkaJars();
 const skipReason =
@@ -66,6 +67,29 @@ describeUnless(skipReason, 'Apache Kafka’s tools on the broker app', () => {
     expect(await configs('--entity-name', 'configured', '--describe')).toContain('max.message.bytes=2000000');
     await configs('--entity-name', 'configured', '--alter', '--delete-config', 'max.message.bytes');
     expect(await configs('--entity-name', 'configured', '--describe')).not.toContain('max.message.bytes=2000000');
+  });
+
+  it('describe, downgrade and upgrade features, and change the log level', async () => {
+    const tools = new KafkaTools(jars!, address);
+    try {
+      const finalized = async () =>
+        [...(await tools.run('kafka-features describe')).matchAll(/Feature: (\S+).*FinalizedVersionLevel: (\S+)/g)]
+          .map(([, feature, level]) => `${feature}=${level}`)
+          .join(' ');
+      const levels = (transactions: number) =>
+        'eligible.leader.replicas.version=1 group.version=1 kraft.version=0 metadata.version=4.3-IV0 ' +
+        `share.version=1 transaction.version=${transactions}`;
+      expect(await finalized()).toBe(levels(2));
+      await tools.run('kafka-features disable --feature transaction.version');
+      expect(await finalized()).toBe(levels(0));
+      expect(await tools.run('kafka-features upgrade --feature streams.version=1')).toContain('does not support it');
+      await tools.run('kafka-features upgrade --feature transaction.version=2');
+      expect(await finalized()).toBe(levels(2));
+      await tools.run('kafka-configs --broker-logger 1 --alter --add-config root=ERROR');
+      expect(await tools.run('kafka-configs --broker-logger 1 --describe')).toContain('root=ERROR');
+    } finally {
+      await tools.close();
+    }
   });
 
   it('produce with the console producer and consume with the console consumer', async () => {

@@ -1,62 +1,71 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '@trunkline/kernel';
 import { ControllerFixture, registration } from '../../test/fixture.js';
-import type { FeatureUpdate } from './feature-updates.js';
+import { featureLevel, transactionsAvailable } from '../image/feature-levels.js';
+import { recordsOf } from '../storage/snapshot.js';
+import { INITIAL_FEATURES, SUPPORTED_FEATURES } from './features.js';
 
-const VERSION = 'metadata.version';
+/** What a node of the first release registers. */
+const OLD = SUPPORTED_FEATURES.filter(({ name }) => INITIAL_FEATURES.has(name));
+const ALL = ['transaction.version', 'group.version', 'share.version'];
+const VOTERS = [nodeId(8), nodeId(9)];
 
-function fixture(): ControllerFixture {
-  const created = new ControllerFixture();
-  created.commit(created.controller.registerBroker(registration(1, created.random)));
-  return created;
+class Cluster extends ControllerFixture {
+  broker(id: number, features = SUPPORTED_FEATURES): void {
+    this.commit(this.controller.registerBroker({ ...registration(id, this.random), features }));
+  }
+
+  voter(id: number, features = SUPPORTED_FEATURES): void {
+    const voter = { controllerId: nodeId(id), incarnationId: this.random.uuid(), endPoints: [], features };
+    this.commit(this.controller.registerController(voter));
+  }
+
+  enable(): readonly string[] {
+    return this.commit(this.controller.enableAutomaticFeatures(VOTERS));
+  }
+
+  downgrade(feature: string, level: number): void {
+    this.commit(this.controller.updateFeatures([{ feature, level, kind: 'safe-downgrade' }]));
+  }
 }
 
-function update(over: Partial<FeatureUpdate>): FeatureUpdate {
-  return { feature: VERSION, level: 30, kind: 'upgrade', ...over };
-}
-
-describe('updateFeatures', () => {
-  it('writes nothing for the current level', () => {
-    expect(fixture().controller.updateFeatures([update({})]).records).toEqual([]);
+describe('automatic features', () => {
+  it('are enabled once, with the first broker of a new cluster', () => {
+    const cluster = new Cluster();
+    cluster.voter(8);
+    expect(cluster.enable()).toEqual([]);
+    cluster.broker(1);
+    expect([cluster.enable(), cluster.enable()]).toEqual([ALL, []]);
+    expect(featureLevel(cluster.image, 'transaction.version')).toBe(2);
+    expect(() => cluster.broker(2, OLD)).toThrow(/the cluster uses transaction.version 2/);
   });
 
-  it.each([
-    ['an unsupported level', { level: 31 }, /the controller supports only 7 to 30/],
-    ['an unknown feature', { feature: 'x', level: 1 }, /the controller does not support it/],
-    ['a level below 0', { level: -1 }, /may not be below 0/],
-    ['a lower level as an upgrade', { level: 29 }, /needs a downgrade/],
-    ['a lower metadata.version', { level: 29, kind: 'unsafe-downgrade' as const }, /it stays at 30/],
-  ])('rejects %s', (_, over, message) => {
-    expect(() => fixture().controller.updateFeatures([update(over)])).toThrow(message);
+  it('wait for the last broker and the last voter of the previous release, which can still restart', () => {
+    const cluster = new Cluster();
+    cluster.voter(8, OLD);
+    cluster.broker(1, OLD);
+    cluster.broker(2);
+    expect([cluster.enable(), transactionsAvailable(cluster.image)]).toEqual([[], false]);
+    cluster.broker(1, OLD);
+    cluster.broker(1);
+    expect([cluster.enable(), transactionsAvailable(cluster.image)]).toEqual([[], true]);
+    cluster.voter(8, OLD);
+    cluster.voter(8);
+    expect(cluster.enable()).toEqual(ALL);
   });
 
-  it('rejects a level that a voter does not support, or while a voter is not registered', () => {
-    const created = fixture();
-    const { controller, random } = created;
-    const register = (id: number, maxSupportedVersion: number) =>
-      controller.registerController({
-        controllerId: nodeId(id),
-        incarnationId: random.uuid(),
-        endPoints: [],
-        features: [
-          { name: VERSION, minSupportedVersion: 7, maxSupportedVersion },
-          { name: 'eligible.leader.replicas.version', minSupportedVersion: 1, maxSupportedVersion: 1 },
-        ],
-      });
-    created.commit(register(1, 30));
-    const voters = [nodeId(1), nodeId(2)];
-    const change = () => controller.updateFeatures([update({})], { voters });
-    expect(change).toThrow(/controller 2 is a voter and has not registered yet/);
-    expect(() => register(2, 29)).toThrow(/Controller 2 cannot join: the cluster uses metadata.version 30, but this version supports 7 to 29/); // prettier-ignore
-    created.commit(register(2, 30));
-    expect(change().records).toEqual([]);
-    const elr = update({ feature: 'eligible.leader.replicas.version', level: 2 });
-    expect(() => controller.updateFeatures([elr], { voters })).toThrow(/cannot be at level 2/);
-  });
-
-  it('rejects all updates if one is invalid, and a duplicate feature', () => {
-    const { controller } = fixture();
-    expect(() => controller.updateFeatures([update({}), update({ feature: 'x', level: 1 })])).toThrow(/Feature x/);
-    expect(() => controller.updateFeatures([update({}), update({})])).toThrow(/listed more than once/);
+  it('stay disabled if an operator says so, before or after the upgrade, also in a snapshot', () => {
+    const cluster = new Cluster();
+    cluster.broker(1, OLD);
+    cluster.downgrade('share.version', 0);
+    cluster.broker(1);
+    expect(cluster.enable()).toEqual(['transaction.version', 'group.version']);
+    cluster.downgrade('transaction.version', 0);
+    cluster.downgrade('group.version', 0);
+    const restored = new Cluster(2);
+    restored.commit({ records: [...recordsOf(cluster.image)], response: undefined });
+    expect(restored.enable()).toEqual([]);
+    expect(transactionsAvailable(restored.image)).toBe(true);
+    expect(() => restored.broker(2, OLD)).not.toThrow();
   });
 });

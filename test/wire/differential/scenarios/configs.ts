@@ -7,6 +7,7 @@ import {
 } from '@trunkline/protocol';
 import {
   ANY_ORDER,
+  APPEND,
   BROKER,
   BROKER_LOGGER,
   CLIENT_METRICS,
@@ -100,6 +101,13 @@ const DESCRIBE = scenarios('describe configs', {
     await conversation.send(client, 'too short', IncrementalAlterConfigs, 1, changeBody(CLIENT_METRICS, name, [wrong]));
     const unknown: Change = ['retention.ms', SET, '1'];
     await conversation.send(client, 'unknown', IncrementalAlterConfigs, 1, changeBody(CLIENT_METRICS, name, [unknown]));
+    for (const value of ['client_id', 'nothing=a', 'client_id=(', 'client_id=a=b']) {
+      const request = changeBody(CLIENT_METRICS, name, [['match', SET, value]]);
+      await conversation.send(client, value, IncrementalAlterConfigs, 1, { ...request, validateOnly: true });
+    }
+    await describe(conversation, client, CLIENT_METRICS, name, ['match']);
+    await describe(conversation, client, CLIENT_METRICS, conversation.name('no-metrics'), null);
+    await describe(conversation, client, CLIENT_METRICS, '', null);
   },
   'a duplicate resource': async (conversation) => {
     const client = await conversation.connect();
@@ -221,6 +229,14 @@ const LOGGERS = scenarios('list config resources', {
   'broker loggers': async (conversation) => {
     const client = await conversation.connect();
     await conversation.send(client, 'loggers', ListConfigResources, 1, { resourceTypes: [BROKER_LOGGER] });
+    for (const [name, change] of [
+      ['99', ['root', SET, 'INFO']],
+      [NODE_ID, ['no.such.logger', SET, 'INFO']],
+      [NODE_ID, ['root', APPEND, 'INFO']],
+    ] satisfies [string, Change][]) {
+      const request = changeBody(BROKER_LOGGER, name, [change]);
+      await conversation.send(client, change.join(' '), IncrementalAlterConfigs, 1, request);
+    }
   },
 });
 
@@ -255,7 +271,7 @@ export const CONFIGS: readonly Scenario[] = [
   ...NOT_DYNAMIC.map((scenario) =>
     intentionalDifference(scenario, 'our broker reads them at startup, so it describes them as read-only'),
   ),
-  ...LOGGERS.map((scenario) => intentionalDifference(scenario, 'our broker has no configurable loggers')),
+  ...LOGGERS,
   ...scenarios('create topics', {
     'the response lists the topic’s configs': async (conversation) => {
       const client = await conversation.connect();
@@ -277,6 +293,5 @@ export const CONFIGS: readonly Scenario[] = [
 
 function typesOf({ configResources }: Decoded<(typeof ListConfigResources)['response']>): number[] {
   const types = new Set(configResources.map(({ resourceType }) => resourceType));
-  types.delete(BROKER_LOGGER);
   return [...types].toSorted((left, right) => left - right);
 }

@@ -2,6 +2,7 @@ import type { Scenario } from '../scenario.js';
 import { ALTER_CONFIGS } from './alter-configs.js';
 import { CONFIGS } from './configs.js';
 import { CONNECTION } from './connection.js';
+import { FEATURES } from './features.js';
 import { FETCH } from './fetch.js';
 import { FETCH_SESSIONS } from './fetch-sessions.js';
 import { GROUP_OFFSETS } from './group-offsets.js';
@@ -13,6 +14,7 @@ import { PRODUCE } from './produce.js';
 import { PRODUCE_BATCHES } from './produce-batches.js';
 import { PRODUCERS } from './producers.js';
 import { TOPICS } from './topics.js';
+import { TRANSACTIONAL_OFFSETS } from './transactional-offsets.js';
 
 /** All scenarios of the differential tests. Each family has its own file. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -30,4 +32,6 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LOG_DIRS,
   ...GROUPS,
   ...GROUP_OFFSETS,
+  ...TRANSACTIONAL_OFFSETS,
+  ...FEATURES,
 ];

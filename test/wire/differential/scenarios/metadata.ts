@@ -108,6 +108,14 @@ const NAMES = scenarios('metadata', {
     await waitUntilUsable(client, name);
     await conversation.send(client, 'created', Metadata, 9, body([{ name }]));
   },
+  'up to v3 an auto-created topic is unknown in the first response': async (conversation) => {
+    const client = await conversation.connect();
+    for (const version of [0, 1, 3]) {
+      const name = conversation.name(`first-response-v${version}`);
+      await conversation.send(client, 'first', Metadata, version, { topics: [{ name }] });
+      await waitUntilUsable(client, name);
+    }
+  },
   'a topic whose name collides with another': async (conversation) => {
     const client = await conversation.connect();
     const { name } = await createTopic(conversation, client, 'col.lides');
@@ -297,7 +305,7 @@ export const METADATA: readonly Scenario[] = [
   ...AUTO_CREATED.map((scenario) =>
     intentionalDifference(
       scenario,
-      'our broker applies the metadata before it responds, so clients need no second request',
+      'from v4 the client requests the creation, and a kafkajs consumer fails if the topic is reported as unknown',
     ),
   ),
   ...PAGES,
