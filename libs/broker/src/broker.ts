@@ -348,7 +348,7 @@ async function openComponents(
   const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);
   const platform = { config, clock, random, logger, crc32c, compression, scheduler };
   const groupOptions = { runId: options.runId, stateBytesMax: limits.groupStateBytesMax };
-  const groups = await GroupCoordinator.open({ ...platform, ...groupOptions, metadata, autoTopics, replicas });
+  const groups = await GroupCoordinator.open({ ...platform, ...groupOptions, metadata, autoTopics, replicas, markers });
   closeStack.add(async () => groups.close());
   const transactionVerifier = { verify: () => Promise.reject(new ApiError('COORDINATOR_NOT_AVAILABLE')) };
   const node = { peers, controllerChannel, activeController, forwarding, quorum, transactionVerifier };

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import { type GateMode, KeyGates } from './key-gates.js';
 import type { LogKeeper } from './log-keeper.js';
-import type { Now, ShardMarker, StateMachine } from './state-machine.js';
+import type { Now, ShardMarker, ShardTransaction, StateMachine } from './state-machine.js';
 
 /** A request that has no response yet. */
 export interface PendingRequest {
@@ -22,8 +22,8 @@ interface Task<Input> {
 
 /** Consecutive decisions that the log accepts or rejects together, or one marker. */
 interface Batch<Record> {
-  /** A transactional decision or a marker, which shares its batch with nothing else. */
-  readonly isolated: boolean;
+  /** Set for a transactional decision, which shares its batch with no other. */
+  readonly transaction?: ShardTransaction | undefined;
   readonly marker?: { readonly marker: ShardMarker; readonly request: PendingRequest };
   readonly records: Record[];
   readonly replies: (() => void)[];
@@ -98,7 +98,7 @@ export class LoadedShard<Input, Record> {
    */
   submitMarker(marker: ShardMarker, request: PendingRequest, reply: () => void): void {
     request.waitsForLog = true;
-    this.#batches.push({ isolated: true, marker: { marker, request }, records: [], replies: [reply], held: [] });
+    this.#batches.push({ marker: { marker, request }, records: [], replies: [reply], held: [] });
     this.#scheduleFlush();
   }
 
@@ -119,17 +119,17 @@ export class LoadedShard<Input, Record> {
     }
     const mode = this.machine.modeOf(input);
     this.#gates.hold(key, mode);
-    const batch = this.#batchFor(this.machine.isTransactional?.(input) === true);
+    const batch = this.#batchFor(this.machine.transactionOf?.(input));
     batch.held.push({ key, mode, request, sinceMs: this.clock.monotonicMs() });
     for (const record of records) batch.records.push(record);
     for (const reply of replies) batch.replies.push(reply);
     this.#scheduleFlush();
   }
 
-  #batchFor(isolated: boolean): Batch<Record> {
+  #batchFor(transaction: ShardTransaction | undefined): Batch<Record> {
     const last = this.#batches.at(-1);
-    if (last !== undefined && !last.isolated && !isolated) return last;
-    const batch: Batch<Record> = { isolated, records: [], replies: [], held: [] };
+    if (last !== undefined && (last.marker ?? last.transaction ?? transaction) === undefined) return last;
+    const batch: Batch<Record> = { transaction, records: [], replies: [], held: [] };
     this.#batches.push(batch);
     return batch;
   }
@@ -164,6 +164,7 @@ export class LoadedShard<Input, Record> {
     const commits: Promise<void>[] = [];
     for (const batch of batches) {
       try {
+        batch.transaction?.beforeAppend?.();
         commits.push(batch.marker ? this.keeper.appendMarker(batch.marker.marker) : this.keeper.append(batch.records));
         written.push(batch);
       } catch (reason) {

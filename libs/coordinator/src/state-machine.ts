@@ -37,10 +37,10 @@ export interface StateMachine<Input, Record> extends ReplicatedState<Record> {
   modeOf(input: Input): 'shared' | 'exclusive';
   decide(input: Input, now: Now): Step<Record>;
   /**
-   * Whether the input writes records of a producer's transaction. The log may reject those, for example from a fenced
+   * The transaction to which the input's records belong, if any. They may be rejected, for example from a fenced
    * producer, so they are appended separately from the records of other inputs. Such an input must be `shared`.
    */
-  isTransactional?(input: Input): boolean;
+  transactionOf?(input: Input): ShardTransaction | undefined;
   /** Applies the end of a transaction. Like `replay`, it is called in log order. */
   replayMarker?(marker: ShardMarker): void;
   /** Called after the log has been replayed. Builds the in-memory state, with deadlines counted from `now`. */
@@ -83,6 +83,13 @@ export interface ShardRecord {
 export interface ShardProducer {
   readonly producerId: bigint;
   readonly producerEpoch: number;
+}
+
+/** The open transaction in which a request writes. */
+export interface ShardTransaction {
+  readonly producer: ShardProducer;
+  /** Called in the tick of the append. It throws an ApiError if a marker has overtaken the request. */
+  readonly beforeAppend?: (() => void) | undefined;
 }
 
 /** The end of a producer's transaction in a shard's log. */

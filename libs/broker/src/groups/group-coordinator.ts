@@ -12,7 +12,6 @@ import {
   type GroupInput,
   type GroupRecord,
   type GroupShard,
-  type ShardMarker,
   ShardRuntime,
   groupRecordCodec,
 } from '@trunkline/coordinator';
@@ -28,13 +27,14 @@ import { partitionOfGroup } from '@trunkline/protocol';
 import type { BrokerConfig } from '../config.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
+import type { MarkerWriter } from '../replica/transactions/marker-writer.js';
+import type { TransactionMarker } from '../replica/transactions/transaction-gate.js';
 import { RateLimitedLog } from '../server/rate-limited-log.js';
 import { BoundedGroupShard } from './bounded-group-shard.js';
 import type { GroupMemory } from './group-memory.js';
 import { groupConfigOf, shardRuntimeConfigOf } from './group-settings.js';
 import { InProcessMembers } from './in-process-members.js';
 import { PartitionShardLog } from './partition-shard-log.js';
-import { TransactionGuards } from './transaction-guards.js';
 
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig;
@@ -42,6 +42,8 @@ export interface GroupCoordinatorOptions {
   /** Creates the offsets topic. */
   readonly autoTopics: TopicAutoCreation;
   readonly replicas: ReplicaManager;
+  /** Hands over the transaction markers of the offsets topic. */
+  readonly markers?: MarkerWriter;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly crc32c: Crc32c;
@@ -64,6 +66,8 @@ export interface CoordinatorEndpoint {
 /** Startup and metadata updates wait for a log up to this size to load. A larger one loads in the background. */
 const AWAITED_LOG_BYTES_MAX = 1024 * 1024;
 
+const COORDINATOR_ERRORS = new Set(['NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS']);
+
 interface RunningShard {
   readonly leaderEpoch: number;
   readonly partition: Partition;
@@ -81,7 +85,6 @@ export class GroupCoordinator {
   readonly inProcessMembers: InProcessMembers;
   /** The estimated size of the state of all shards. */
   readonly memory: GroupMemory;
-  readonly transactionGuards = new TransactionGuards();
   readonly #rejections: RateLimitedLog;
   readonly #options: GroupCoordinatorOptions;
   readonly #shards = new Map<number, RunningShard>();
@@ -100,6 +103,7 @@ export class GroupCoordinator {
    */
   static async open(options: GroupCoordinatorOptions): Promise<GroupCoordinator> {
     const coordinator = new GroupCoordinator(options);
+    options.markers?.route(OFFSETS_TOPIC, (marker, partition) => coordinator.#writeMarker(marker, partition));
     await options.metadata.subscribe((delta, image) => coordinator.#apply(delta, image));
     return coordinator;
   }
@@ -109,7 +113,17 @@ export class GroupCoordinator {
    * without knowing. A stale coordinator would keep members alive whose partitions the new coordinator has reassigned.
    */
   shardOf(groupId: string): GroupShardRuntime {
-    const shard = this.#shards.get(this.partitionOf(groupId));
+    return this.#runningShardOf(groupId).runtime;
+  }
+
+  /** Returns the partition of `__consumer_offsets` that holds a group. Throws as {@link shardOf} does. */
+  partitionOf(groupId: string): Partition {
+    return this.#runningShardOf(groupId).partition;
+  }
+
+  #runningShardOf(groupId: string): RunningShard {
+    const partitionCount = this.#topic?.partitions.length ?? 0;
+    const shard = partitionCount === 0 ? undefined : this.#shards.get(partitionOfGroup(groupId, partitionCount));
     if (shard === undefined) throw new ApiError('NOT_COORDINATOR', 'this node does not coordinate the group');
     const { clock, config } = this.#options;
     const silentMs = config.integer('broker.session.timeout.ms');
@@ -119,28 +133,7 @@ export class GroupCoordinator {
         `no follower has fetched for ${silentMs} ms; another node may be the coordinator`,
       );
     }
-    return shard.runtime;
-  }
-
-  /** The group's partition of `__consumer_offsets`, or -1 while that topic does not exist. */
-  partitionOf(groupId: string): number {
-    const partitionCount = this.#topic?.partitions.length ?? 0;
-    return partitionCount === 0 ? -1 : partitionOfGroup(groupId, partitionCount);
-  }
-
-  /**
-   * Writes a transaction marker to a partition of `__consumer_offsets`, and resolves once the transaction's pending
-   * offsets are committed or dropped. Every marker for that topic must take this path.
-   *
-   * @throws {ApiError} INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED. Retriable: NOT_LEADER_OR_FOLLOWER,
-   * NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE.
-   */
-  writeMarker(partitionIndex: number, marker: ShardMarker): Promise<void> {
-    this.transactionGuards.markerArrived(partitionIndex, marker);
-    const shard = this.#shards.get(partitionIndex);
-    if (shard !== undefined) return shard.runtime.writeMarker(marker);
-    const message = `this node does not lead ${OFFSETS_TOPIC}-${partitionIndex}`;
-    return Promise.reject(new ApiError('NOT_LEADER_OR_FOLLOWER', message));
+    return shard;
   }
 
   /** All shards of this node. */
@@ -172,6 +165,19 @@ export class GroupCoordinator {
   close(): void {
     this.#closed = true;
     for (const index of this.#shards.keys()) this.#stop(index);
+  }
+
+  /** Resolves once the transaction's pending offsets are committed or dropped. */
+  async #writeMarker({ type, ...marker }: TransactionMarker, { index, name }: Partition): Promise<void> {
+    const shard = this.#shards.get(index);
+    if (shard === undefined) throw new ApiError('NOT_LEADER_OR_FOLLOWER', `the groups of ${name} are not loaded`);
+    try {
+      await shard.runtime.writeMarker({ ...marker, committed: type === 'COMMIT' });
+    } catch (reason) {
+      // The sender of a marker retries partition errors, and does not expect those of a coordinator.
+      if (!(reason instanceof ApiError) || !COORDINATOR_ERRORS.has(reason.code)) throw reason;
+      throw new ApiError('NOT_LEADER_OR_FOLLOWER', `${name}: ${reason.message}`, { cause: reason });
+    }
   }
 
   get #topic(): TopicImage | undefined {

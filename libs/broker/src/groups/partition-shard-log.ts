@@ -48,13 +48,12 @@ export class PartitionShardLog implements ShardLog {
   }
 
   appendMarker(marker: ShardMarker, wallMs: number): Promise<void> {
-    const { producerId, producerEpoch, coordinatorEpoch, committed } = marker;
+    const { producerId, producerEpoch, coordinatorEpoch, committed, transactionVersion = 0 } = marker;
+    const end = { type: committed ? 'COMMIT' : 'ABORT', coordinatorEpoch } as const;
     this.partition.mustLead();
     this.partition.mustHaveMinIsr();
-    const options = { crc32c: this.crc32c, producerId, producerEpoch };
-    return this.#append(
-      buildEndTransactionMarker({ type: committed ? 'COMMIT' : 'ABORT', coordinatorEpoch }, wallMs, options),
-    );
+    this.partition.transactions.checkMarker({ ...end, producerId, producerEpoch, transactionVersion });
+    return this.#append(buildEndTransactionMarker(end, wallMs, { crc32c: this.crc32c, producerId, producerEpoch }));
   }
 
   async *readAll(): AsyncGenerator<readonly ShardRecord[]> {

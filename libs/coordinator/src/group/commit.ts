@@ -34,10 +34,6 @@ export function decideCommit(
 
 function writeOffsets(context: DecisionContext, request: CommitRequest, reply: Reply<CommitAnswer>): void {
   const { groupId, transaction } = request;
-  if (transaction?.hasEnded?.() === true) {
-    context.respond(reply, { error: 'INVALID_TXN_STATE', offsets: [] });
-    return;
-  }
   const { pending } = context.stored;
   const entry = context.stored.get(groupId);
   let capacity = context.config.offsetsPerGroupMax - (entry?.offsetCount ?? 0) - pending.countOf(groupId);

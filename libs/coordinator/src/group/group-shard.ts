@@ -1,5 +1,5 @@
 import { DeadlineHeap } from '@trunkline/kernel';
-import type { Now, ShardMarker, StateMachine, Step } from '../state-machine.js';
+import type { Now, ShardMarker, ShardTransaction, StateMachine, Step } from '../state-machine.js';
 import { decideCommit } from './commit.js';
 import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from './describe.js';
 import { decideDeleteGroup, decideDeleteOffsets, decideExpire, decideForgetTopics } from './expiry.js';
@@ -49,8 +49,8 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     return input.kind === 'commit' || input.kind === 'heartbeat' ? 'shared' : 'exclusive';
   }
 
-  isTransactional(input: GroupInput): boolean {
-    return input.kind === 'commit' && input.request.transaction !== undefined;
+  transactionOf(input: GroupInput): ShardTransaction | undefined {
+    return input.kind === 'commit' ? input.request.transaction : undefined;
   }
 
   replay(record: GroupRecord): void {

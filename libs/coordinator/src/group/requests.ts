@@ -1,5 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
-import type { Reply, ShardProducer } from '../state-machine.js';
+import type { Reply, ShardTransaction } from '../state-machine.js';
 
 /** The error codes of group requests, by their Kafka names. */
 export type GroupError =
@@ -14,7 +14,6 @@ export type GroupError =
   | 'INVALID_COMMIT_OFFSET_SIZE'
   | 'INVALID_GROUP_ID'
   | 'INVALID_SESSION_TIMEOUT'
-  | 'INVALID_TXN_STATE'
   | 'MEMBER_ID_REQUIRED'
   | 'NON_EMPTY_GROUP'
   | 'OFFSET_METADATA_TOO_LARGE'
@@ -114,13 +113,7 @@ export interface CommitRequest extends MemberClaim {
   readonly retentionMs: number;
   readonly offsets: readonly CommittedOffset[];
   /** Set for TxnOffsetCommit, whose offsets are pending until the transaction's marker. */
-  readonly transaction?: CommitTransaction;
-}
-
-export interface CommitTransaction {
-  readonly producer: ShardProducer;
-  /** Whether the transaction's marker has overtaken the request, which is then rejected. Default: it has not. */
-  readonly hasEnded?: () => boolean;
+  readonly transaction?: ShardTransaction;
 }
 
 export interface CommittedOffset {

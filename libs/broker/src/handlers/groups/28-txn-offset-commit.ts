@@ -1,4 +1,3 @@
-import { ApiError } from '@trunkline/kernel';
 import type { CommitAnswer, CommittedOffset } from '@trunkline/coordinator';
 import { OFFSETS_TOPIC } from '@trunkline/metadata';
 import {
@@ -19,7 +18,6 @@ const LOAD_IN_PROGRESS_SINCE = 2;
 const ABORTABLE_SINCE = 4;
 /** From this version on, the request adds the group's partition to the transaction (KIP-890). */
 const IMPLICIT_ADD_SINCE = 5;
-const VERIFICATIONS_MAX = 3;
 
 /**
  * TxnOffsetCommit (28), v0 to v5: stores a group's offsets as part of a transaction. They are pending until the
@@ -62,32 +60,24 @@ async function commit(
 ): Promise<CommitAnswer> {
   const { transactionalId, groupId, producerId, producerEpoch, generationId, memberId, groupInstanceId } = request;
   requireGroupId(groupId);
-  // The guard sees only the markers that reach this shard, so a later leader's shard must not take the commit.
   const shard = groups.shardOf(groupId);
-  const partition = groups.partitionOf(groupId);
+  const { transactions, index: partition } = groups.partitionOf(groupId);
   const producer = { producerId, producerEpoch };
   const verifyOnly = apiVersion < IMPLICIT_ADD_SINCE;
-  for (let attempt = 0; attempt < VERIFICATIONS_MAX; attempt += 1) {
-    const { hasEnded, release } = groups.transactionGuards.open(partition, producer);
-    try {
-      await transactionVerifier.verify({ transactionalId, ...producer, topic: OFFSETS_TOPIC, partition, verifyOnly });
-      if (hasEnded()) continue; // The marker may have been that of the previous transaction.
-      const committing = {
-        groupId,
-        generation: generationId,
-        memberId,
-        instanceId: groupInstanceId,
-        unknownGroup: 'ILLEGAL_GENERATION' as const,
-        retentionMs: -1,
-        offsets,
-        transaction: { producer, hasEnded },
-      };
-      return await shard.submit<CommitAnswer>((reply) => ({ kind: 'commit', request: committing, reply }));
-    } finally {
-      release();
-    }
-  }
-  throw new ApiError('CONCURRENT_TRANSACTIONS', `transactions of producer ${producerId} kept ending meanwhile`);
+  const write = { transactionalId, ...producer, topic: OFFSETS_TOPIC, partition, verifyOnly };
+  const guard = await transactions.verify(transactionVerifier, write);
+  const committing = {
+    groupId,
+    generation: generationId,
+    memberId,
+    instanceId: groupInstanceId,
+    unknownGroup: 'ILLEGAL_GENERATION' as const,
+    retentionMs: -1,
+    offsets,
+    // An offset that is written after its transaction's marker would stay pending, and block the group's consumers.
+    transaction: { producer, beforeAppend: () => transactions.checkWrite(producerId, producerEpoch, guard) },
+  };
+  return shard.submit((reply) => ({ kind: 'commit', request: committing, reply }));
 }
 
 /** Replaces an error that clients of this version would treat as fatal, or do not know. */
