@@ -14,6 +14,7 @@ import { redisSuite } from './redis.mjs';
 import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
 import { startSuite } from './start.mjs';
+import { timedJobsSuite } from './timed-jobs.mjs';
 
 /** The suites by name. `--only` selects every suite whose name contains its value. */
 export const suites = {
@@ -23,6 +24,7 @@ export const suites = {
   'library-steady': librarySteadySuite,
   release: releaseSuite,
   queue: queueSuite,
+  'timed-jobs': timedJobsSuite,
   overhead: overheadSuite,
   client: clientSuite,
   kafka: kafkaSuite,

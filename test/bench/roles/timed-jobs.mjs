@@ -1,0 +1,58 @@
+// Runs jobs that wait for a given time, on several workers with default settings, and reports the seconds from the
+// first enqueue to the last completion. Each worker has its own connections. `lateWorkers` join after `joinAfterMs`.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { args, nowMs, sendToParent } from '../lib/measure.mjs';
+
+/** Time for the workers' group to settle before the measurement starts. */
+const SETTLE_MS = 2_000;
+
+const { system, port, durationsMs, workers, lateWorkers = 0, joinAfterMs = 0 } = args();
+const finished = new Set();
+const { startWorker, enqueue } = system === 'bullmq' ? await bullMq() : await trunkline();
+const startWorkers = (count) => Promise.all(Array.from({ length: count }, startWorker));
+
+await startWorkers(workers);
+await sleep(SETTLE_MS);
+const startedMs = nowMs();
+const joined = sleep(joinAfterMs).then(() => startWorkers(lateWorkers));
+for (const [id, durationMs] of durationsMs.entries()) await enqueue({ id, durationMs });
+await joined;
+
+async function work({ id, durationMs }) {
+  await sleep(durationMs);
+  if (finished.add(id).size === durationsMs.length) sendToParent({ seconds: (nowMs() - startedMs) / 1e3 });
+}
+
+async function bullMq() {
+  const { Queue, Worker } = await import('bullmq');
+  const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
+  const queue = new Queue('timed', { connection });
+  await queue.waitUntilReady();
+  return {
+    startWorker: () => new Worker('timed', ({ data }) => work(data), { connection }).waitUntilReady(),
+    enqueue: (job) => queue.add('job', job),
+  };
+}
+
+async function trunkline() {
+  const { Bus, json, queue } = await import('@trunkline/bus');
+  const { nodeClock, nodeRandom } = await import('@trunkline/platform');
+  const { kafka } = await import('@trunkline/engine-kafka');
+  const { redis } = await import('@trunkline/engine-redis');
+  const jobs = queue('timed', json());
+  const createBus = () => {
+    const address = `127.0.0.1:${port}`;
+    const engine = system === 'redis' ? redis({ url: `redis://${address}` }) : kafka({ brokers: [address] });
+    return new Bus({ service: 'timed', engine, clock: nodeClock, random: nodeRandom });
+  };
+  const sender = createBus();
+  await sender.start();
+  return {
+    startWorker() {
+      const bus = createBus();
+      bus.work(jobs, work, { concurrency: 1 });
+      return bus.start();
+    },
+    enqueue: (job) => sender.enqueue(jobs, job),
+  };
+}
