@@ -1,5 +1,8 @@
 import type { Socket } from 'node:net';
 import { asError, invariant, type Link, type LinkEvents, soon } from '@trunkline/kernel';
+import { retainTickShape } from '../process/tick-shape.js';
+
+retainTickShape();
 
 /** Chunks below this size are merged, because a writev of many small chunks costs more than copying them. */
 const COPY_BELOW_BYTES = 256;
