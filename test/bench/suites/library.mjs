@@ -106,13 +106,14 @@ export async function librarySteadySuite(report, runs) {
   const nest = "Nest's Redis transport";
   const rows = [
     ['call p50, after 20,000', 'os', 'µs', 'rpc1', nest, { atMost: 0.6 }],
+    ['call p99, after 20,000', 'os', 'µs', 'rpc1', nest, undefined, 'p99'],
     ['call p50, lower bound: sockets and a file only', 'bare', 'µs', 'rpc1', nest, undefined],
     ['call p50, broker without client and library', 'wire', 'µs', 'rpc1', nest, undefined],
     ['calls, 64 in flight, after 100,000', 'os', '1/s', 'rpc64', nest, { atLeast: 2.5 }],
     ['queue: add and work, concurrency 50, after 100,000', 'os', 'jobs/s', 'queue', 'BullMQ', { atLeast: 8 }],
   ];
-  for (const [name, mode, unit, key, yardstickName, goal] of rows) {
-    const field = key === 'rpc1' ? 'p50' : 'perSecond';
+  for (const [name, mode, unit, key, yardstickName, goal, percentile = 'p50'] of rows) {
+    const field = key === 'rpc1' ? percentile : 'perSecond';
     const medianOf = (system) => all[0][system] && median(all.map((results) => results[system][key][field]));
     report.add({ name, mode, unit, ours: medianOf(mode), yardstickName, yardstick: medianOf('redis'), goal });
   }
