@@ -79,7 +79,10 @@ export class PendingOffsets {
     );
     if (earlier !== undefined && record.source === 'snapshot') return;
     if (earlier !== undefined) this.#remove(earlier);
-    const transaction = ensure(this.#transactions, producer.producerId, () => ({ producer, offsets: new Set() }));
+    const transaction = ensure(this.#transactions, producer.producerId, () => ({
+      producer,
+      offsets: new Set<PendingOffset>(),
+    }));
     transaction.producer = producer; // A snapshot must use the latest epoch, or the log would fence it.
     const pending = { groupId, topic, partition, value, transaction, superseded: false };
     const group = ensure(this.#groups, groupId, () => ({ topics: new Map(), count: 0 }));
