@@ -344,7 +344,7 @@ async function openComponents(
   const limits = resourceLimits(config, options.resources);
   const dataPath = await DataPath.open({ ...options, limits, metadata, peers, controllerChannel, found, onAllLost });
   closeStack.add(() => dataPath.close());
-  const { replicas, directories, delayed, fetches, markers, flows, producerIds } = dataPath;
+  const { replicas, directories, delayed, fetches, markers, lateTransactions, flows, producerIds } = dataPath;
   const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);
   const platform = { config, clock, random, logger, crc32c, compression, scheduler };
   const groupOptions = { runId: options.runId, stateBytesMax: limits.groupStateBytesMax };
@@ -352,7 +352,18 @@ async function openComponents(
   closeStack.add(async () => groups.close());
   const transactionVerifier = { verify: () => Promise.reject(new ApiError('COORDINATOR_NOT_AVAILABLE')) };
   const node = { peers, controllerChannel, activeController, forwarding, quorum, transactionVerifier };
-  const data = { directoryId, directories, replicas, delayed, fetches, markers, flows, producerIds, groups };
+  const data = {
+    directoryId,
+    directories,
+    replicas,
+    delayed,
+    fetches,
+    markers,
+    lateTransactions,
+    flows,
+    producerIds,
+    groups,
+  };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
   here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...node, ...data };

@@ -13,6 +13,7 @@ import type { ProducerIds } from './producer-ids.js';
 import type { Purgatory } from './replica/purgatory.js';
 import type { ReplicaManager } from './replica/replica-manager.js';
 import type { ReplicaFlows } from './replica/throttle/replica-flows.js';
+import type { LateTransactions } from './replica/transactions/late-transactions.js';
 import type { MarkerWriter } from './replica/transactions/marker-writer.js';
 import type { BrokerMetrics } from './server/metrics.js';
 import type { Scheduler } from './server/scheduler.js';
@@ -61,6 +62,8 @@ export interface BrokerComponents {
   readonly fetches: Fetches;
   /** Writes transaction markers to the partitions that this node leads. */
   readonly markers: MarkerWriter;
+  /** Finds hanging transactions in those partitions. */
+  readonly lateTransactions: LateTransactions;
   /** Replication traffic between this node and others, and its throttles. */
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;

@@ -25,12 +25,14 @@ import { RateLimitedLog } from './server/rate-limited-log.js';
 import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';
 import { ProducerIds } from './producer-ids.js';
+import type { Partition } from './replica/partition.js';
 import { Purgatory } from './replica/purgatory.js';
 import { ReplicaRecovery } from './replica/recovery/replica-recovery.js';
 import { ReplicaManager } from './replica/replica-manager.js';
 import { Replication, type ReplicationPeers } from './replica/replication.js';
 import { replicationSettings } from './replica/replication-settings.js';
 import { ReplicaFlows } from './replica/throttle/replica-flows.js';
+import { LateTransactions } from './replica/transactions/late-transactions.js';
 import { MarkerWriter } from './replica/transactions/marker-writer.js';
 
 export interface DataPathOptions {
@@ -75,6 +77,7 @@ export class DataPath {
   readonly delayed: Purgatory;
   readonly fetches: Fetches;
   readonly markers: MarkerWriter;
+  readonly lateTransactions: LateTransactions;
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;
   /** Called when a directory fails, after it has been taken offline. */
@@ -104,6 +107,9 @@ export class DataPath {
     directories.onPlaced = (identity, directory) => this.#assignments.placed(identity, directory);
     directories.onFailed = (directory, reason) => this.#directoryFailed(directory.path, reason);
     this.markers = new MarkerWriter(this.replicas, clock, options.crc32c);
+    const timeoutMsMax = config.integer('transaction.max.timeout.ms');
+    const partitions = (): Iterable<Partition> => this.replicas.partitions();
+    this.lateTransactions = new LateTransactions({ clock, logger, timeoutMsMax, partitions });
     this.delayed = new Purgatory(clock);
     this.fetches = new Fetches({
       clock,
@@ -148,6 +154,7 @@ export class DataPath {
       await path.replicas.apply(delta, image);
       if (directories.all.length > 1) path.#assignments.compare(delta, image);
     });
+    path.lateTransactions.start();
     return path;
   }
 
@@ -251,6 +258,7 @@ export class DataPath {
   /** Completes waiting requests, flushes and closes the logs, and writes the clean-shutdown marker. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.lateTransactions.close();
     this.#recovery?.close();
     this.#replication?.close();
     this.#assignments.close();

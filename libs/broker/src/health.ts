@@ -2,6 +2,7 @@ import { logFaultOf } from '@trunkline/log';
 import type { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import type { SpaceRetryDisk } from './directories/space-retry-disk.js';
 import type { BrokerComponents } from './components.js';
+import { describeLate } from './replica/transactions/late-transactions.js';
 
 /** Something that keeps a broker from storing or serving records. */
 export interface BrokerProblem {
@@ -50,5 +51,7 @@ export function problemsOf(
   for (const { name } of damaged.slice(0, PARTITIONS_SHOWN_MAX)) {
     add('degraded', `${name} has damaged records; the broker's log names the file and position`);
   }
+  const late = components.lateTransactions.find();
+  for (const transaction of late.slice(0, PARTITIONS_SHOWN_MAX)) add('degraded', describeLate(transaction));
   return problems;
 }

@@ -110,8 +110,8 @@ export const REPLICATION = [
     changes: [
       {
         file: 'libs/broker/src/fetch/partition-read.ts',
-        find: 'this.reader.readCommitted ? lastStableOffset : highWatermark;',
-        replace: 'highWatermark >= lastStableOffset ? log.durableEnd : lastStableOffset;',
+        find: 'return highWatermark;',
+        replace: 'return highWatermark > log.durableEnd ? highWatermark : log.durableEnd;',
       },
     ],
   },

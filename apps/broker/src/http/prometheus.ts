@@ -139,6 +139,18 @@ export class Prometheus {
       ['reassigningpartitions', 'Led partitions being reassigned', ({ partitions }) => partitions.reassigning],
       ['offlinereplicacount', 'Hosted replicas whose log is unusable', (stats) => stats.offlineReplicas],
       ['damagedreplicacount', 'Hosted replicas in which a read found damage', (stats) => stats.damagedReplicas],
+      [
+        'partitionswithlatetransactionscount',
+        'Led partitions with a hanging transaction',
+        (stats) => stats.lateTransactions ?? 0,
+      ],
+    ]);
+    this.#gauges('kafka_cluster_partition', [
+      [
+        'laststableoffsetlag',
+        'Most records that open transactions hold back in one led partition',
+        (stats) => stats.lastStableOffsetLagMax ?? 0,
+      ],
     ]);
     this.#counter(
       `${manager}_isrshrinks_total`,

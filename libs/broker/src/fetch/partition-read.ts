@@ -1,5 +1,5 @@
 import { ApiError, epoch, type NodeId, type Offset } from '@trunkline/kernel';
-import type { LogRead } from '@trunkline/log';
+import type { AbortedTransaction, CommittedRead, LogRead } from '@trunkline/log';
 import { errorCode, type ErrorName } from '@trunkline/protocol';
 import { NO_EPOCH, type Partition } from '../replica/partition.js';
 import type { PartitionWatcher } from '../replica/partition-types.js';
@@ -35,8 +35,11 @@ export interface ReadBudget {
   readonly atLeastOne: boolean;
 }
 
+type Batches = LogRead & Partial<CommittedRead>;
+
 const UNKNOWN = -1;
 const NO_CHUNKS: readonly Uint8Array[] = [];
+const NONE_ABORTED: readonly AbortedTransaction[] = [];
 
 /** The result of a fetch for one partition. While the fetch is parked, it tracks how much more has become readable. */
 export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
@@ -46,6 +49,8 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
   logStartOffset = UNKNOWN;
   chunks = NO_CHUNKS;
   sizeBytes = 0;
+  /** The aborted transactions among the batches, for `read_committed`. */
+  aborted = NONE_ABORTED;
   /** Where the client's log diverges from this one (KIP-320, KIP-595). */
   diverging: { readonly epoch: number; readonly endOffset: number } | undefined;
   preferredReadReplica = UNKNOWN;
@@ -88,6 +93,7 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
       this.throttledMs === 0 &&
       this.diverging === undefined &&
       partition.highWatermark === this.highWatermark &&
+      (!this.reader.readCommitted || partition.lastStableOffset === this.lastStableOffset) &&
       partition.log.startOffset === this.logStartOffset &&
       (this.reader.replica === undefined || partition.log.endOffset === this.#endOffset) &&
       !this.isStale
@@ -114,6 +120,11 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
       return partition.log.endOffset > this.#endOffset ? Math.max(this.of.bytesMax, 1) : this.sizeBytes;
     }
     if (partition.highWatermark <= this.of.fetchOffset) return this.sizeBytes;
+    if (this.reader.readCommitted) {
+      if (partition.lastStableOffset <= Math.max(this.lastStableOffset, this.of.fetchOffset)) return this.sizeBytes;
+      // The bytes that a transaction held back at the time of the read are not known, so they count as enough.
+      if (this.lastStableOffset < this.highWatermark) return Math.max(this.of.bytesMax, this.sizeBytes, 1);
+    }
     const bytes = this.sizeBytes + partition.committedBytes - this.#committedBytes;
     return Math.min(bytes, Math.max(this.of.bytesMax, this.sizeBytes, 1));
   }
@@ -146,7 +157,7 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     this.onMoved(this);
   }
 
-  #readFrom(partition: Partition, budget: ReadBudget): LogRead | Promise<LogRead> | undefined {
+  #readFrom(partition: Partition, budget: ReadBudget): Batches | Promise<Batches> | undefined {
     const { of, reader } = this;
     const leaderEpoch = Math.max(of.currentLeaderEpoch, NO_EPOCH); // As in Kafka, any negative epoch means none.
     if (reader.leaderOnly || reader.replica !== undefined) partition.mustLead(leaderEpoch);
@@ -163,6 +174,9 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     }
     const bytesMax = Math.max(0, Math.min(of.bytesMax, budget.bytesMax, this.#allowedBytes(partition)));
     if (this.throttledMs > 0) return undefined;
+    if (reader.readCommitted && reader.replica === undefined) {
+      return partition.readCommitted(of.fetchOffset, bytesMax, budget.atLeastOne);
+    }
     return partition.read(of.fetchOffset, this.#readLimit(partition), bytesMax, budget.atLeastOne);
   }
 
@@ -181,9 +195,9 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     this.#endOffset = partition.log.endOffset;
   }
 
-  #readLimit({ log, lastStableOffset, highWatermark }: Partition): Offset {
+  #readLimit({ log, highWatermark }: Partition): Offset {
     if (this.reader.replica !== undefined) return log.endOffset; // Followers sync in parallel with the leader.
-    return this.reader.readCommitted ? lastStableOffset : highWatermark;
+    return highWatermark;
   }
 
   /**
@@ -213,10 +227,11 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     return true;
   }
 
-  #store(read: LogRead | undefined): undefined {
+  #store(read: Batches | undefined): undefined {
     if (read === undefined) return undefined;
     this.chunks = read.chunks;
     this.sizeBytes = read.sizeBytes;
+    this.aborted = read.aborted ?? NONE_ABORTED;
     return undefined;
   }
 
@@ -232,6 +247,7 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     this.highWatermark = this.lastStableOffset = this.logStartOffset = UNKNOWN as Offset;
     this.chunks = NO_CHUNKS;
     this.sizeBytes = 0;
+    this.aborted = NONE_ABORTED;
     this.diverging = undefined;
     this.preferredReadReplica = UNKNOWN;
     this.throttledMs = 0;

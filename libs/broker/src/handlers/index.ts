@@ -19,6 +19,7 @@ import { deleteRecords } from './records/21-delete-records.js';
 import { initProducerId } from './records/22-init-producer-id.js';
 import { offsetForLeaderEpoch } from './records/23-offset-for-leader-epoch.js';
 import { txnOffsetCommit } from './groups/28-txn-offset-commit.js';
+import { writeTxnMarkers } from './records/27-write-txn-markers.js';
 import { describeConfigs } from './admin/32-describe-configs.js';
 import { alterConfigs } from './admin/33-alter-configs.js';
 import { alterReplicaLogDirs } from './admin/34-alter-replica-log-dirs.js';
@@ -78,6 +79,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     deleteRecords,
     initProducerId,
     offsetForLeaderEpoch,
+    writeTxnMarkers,
     txnOffsetCommit,
     describeConfigs,
     forwarded(alterConfigs),

@@ -22,6 +22,10 @@ export interface BrokerStats {
   readonly damagedReplicas: number;
   /** The largest lag of a follower on this node behind its leader's high watermark, in records. */
   readonly followerLagMax: number;
+  /** Led partitions with a transaction that has outlived `transaction.max.timeout.ms` by five minutes. */
+  readonly lateTransactions?: number;
+  /** The largest distance of a led partition's last stable offset from its high watermark, in records. */
+  readonly lastStableOffsetLagMax?: number;
   readonly isActiveController: boolean;
   readonly activeBrokers: number;
   readonly fencedBrokers: number;
@@ -41,6 +45,7 @@ export function collectStats(components: BrokerComponents): BrokerStats {
   return {
     partitions: partitionStats(image.topics, config.nodeId, minIsrOf),
     ...replicaStats(components),
+    ...transactionStats(components),
     isActiveController: metadata.role.isActive,
     activeBrokers: brokers.length - fencedBrokers,
     fencedBrokers,
@@ -64,6 +69,17 @@ function replicaStats({
   }
   const damagedReplicas = [...replicas.partitions()].filter(({ log }) => log.isDamaged === true).length;
   return { offlineReplicas, damagedReplicas, followerLagMax };
+}
+
+function transactionStats({
+  replicas,
+  lateTransactions,
+}: BrokerComponents): Pick<BrokerStats, 'lateTransactions' | 'lastStableOffsetLagMax'> {
+  let lastStableOffsetLagMax = 0;
+  for (const { isLeader, highWatermark, lastStableOffset } of replicas.partitions()) {
+    if (isLeader) lastStableOffsetLagMax = Math.max(lastStableOffsetLagMax, highWatermark - lastStableOffset);
+  }
+  return { lateTransactions: lateTransactions.find().length, lastStableOffsetLagMax };
 }
 
 /** A single node has no quorum, and reports its own metadata log. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Epoch, type Offset, silentLogger, utf8, type Uuid } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { batchesIn, buildBatch, RecordBatch } from '@trunkline/records';
+import { batchesIn, buildBatch, buildEndTransactionMarker, RecordBatch } from '@trunkline/records';
 import { ManualClock, SimDisk } from '@trunkline/testing';
 import * as fc from 'fast-check';
 import { DEFAULT_LOG_CONFIG, PartitionLog } from '../index.js';
@@ -16,11 +16,26 @@ interface Sent {
   readonly base: number;
   readonly values: readonly string[];
   readonly producer?: { readonly id: bigint; readonly epoch: number; readonly sequence: number };
+  readonly isTransactional?: boolean;
+  /** A marker takes one offset, which `values` fills with a placeholder. */
+  readonly marker?: 'COMMIT' | 'ABORT';
+}
+
+/** Producers from this number on write only transactions. */
+const FIRST_TRANSACTIONAL = 3;
+const MARKER = '(marker)';
+
+interface Transaction {
+  readonly producerId: bigint;
+  readonly firstOffset: number;
+  end?: Sent;
 }
 
 type Action =
   | { kind: 'append'; producer: number; count: number; size: number; bump: boolean }
   | { kind: 'retry'; producer: number; back: number }
+  | { kind: 'end'; producer: number; marker: 'COMMIT' | 'ABORT'; bump: boolean }
+  | { kind: 'read committed' }
   | { kind: 'ticks'; count: number }
   | { kind: 'flush' }
   | { kind: 'start'; percent: number }
@@ -88,6 +103,10 @@ class Model {
         return this.#append(action);
       case 'retry':
         return this.#retry(action.producer, action.back);
+      case 'end':
+        return this.#end(action);
+      case 'read committed':
+        return this.checkTransactions();
       case 'ticks':
         return ticks(action.count);
       case 'flush':
@@ -134,6 +153,7 @@ class Model {
     this.sent = this.sent.filter(({ base }) => base < log.endOffset);
     await this.checkContent();
     this.checkProducers();
+    await this.checkTransactions();
     this.acked = log.endOffset;
     this.startMin = log.startOffset;
     for (const [producer, state] of this.#producers) this.#rewind(producer, state);
@@ -151,15 +171,18 @@ class Model {
 
   checkProducers(): void {
     const wanted = new Map<bigint, ActiveProducer>();
-    for (const { producer, values } of this.sent) {
+    const open = this.#transactions().filter(({ end }) => end === undefined);
+    for (const { producer, values, marker } of this.sent) {
       if (producer === undefined) continue;
+      const before = wanted.get(producer.id);
+      const sequenceBefore = before?.producerEpoch === producer.epoch ? before.lastSequence : -1;
       wanted.set(producer.id, {
         producerId: producer.id,
         producerEpoch: producer.epoch,
-        lastSequence: (producer.sequence + values.length - 1) % SEQUENCES,
+        lastSequence: marker ? sequenceBefore : (producer.sequence + values.length - 1) % SEQUENCES,
         lastTimestampMs: 1000,
-        coordinatorEpoch: -1,
-        currentTxnStartOffset: -1,
+        coordinatorEpoch: marker ? 7 : (before?.coordinatorEpoch ?? -1),
+        currentTxnStartOffset: open.find(({ producerId }) => producerId === producer.id)?.firstOffset ?? -1,
       });
     }
     const byId = (left: ActiveProducer, right: ActiveProducer): number => Number(left.producerId - right.producerId);
@@ -167,11 +190,61 @@ class Model {
     for (const id of wanted.keys()) this.#checkRetries(id);
   }
 
+  /** Compares the first unstable offset, and the aborted transactions of every read, with the reference. */
+  async checkTransactions(): Promise<void> {
+    const { log } = this;
+    const all = this.#transactions();
+    const watermark = log.durableEnd;
+    const unstable = all.find(({ end }) => end === undefined || end.base >= watermark)?.firstOffset;
+    expect(log.transactions.firstUnstableOffset(watermark)).toBe(unstable);
+    const until = Math.min(watermark, unstable ?? watermark) as Offset;
+    for (const bytesMax of [1, 1500]) {
+      for (let at = log.startOffset; at < until;) {
+        const { aborted, nextOffset } = await log.transactions.read(at, until, bytesMax, true);
+        expect(nextOffset).toBeGreaterThan(at);
+        const batches = this.sent.filter(({ base, values }) => base < nextOffset && base + values.length > at);
+        const wanted = all
+          .filter(({ firstOffset, end }) => end?.marker === 'ABORT' && end.base >= at && firstOffset < nextOffset)
+          .map(({ producerId, firstOffset, end }) => ({ producerId, firstOffset, lastOffset: end!.base }));
+        expect(aborted).toEqual(batches.some(({ isTransactional }) => isTransactional) ? wanted : []);
+        at = nextOffset;
+      }
+    }
+  }
+
+  #transactions(): Transaction[] {
+    const all: Transaction[] = [];
+    for (const sent of this.sent) {
+      if (sent.isTransactional !== true) continue;
+      const producerId = sent.producer!.id;
+      const open = all.find((each) => each.producerId === producerId && each.end === undefined);
+      if (sent.marker === undefined && open === undefined) all.push({ producerId, firstOffset: sent.base });
+      if (sent.marker !== undefined && open !== undefined) open.end = sent;
+    }
+    return all;
+  }
+
+  #end({ producer, marker, bump }: Extract<Action, { kind: 'end' }>): void {
+    const state = this.#producers.get(producer);
+    if (state === undefined) return;
+    if (bump) Object.assign(state, { epoch: state.epoch + 1, sequence: 0 });
+    const sent: Sent = {
+      base: this.log.endOffset,
+      values: [MARKER],
+      // `#rewind` continues after this sequence, as it does for a batch of one record.
+      producer: { id: BigInt(producer), epoch: state.epoch, sequence: state.sequence - 1 },
+      isTransactional: true,
+      marker,
+    };
+    this.log.appendAsLeader(this.#batchOf(sent), 0 as Epoch);
+    this.sent.push(sent);
+  }
+
   /** The last five batches are recognized as duplicates, with their original offsets. An older one is not. */
   #checkRetries(id: bigint): void {
     const all = this.sent.filter(({ producer }) => producer?.id === id);
     const { epoch } = all.at(-1)!.producer!;
-    const ownBatches = all.filter(({ producer }) => producer!.epoch === epoch);
+    const ownBatches = all.filter(({ producer, marker }) => producer!.epoch === epoch && !marker);
     for (const sent of ownBatches.slice(-5)) {
       const info = this.log.appendAsLeader(this.#batchOf(sent), 0 as Epoch);
       expect(info).toMatchObject({ duplicate: true, baseOffset: sent.base });
@@ -192,6 +265,7 @@ class Model {
       base: this.log.endOffset,
       values,
       ...(state && { producer: { id: BigInt(producer), epoch: state.epoch, sequence: state.sequence } }),
+      isTransactional: producer >= FIRST_TRANSACTIONAL,
     };
     expect(this.log.appendAsLeader(this.#batchOf(sent), 0 as Epoch)).toMatchObject({
       duplicate: false,
@@ -203,7 +277,7 @@ class Model {
 
   #retry(producer: number, back: number): void {
     const ownBatches = this.sent.filter((sent) => sent.producer?.id === BigInt(producer));
-    const sent = ownBatches.at(-1 - (back % 5));
+    const sent = ownBatches.filter(({ marker }) => !marker).at(-1 - (back % 5));
     if (sent === undefined || sent.producer!.epoch !== ownBatches.at(-1)!.producer!.epoch) return;
     const info = this.log.appendAsLeader(this.#batchOf(sent), 0 as Epoch);
     expect(info).toMatchObject({ duplicate: true, baseOffset: sent.base });
@@ -231,6 +305,7 @@ class Model {
     this.startMin = Math.min(this.startMin, this.log.startOffset);
     for (const [producer, state] of this.#producers) this.#rewind(producer, state);
     this.checkProducers();
+    await this.checkTransactions();
   }
 
   /** Continues a producer's sequence after its last surviving batch. */
@@ -243,14 +318,18 @@ class Model {
     }
   }
 
-  #batchOf({ values, producer }: Sent): RecordBatch {
+  #batchOf({ values, producer, isTransactional = false, marker }: Sent): RecordBatch {
+    if (marker !== undefined) {
+      const options = { crc32c, producerId: producer!.id, producerEpoch: producer!.epoch };
+      return RecordBatch.parse(buildEndTransactionMarker({ type: marker, coordinatorEpoch: 7 }, 1000, options));
+    }
     const records = values.map((value) => ({ value: utf8(value), timestampMs: 1000 }));
     const options = producer && {
       producerId: producer.id,
       producerEpoch: producer.epoch,
       baseSequence: producer.sequence,
     };
-    return RecordBatch.parse(buildBatch(records, { crc32c, ...options }));
+    return RecordBatch.parse(buildBatch(records, { crc32c, isTransactional, ...options }));
   }
 }
 
@@ -265,7 +344,7 @@ async function readAll(log: PartitionLog, end: Offset, bytesMax: number): Promis
       for (const batch of batchesIn(chunk)) {
         expect(batch.checksumHolds(crc32c)).toBe(true);
         for (const { offset, value } of batch.records()) {
-          if (offset >= at) lines.push(`${offset}:${Buffer.from(value!).toString()}`);
+          if (offset >= at) lines.push(`${offset}:${batch.isControl ? MARKER : Buffer.from(value!).toString()}`);
         }
       }
     }
@@ -281,18 +360,28 @@ async function ticks(count: number): Promise<void> {
 
 const append = fc.record({
   kind: fc.constant('append' as const),
-  producer: fc.nat(3),
+  producer: fc.nat(5),
   count: fc.integer({ min: 1, max: 3 }),
   size: fc.oneof(fc.nat(60), fc.nat(700)),
   bump: fc.nat(9).map((roll) => roll === 0),
 });
 const ordinary = fc.oneof(
   { arbitrary: append, weight: 12 },
+  {
+    arbitrary: fc.record({
+      kind: fc.constant('end' as const),
+      producer: fc.integer({ min: FIRST_TRANSACTIONAL, max: 5 }),
+      marker: fc.constantFrom('ABORT' as const, 'COMMIT' as const),
+      bump: fc.boolean(),
+    }),
+    weight: 6,
+  },
+  { arbitrary: fc.constant({ kind: 'read committed' as const }), weight: 1 },
   { arbitrary: fc.record({ kind: fc.constant('ticks' as const), count: fc.nat(40) }), weight: 6 },
   {
     arbitrary: fc.record({
       kind: fc.constant('retry' as const),
-      producer: fc.integer({ min: 1, max: 3 }),
+      producer: fc.integer({ min: 1, max: 4 }),
       back: fc.nat(5),
     }),
     weight: 3,
@@ -338,6 +427,7 @@ describe('a log compared with a reference model', () => {
           await model.open(false);
           for (const action of actions) await model.perform(action);
           await model.checkContent();
+          await model.checkTransactions();
           await model.restart('crash');
           await model.restart('kill');
           await model.restart('clean');

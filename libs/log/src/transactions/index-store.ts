@@ -4,6 +4,7 @@ import { readWhole, replaceFile } from '../files/checkpoint-file.js';
 import { fileName, offsetOfName, SUFFIX } from '../files/log-files.js';
 import type { LogRead } from '../log.js';
 import type { LogOptions } from '../log-options.js';
+import { storageError } from '../partition/log-writer.js';
 import { snapshotsIn } from '../producers/producer-restore.js';
 import { decodeSnapshot, openTransactionsOf } from '../producers/producer-snapshot.js';
 import type { ReadRange } from '../segment/segment-read.js';
@@ -27,18 +28,18 @@ export class IndexStore {
     private readonly files: IndexFiles,
   ) {}
 
-  /** Returns undefined unless the file of the segment at `base` is intact and describes exactly `extent`. */
-  load(base: Offset, extent: SegmentExtent): Promise<SegmentAborts | undefined> {
+  /** Returns undefined unless the file of the segment at `base` is readable, intact and describes exactly `extent`. */
+  async load(base: Offset, extent: SegmentExtent): Promise<SegmentAborts | undefined> {
     const { disk, dir, crc32c, logger } = this.options;
     const name = fileName(base, SUFFIX.transactions);
-    return this.files.exclusively(async () => {
-      if (!(await disk.list(dir)).includes(name)) return undefined;
-      const found = decodeIndexFile(await readWhole(disk, `${dir}/${name}`), extent, crc32c);
-      if (found === 'damaged') {
-        logger.warn('an index of aborted transactions is damaged and is rebuilt', { file: `${dir}/${name}` });
-      }
-      return typeof found === 'string' ? undefined : found;
-    });
+    const read = async (): Promise<Uint8Array | undefined> =>
+      (await disk.list(dir)).includes(name) ? readWhole(disk, `${dir}/${name}`) : undefined;
+    const bytes = await this.files.exclusively(read).catch(() => undefined); // The rebuild reports a failing disk.
+    const found = bytes && decodeIndexFile(bytes, extent, crc32c);
+    if (found === 'damaged') {
+      logger.warn('an index of aborted transactions is damaged and is rebuilt', { file: `${dir}/${name}` });
+    }
+    return typeof found === 'string' ? undefined : found;
   }
 
   /** Writes a file without syncing the directory. Call it from the log's maintenance queue. */
@@ -72,7 +73,9 @@ export class IndexStore {
    */
   async rebuild(firstBase: Offset, base: Offset, until: number): Promise<SegmentAborts | undefined> {
     const tracker = new TransactionTracker();
-    let from = await this.files.exclusively(() => this.#restore(tracker, firstBase, base));
+    let from = await this.files
+      .exclusively(() => this.#restore(tracker, firstBase, base))
+      .catch((reason: unknown) => Promise.reject(storageError(asError(reason))));
     while (from < until) {
       const { chunks, nextOffset } = await this.files.read({
         from,
@@ -82,7 +85,7 @@ export class IndexStore {
       });
       if (nextOffset <= from) return undefined;
       for (const batch of chunks.flatMap((chunk) => [...batchesIn(chunk)])) {
-        if (!batch.isTransactional) continue;
+        if (!batch.isTransactional || !batch.hasProducerId) continue;
         const marker = batch.isControl ? endTransactionMarkerOf(batch) : undefined;
         if (!batch.isControl) tracker.wrote(batch.producerId, batch.baseOffset);
         else if (marker !== undefined) tracker.ended(batch.producerId, batch.lastOffset, marker.type === 'ABORT');

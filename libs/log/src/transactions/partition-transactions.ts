@@ -82,7 +82,7 @@ export class PartitionTransactions implements LogTransactions {
 
   /** Called once, before anything is appended to a log that ends at `end`. An unreadable index is rebuilt later. */
   async opened(end: Offset): Promise<void> {
-    if (this.log.producers.hasTransactions) await this.#index.loadActive(end).catch(() => {});
+    if (this.log.producers.hasTransactions) await this.#index.loadActive(end);
   }
 
   rolled(segment: Segment, end: Offset): void {

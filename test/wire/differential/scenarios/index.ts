@@ -10,6 +10,7 @@ import { GROUPS } from './groups.js';
 import { LOG_DIRS } from './log-dirs.js';
 import { METADATA } from './metadata.js';
 import { OFFSETS } from './offsets.js';
+import { PARTITION_TRANSACTIONS } from './partition-transactions.js';
 import { PRODUCE } from './produce.js';
 import { PRODUCE_BATCHES } from './produce-batches.js';
 import { PRODUCERS } from './producers.js';
@@ -22,6 +23,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PRODUCE,
   ...PRODUCE_BATCHES,
   ...PRODUCERS,
+  ...PARTITION_TRANSACTIONS,
   ...FETCH,
   ...FETCH_SESSIONS,
   ...OFFSETS,

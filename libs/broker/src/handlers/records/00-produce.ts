@@ -10,6 +10,7 @@ import type { RequestContext } from '../../server/request-context.js';
 import { TIME_SLICE_MS } from '../../server/scheduler.js';
 import { currentLeader, NodeEndpoints } from './current-leader.js';
 import { DecompressionBudget, NEEDS_TIME_SLICE } from './decompression-budget.js';
+import { ProduceVerification, VerificationFailed } from './produce-verification.js';
 
 type PartitionResponse = ProduceResponse['responses'][number]['partitionResponses'][number];
 type RecordError = NonNullable<PartitionResponse['recordErrors']>[number];
@@ -64,7 +65,7 @@ class PartitionOutcome extends ProducedPartition implements PartitionResponse {
         batchIndexErrorMessage: message,
       }));
     }
-    if (partition === undefined || error instanceof RequestRefused) return;
+    if (partition === undefined || error instanceof RequestRefused || error instanceof VerificationFailed) return;
     if (!WITHOUT_LOG_START.has(error.code)) this.logStartOffset = partition.log.startOffset;
   }
 }
@@ -85,8 +86,9 @@ class PartitionOutcome extends ProducedPartition implements PartitionResponse {
  * KAFKA_STORAGE_ERROR, because UNKNOWN_SERVER_ERROR makes the Java client write duplicates (Redpanda #5355). Batches
  * are stored as received, except for offsets and epoch, unless the topic sets its own compression type.
  *
- * Transactions are not supported. Their batches get INVALID_PRODUCER_ID_MAPPING, as for an unknown transactional id.
- * Without a transactional id the whole request gets TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Kafka. Quotas are not
+ * The first batch of a transaction in a partition waits for the coordinator, which verifies the partition or, from v12
+ * on, adds it (KIP-890). The connection's later requests queue behind it too. Transactional batches without a
+ * transactional id fail the whole request with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, as in Kafka. Quotas are not
  * supported: `throttle_time_ms` is 0.
  */
 export const produce = handler({
@@ -102,6 +104,8 @@ export const produce = handler({
         partitionResponses: partitionData.map(({ index }) => new PartitionOutcome(index, pending)),
       };
     });
+    const rejection = requestError(request, components, context);
+    const isTransactional = request.transactionalId !== null && rejection === undefined;
     const state: ProduceState = {
       request,
       components,
@@ -110,12 +114,13 @@ export const produce = handler({
       requested,
       responses,
       codecs: new DecompressionBudget(components.compression),
-      rejection: requestError(request, components, context),
+      rejection,
+      verification: isTransactional ? startVerification(request, components, context) : undefined,
       topicAt: 0,
       partitionAt: 0,
     };
     const earlier = unfinished.get(context.closed);
-    if (earlier === undefined && appendSome(state)) return respond(state);
+    if (earlier === undefined && state.verification?.pending === undefined && appendSome(state)) return respond(state);
     return appendRest(state, earlier).then(() => respond(state));
   },
   failed(request, error): HandlerResponse<typeof Produce> {
@@ -139,6 +144,8 @@ interface ProduceState {
   readonly responses: readonly TopicOutcome[];
   readonly codecs: DecompressionBudget;
   readonly rejection: ApiError | undefined;
+  /** Defined if the request has a transactional id. */
+  readonly verification: ProduceVerification | undefined;
   /** The position in `requested` of the next batch to append. */
   topicAt: number;
   partitionAt: number;
@@ -178,6 +185,18 @@ function requestError(
   return new ApiError('REQUEST_TIMED_OUT', 'too many requests are waiting on this connection or broker; retry later');
 }
 
+function startVerification(
+  request: ProduceRequest,
+  components: BrokerComponents,
+  { apiVersion }: RequestContext,
+): ProduceVerification {
+  const { replicas } = components;
+  return new ProduceVerification(request, apiVersion, components, ({ name, topicId }, index) => {
+    const found = apiVersion >= TOPIC_IDS_SINCE ? replicas.findById(topicId, index) : replicas.find(name, index);
+    return typeof found === 'string' ? undefined : found;
+  });
+}
+
 /** Appends batches in the order of the request, for one time slice at most. Returns whether all are done. */
 function appendSome(state: ProduceState): boolean {
   const { requested, responses, rejection, components } = state;
@@ -198,11 +217,18 @@ function appendSome(state: ProduceState): boolean {
   return true;
 }
 
-/** Appends the remaining batches in the scheduler's time slices, after those of the connection's earlier request. */
+/**
+ * Appends the remaining batches after their verification and after those of the connection's earlier request, in the
+ * scheduler's time slices.
+ */
 function appendRest(state: ProduceState, earlier: Promise<void> | undefined): Promise<void> {
   const { closed } = state.context;
   const run = async (): Promise<void> => {
-    await earlier;
+    const { verification, components } = state;
+    // Even a failed verification waits for the earlier request, so that later ones cannot overtake that.
+    await Promise.allSettled([earlier, verification?.pending]);
+    await verification?.pending;
+    if (verification !== undefined && !components.scheduler.isBusy && appendCharged(state)) return;
     state.codecs.isScheduled = true;
     let isDone = false;
     while (!isDone) isDone = await state.components.scheduler.run(() => appendSome(state));
@@ -214,6 +240,15 @@ function appendRest(state: ProduceState, earlier: Promise<void> | undefined): Pr
   const settled: Promise<void> = appending.then(forget, forget);
   unfinished.set(closed, settled);
   return appending;
+}
+
+/** Appends without waiting for a time slice, which would delay every transaction, but counts the time against it. */
+function appendCharged(state: ProduceState): boolean {
+  const { clock, scheduler } = state.components;
+  const startedMs = clock.monotonicMs();
+  const isDone = appendSome(state);
+  scheduler.charge(clock.monotonicMs() - startedMs);
+  return isDone;
 }
 
 /** Returns false, with nothing changed, if the batch has to wait for a time slice. */
@@ -235,10 +270,7 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
     const rules = context.apiVersion < ZSTD_SINCE ? { ...partition.rules, takesZstd: false } : partition.rules;
     const services = { crc32c: components.crc32c, compression: state.codecs, nowMs: components.clock.nowMs() };
     const batch = validateProduced(records, rules, services);
-    if (batch.isTransactional) {
-      const why = `transactional id ${request.transactionalId} has no producer id: this broker does not support transactions`;
-      throw new ApiError('INVALID_PRODUCER_ID_MAPPING', why);
-    }
+    if (batch.isTransactional) state.verification!.check(partition, batch);
     if (acks !== ACKS_NONE) row.expect();
     const { recordCount, sizeBytes } = batch; // Read before the log takes ownership of the bytes.
     const waitsFor = acks === ACKS_ALL ? 'commit' : 'disk';

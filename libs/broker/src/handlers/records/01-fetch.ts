@@ -52,7 +52,8 @@ const NO_BYTES: readonly Uint8Array[] = [];
  * log start and, if it sends its watermark (v18+), a new watermark. Followers also serve consumers (v11+) up to the
  * watermark that they know, and a consumer with a rack is pointed to a nearer replica (KIP-392).
  *
- * Quotas and transactions are not supported, so `aborted_transactions` is empty (null for `read_uncommitted`).
+ * `aborted_transactions` lists the aborted transactions among the batches (null for `read_uncommitted`). Quotas are not
+ * supported.
  */
 export const fetch = handler({
   api: Fetch,
@@ -147,7 +148,7 @@ function successResponse(partitionRead: PartitionRead, { request }: ResponseCont
     logStartOffset: partitionRead.logStartOffset,
     divergingEpoch: partitionRead.diverging,
     preferredReadReplica: partitionRead.preferredReadReplica,
-    abortedTransactions: request.isolationLevel === READ_COMMITTED ? [] : null,
+    abortedTransactions: request.isolationLevel === READ_COMMITTED ? partitionRead.aborted : null,
     records: partitionRead.chunks,
   };
 }

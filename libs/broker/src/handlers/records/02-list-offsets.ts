@@ -1,4 +1,4 @@
-import { ApiError, type Offset } from '@trunkline/kernel';
+import { ApiError } from '@trunkline/kernel';
 import { errorCode, ListOffsets, type ListOffsetsRequest, type ListOffsetsResponse } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
 import { NO_EPOCH, type Partition } from '../../replica/partition.js';
@@ -130,7 +130,7 @@ async function find(
     case 'earliestPendingUpload':
       return NOTHING;
     case 'latest':
-      if (isConsumer) requireWatermarkInEpoch(partition, until);
+      if (isConsumer) requireWatermarkInEpoch(partition);
       return { timestamp: NONE, offset: until, leaderEpoch: partition.leaderEpoch };
     case 'maxTimestamp':
     case undefined: {
@@ -141,7 +141,7 @@ async function find(
       if (found !== undefined && found.offset < until) {
         return { timestamp: found.timestampMs, offset: found.offset, leaderEpoch: found.leaderEpoch };
       }
-      if (isConsumer && found !== undefined) requireWatermarkInEpoch(partition, until);
+      if (isConsumer && found !== undefined) requireWatermarkInEpoch(partition);
       return NOTHING;
     }
   }
@@ -150,8 +150,8 @@ async function find(
 /**
  * Until a new leader's watermark reaches the start of its epoch, it could report an offset below an earlier response.
  */
-function requireWatermarkInEpoch(partition: Partition, until: Offset): void {
-  if (until < partition.epochStartOffset) {
+function requireWatermarkInEpoch(partition: Partition): void {
+  if (partition.highWatermark < partition.epochStartOffset) {
     const where = `${partition.name}: the high watermark has not reached offset ${partition.epochStartOffset}`;
     throw new ApiError('OFFSET_NOT_AVAILABLE', where);
   }
