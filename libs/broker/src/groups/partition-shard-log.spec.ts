@@ -6,6 +6,7 @@ import {
   type GroupInput,
   type GroupRecord,
   GroupShard,
+  type ShardProducer,
   ShardRuntime,
   groupRecordCodec,
 } from '@trunkline/coordinator';
@@ -78,13 +79,14 @@ async function openShard(log: PartitionShardLog): Promise<Runtime> {
   return runtime;
 }
 
-function commit(runtime: Runtime, partition: number, offset: number): Promise<CommitAnswer> {
+function commit(runtime: Runtime, partition: number, offset: number, producer?: ShardProducer): Promise<CommitAnswer> {
   const offsets = [
     { topic: 't', topicId: ZERO_UUID, partition, offset: BigInt(offset), leaderEpoch: -1, metadata: 'm'.repeat(40) },
   ];
   const claim = { groupId: 'g', generation: -1, memberId: '', instanceId: null };
   const request = { ...claim, unknownGroup: 'ILLEGAL_GENERATION' as const, retentionMs: -1, offsets };
-  return runtime.submit((reply) => ({ kind: 'commit', request, reply }));
+  const transaction = producer && { transaction: { producer } };
+  return runtime.submit((reply) => ({ kind: 'commit', request: { ...request, ...transaction }, reply }));
 }
 
 function committed(runtime: Runtime, partition: number): number {
@@ -131,6 +133,46 @@ describe('a shard over a partition’s log', () => {
     }
     expect(snapshots).toBeGreaterThan(SEEDS);
     expect(acknowledgedInAll).toBeGreaterThan(20 * SEEDS);
+  }, 60_000);
+
+  it('keeps a transaction open through snapshots and power cuts, and its log small', async () => {
+    const open = { producerId: 1n, producerEpoch: 0 };
+    const busy = { producerId: 2n, producerEpoch: 0 };
+    const commitOf = (producer: ShardProducer) => ({ ...producer, committed: true, coordinatorEpoch: 0 });
+    for (let seed = 1; seed <= SEEDS / 3; seed++) {
+      const disk = new SimDisk({ seed, jitter: 3 });
+      const random = new SimRandom(seed);
+      let log = await openLog(disk.process());
+      let runtime = await openShard(log);
+      await commit(runtime, 0, 1);
+      await commit(runtime, 0, 2, open);
+      await commit(runtime, 1, 3, open);
+      await commit(runtime, 1, 4);
+      let acknowledged = -1;
+      for (let lifecycle = 0; lifecycle < 4; lifecycle++) {
+        disk.powerFailsAt = disk.acts + 50 + random.below(200);
+        await expect(async () => {
+          for (;;) {
+            await commit(runtime, 2, acknowledged + 1, busy);
+            await runtime.writeMarker(commitOf(busy));
+            acknowledged += 1;
+          }
+        }).rejects.toThrow('COORDINATOR');
+        runtime.close();
+        disk.crash();
+        log = await openLog(disk.process());
+        runtime = await openShard(log);
+        expect([acknowledged, acknowledged + 1]).toContain(committed(runtime, 2));
+        expect(log.partition.log.sizeBytes).toBeLessThan(5 * CONFIG.segmentBytesMax);
+      }
+      expect(log.partition.log.startOffset).toBeGreaterThan(4);
+      expect(committed(runtime, 0)).toBe(1);
+      await runtime.writeMarker(commitOf(open));
+      await runtime.writeMarker(commitOf(busy));
+      expect([committed(runtime, 0), committed(runtime, 1)]).toEqual([2, 4]);
+      expect(log.partition.lastStableOffset).toBe(log.endOffset);
+      runtime.close();
+    }
   }, 60_000);
 
   it('reads from a start offset in the middle of a batch', async () => {
