@@ -164,8 +164,8 @@ describe('TxnOffsetCommit', () => {
     expect(producers).toBe(5);
     expect(await commitInTransaction(node, 2, { producer: 90 })).toBe('NONE');
     expect(await commitInTransaction(node, 3, { producer: 91 })).toBe('POLICY_VIOLATION');
-    for (let producer = 0; producer < producers; producer++) await end(node, 'ABORT', { producer });
     await end(node, 'COMMIT', { producer: 90 });
+    for (let producer = 0; producer < producers; producer++) await end(node, 'ABORT', { producer });
     expect([await fetched(node), memory.storedBytes]).toEqual([2, before]);
   });
 
