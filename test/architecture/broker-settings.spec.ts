@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { describeSettings } from '@trunkline/broker';
-import { BROKER_CONFIG_DEFINITIONS, TOPIC_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS, TOPIC_CONFIG_DEFINITIONS } from '@trunkline/metadata';
 import { readSourceTree } from './source-tree.js';
 
 /** Files that define, validate or list settings without acting on them. */
@@ -11,13 +11,18 @@ const READ_WITHOUT_EFFECT = new Set([
 ]);
 
 const code = [...readSourceTree()]
-  .filter(([path]) => /^libs\/(broker|metadata)\/src\//.test(path) && !path.endsWith('.spec.ts') && !TABLES.test(path))
+  .filter(
+    ([path]) =>
+      /^libs\/(broker|metadata|coordinator)\/src\//.test(path) && !path.endsWith('.spec.ts') && !TABLES.test(path),
+  )
   .map(([, text]) => text)
   .join('\n');
 
-/** Whether the code names the setting, or a topic setting for which it is the default. */
+/** Whether the code names the setting, or a topic or group config for which it is the default or a bound. */
 function isRead(name: string): boolean {
-  const topicSettings = [...TOPIC_CONFIG_DEFINITIONS.values()]
+  const bounded = /^(group\.\w+)\.(?:min|max)(\.(?:session\.timeout|heartbeat\.interval)\.ms)$/.exec(name);
+  if (bounded !== null) return isRead(`${bounded[1]}${bounded[2]}`);
+  const topicSettings = [...TOPIC_CONFIG_DEFINITIONS.values(), ...GROUP_CONFIG_DEFINITIONS.values()]
     .filter(({ synonyms }) => synonyms.some((synonym) => synonym.name === name))
     .map((definition) => definition.name);
   const template = `\`${name.replace(/^(leader|follower)\./, '${side}.')}\``;

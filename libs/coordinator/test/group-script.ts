@@ -327,6 +327,7 @@ export function describeRecord(record: GroupRecord): string {
     const { topic, partition, value } = record;
     return `offset ${topic}/${partition} ${value === null ? 'deleted' : `= ${value.offset} ${value.metadata}`.trim()}`;
   }
+  if (record.kind !== 'group') return `${record.kind}${record.value === null ? ' deleted' : ''}`;
   if (record.value === null) return 'group deleted';
   const { generation, protocol, leader, members } = record.value;
   if (members.length === 0) return `group generation ${generation} empty`;

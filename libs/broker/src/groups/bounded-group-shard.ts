@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from '@trunkline/kernel';
 import {
   type CommitRequest,
   type GroupConfig,
+  type GroupEnvironment,
   type GroupInput,
   type GroupRecord,
   GroupShard,
@@ -15,6 +16,7 @@ import {
 } from '@trunkline/coordinator';
 import {
   type GroupMemory,
+  NEW_GROUP_SHARE,
   groupBytes,
   groupRecordBytes,
   joiningMemberBytes,
@@ -23,8 +25,6 @@ import {
   storedMemberBytes,
 } from './group-memory.js';
 
-/** New groups are rejected at this share of a limit, which leaves the rest for the groups that exist. */
-const NEW_GROUP_SHARE = 0.75;
 /** Pending offsets that will replace committed ones may exceed the limit by this share. */
 const PENDING_RESERVE_SHARE = 0.25;
 /** Commit metadata up to this length can always replace an existing offset's, so that consumers keep their position. */
@@ -55,14 +55,17 @@ export class BoundedGroupShard extends GroupShard {
   #memberBytes = 0;
   /** The part of `#storedBytes` that is pending offsets. */
   #pendingBytes = 0;
+  /** The part of `#memberBytes` that is groups of other types. They check the limit themselves. */
+  #typedBytes = 0;
 
   constructor(
     config: GroupConfig,
     isDead: (member: MemberOrigin) => boolean,
     memory: GroupMemory,
     onRejected: (groupId: string) => void,
+    environment?: GroupEnvironment,
   ) {
-    super(config, isDead);
+    super(config, isDead, environment);
     this.#memory = memory;
     this.#onRejected = onRejected;
   }
@@ -82,8 +85,13 @@ export class BoundedGroupShard extends GroupShard {
       this.#count(recordBytes - charge.recordBytes, memberBytes - charge.storedMemberBytes);
       charge.recordBytes = recordBytes;
       charge.storedMemberBytes = memberBytes;
+      if (record.value === null) this.#releaseMembers(charge);
       this.#dropIfEmpty(groupId, charge);
       return super.replay(record);
+    }
+    if (record.kind !== 'offset') {
+      super.replay(record);
+      return this.#recountTyped();
     }
     const before = this.offset(groupId, record.topic, record.partition);
     const topicsBefore = this.offsets(groupId).size;
@@ -100,6 +108,12 @@ export class BoundedGroupShard extends GroupShard {
   }
 
   override decide(input: GroupInput, now: Now): Step<GroupRecord> {
+    const step = this.#decide(input, now);
+    this.#recountTyped();
+    return step;
+  }
+
+  #decide(input: GroupInput, now: Now): Step<GroupRecord> {
     const { groupId } = input.request;
     if (input.kind === 'heartbeat') return super.decide(input, now);
     if (input.kind === 'commit') {
@@ -119,6 +133,8 @@ export class BoundedGroupShard extends GroupShard {
     const { request } = input;
     const { groupId, memberId } = request;
     const bytes = joiningMemberBytes(request);
+    const isMixed = this.consumerGroups.hasMembers(groupId);
+    if (isMixed && request.protocols.length <= PROTOCOLS_MAX) return super.decide(input, now);
     if (!this.#admitsJoin(request, bytes)) {
       const response = { ...NO_PROTOCOL, generation: -1, leader: '', skipAssignment: false, memberId, members: [] };
       return this.#reject(groupId, () => input.reply(response));
@@ -175,6 +191,18 @@ export class BoundedGroupShard extends GroupShard {
     return storedBytes <= bytesMax * (1 + PENDING_RESERVE_SHARE) && !this.pendingOffsets.has(groupId, topic, partition);
   }
 
+  /** A group's record is deleted when it has no members, or when they have moved to a consumer group. */
+  #releaseMembers({ members }: GroupCharge): void {
+    for (const { bytes } of members.values()) this.#count(0, -bytes);
+    members.clear();
+  }
+
+  #recountTyped(): void {
+    const bytes = this.typedGroupBytes;
+    this.#count(0, bytes - this.#typedBytes);
+    this.#typedBytes = bytes;
+  }
+
   #recountPending(): void {
     const bytes = pendingOffsetsBytes(this.pendingOffsets);
     this.#count(bytes - this.#pendingBytes, 0);
@@ -182,7 +210,7 @@ export class BoundedGroupShard extends GroupShard {
   }
 
   #exists(groupId: string): boolean {
-    return this.#charges.has(groupId) || this.offsets(groupId).size > 0;
+    return this.#charges.has(groupId) || this.offsets(groupId).size > 0 || this.consumerGroups.has(groupId);
   }
 
   #reject(groupId: string, reply: () => void): Step<GroupRecord> {

@@ -9,6 +9,7 @@ import {
   printable,
 } from '@trunkline/kernel';
 import {
+  type GroupEnvironment,
   type GroupInput,
   type GroupRecord,
   type GroupShard,
@@ -31,10 +32,12 @@ import type { MarkerWriter } from '../replica/transactions/marker-writer.js';
 import type { TransactionMarker } from '../replica/transactions/transaction-gate.js';
 import { RateLimitedLog } from '../server/rate-limited-log.js';
 import { BoundedGroupShard } from './bounded-group-shard.js';
+import { createGroupEnvironment } from './group-environment.js';
 import type { GroupMemory } from './group-memory.js';
 import { groupConfigOf, shardRuntimeConfigOf } from './group-settings.js';
 import { InProcessMembers } from './in-process-members.js';
 import { PartitionShardLog } from './partition-shard-log.js';
+import { TopicPatterns } from './topic-patterns.js';
 
 export interface GroupCoordinatorOptions {
   readonly config: BrokerConfig;
@@ -85,6 +88,8 @@ export class GroupCoordinator {
   readonly inProcessMembers: InProcessMembers;
   /** The estimated size of the state of all shards. */
   readonly memory: GroupMemory;
+  readonly environment: GroupEnvironment;
+  readonly patterns: TopicPatterns;
   readonly #rejections: RateLimitedLog;
   readonly #options: GroupCoordinatorOptions;
   readonly #shards = new Map<number, RunningShard>();
@@ -95,6 +100,9 @@ export class GroupCoordinator {
     this.memory = { bytesMax: options.stateBytesMax, storedBytes: 0, memberBytes: 0 };
     this.#rejections = new RateLimitedLog(options.logger, options.clock, 1);
     this.inProcessMembers = new InProcessMembers(options.runId);
+    const { metadata, config, clock } = options;
+    this.environment = createGroupEnvironment(metadata, config, this.memory, (id) => this.#logRejection(id));
+    this.patterns = new TopicPatterns(metadata, clock);
   }
 
   /**
@@ -197,6 +205,7 @@ export class GroupCoordinator {
 
   async #apply(delta: MetadataDelta, image: MetadataImage): Promise<void> {
     if (this.#closed) return;
+    if (delta.createdTopics.length + delta.deletedTopics.length > 0) this.patterns.invalidate();
     const deleted = new Set(delta.deletedTopics.map(({ name }) => name));
     if (deleted.delete(OFFSETS_TOPIC)) for (const index of this.#shards.keys()) this.#stop(index);
     const isTouched =
@@ -241,6 +250,7 @@ export class GroupCoordinator {
           (member) => this.inProcessMembers.isDead(member),
           this.memory,
           (groupId) => this.#logRejection(groupId),
+          this.environment,
         );
         return machine;
       },

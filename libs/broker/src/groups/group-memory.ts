@@ -11,6 +11,9 @@ const PROTOCOL_BYTES = 300;
 /** The coordinator keeps the topics of consumers' subscriptions in a set. */
 const SUBSCRIBED_TOPIC_BYTES = 64;
 
+/** New groups are rejected at this share of a limit, which leaves the rest for the groups that exist. */
+export const NEW_GROUP_SHARE = 0.75;
+
 /** Estimated bytes of the group state of all shards, by kind. Each kind has the limit to itself. */
 export interface GroupMemory {
   /** trunkline.group.state.max.bytes */

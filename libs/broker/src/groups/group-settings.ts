@@ -1,9 +1,12 @@
 import {
+  type ConsumerGroupConfig,
+  DEFAULT_CONSUMER_GROUP_CONFIG,
   DEFAULT_GROUP_CONFIG,
   DEFAULT_SHARD_RUNTIME_CONFIG,
   type GroupConfig,
   type ShardRuntimeConfig,
 } from '@trunkline/coordinator';
+import { listOf } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
 
 const MINUTE_MS = 60_000;
@@ -20,6 +23,22 @@ export function groupConfigOf(config: BrokerConfig): GroupConfig {
     offsetMetadataLengthMax: integer('offset.metadata.max.bytes'),
     offsetsRetentionMs: integer('offsets.retention.minutes') * MINUTE_MS,
     offsetsRetentionCheckIntervalMs: integer('offsets.retention.check.interval.ms'),
+    consumer: consumerGroupConfigOf(config),
+  };
+}
+
+function consumerGroupConfigOf(config: BrokerConfig): ConsumerGroupConfig {
+  const policy = config.text('group.consumer.migration.policy')?.toLowerCase();
+  const builtIn = DEFAULT_CONSUMER_GROUP_CONFIG.assignors;
+  // Kafka also accepts Java class names. Those of its own assignors end with UniformAssignor and RangeAssignor.
+  const assignors = listOf(config.text('group.consumer.assignors') ?? '').flatMap((entry) =>
+    builtIn.filter((name) => entry === name || entry.toLowerCase().endsWith(`.${name}assignor`)),
+  );
+  return {
+    sizeMax: config.integer('group.consumer.max.size'),
+    assignors: assignors.length === 0 ? builtIn : assignors,
+    allowsUpgrade: policy === 'upgrade' || policy === 'bidirectional',
+    allowsDowngrade: policy === 'downgrade' || policy === 'bidirectional',
   };
 }
 

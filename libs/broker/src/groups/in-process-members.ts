@@ -1,13 +1,21 @@
 import type { MemberOrigin } from '@trunkline/coordinator';
 import { IN_PROCESS_HOST } from '../server/in-process-link.js';
 
+const CHOSEN_IDS_MAX = 10_000;
+const CHOSEN_ID_LENGTH_MAX = 256;
+
 /**
  * Recognizes group members that ran inside an earlier process of an embedded broker.
  *
  * A client on an in-process link cannot outlive its process. Its member id ends with the id of the current run, so any
  * stored in-process member without that suffix is dead, and its group need not wait for its session to expire.
+ * Members that choose their own ids (KIP-1082) are remembered instead.
  */
 export class InProcessMembers {
+  readonly #chosenIds = new Set<string>();
+  /** Whether some id could not be remembered. No member is then presumed dead. */
+  #isIncomplete = false;
+
   /** See `BrokerOptions.runId`. Without one, in-process members are treated like all others. */
   constructor(private readonly runId: string | undefined) {}
 
@@ -16,7 +24,19 @@ export class InProcessMembers {
     return this.#isTracked(clientHost) ? `${uniqueId}-${this.runId}` : uniqueId;
   }
 
+  /** Notes that a member of this run joins with an id of its own choice. */
+  joined(clientHost: string, memberId: string): void {
+    if (!this.#isTracked(clientHost)) return;
+    if (this.#chosenIds.size < CHOSEN_IDS_MAX && memberId.length <= CHOSEN_ID_LENGTH_MAX) this.#chosenIds.add(memberId);
+    else this.#isIncomplete = true;
+  }
+
+  left(memberId: string): void {
+    this.#chosenIds.delete(memberId);
+  }
+
   isDead({ clientHost, memberId }: MemberOrigin): boolean {
+    if (this.#isIncomplete || this.#chosenIds.has(memberId)) return false;
     return this.#isTracked(clientHost) && !memberId.endsWith(`-${this.runId}`);
   }
 

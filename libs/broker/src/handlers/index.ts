@@ -45,6 +45,8 @@ import { brokerRegistration } from './controller/62-broker-registration.js';
 import { brokerHeartbeat } from './controller/63-broker-heartbeat.js';
 import { unregisterBroker } from './controller/64-unregister-broker.js';
 import { allocateProducerIds } from './controller/67-allocate-producer-ids.js';
+import { consumerGroupHeartbeat } from './groups/68-consumer-group-heartbeat.js';
+import { consumerGroupDescribe } from './groups/69-consumer-group-describe.js';
 import { controllerRegistration } from './controller/70-controller-registration.js';
 import { assignReplicasToDirs } from './controller/73-assign-replicas-to-dirs.js';
 import { listConfigResources } from './admin/74-list-config-resources.js';
@@ -74,6 +76,8 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     syncGroup,
     describeGroups,
     listGroups,
+    consumerGroupHeartbeat,
+    consumerGroupDescribe,
     forwarded(createTopics),
     forwarded(deleteTopics),
     deleteRecords,

@@ -6,7 +6,12 @@ import type { StoredGroups } from './stored-groups.js';
 export interface ListedGroup {
   readonly groupId: string;
   readonly protocolType: string;
+  /** For a group of another type, the classic phase that is closest to its `state`. */
   readonly phase: GroupPhase;
+  /** Default: `classic`. */
+  readonly type?: string;
+  /** The state by the name that the group's type uses. Default: `phase`. */
+  readonly state?: string;
 }
 
 /** A group for DescribeGroups. */

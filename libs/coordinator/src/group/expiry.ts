@@ -52,7 +52,7 @@ export function decideDeleteGroup(
  */
 export function decideDeleteOffsets(
   context: DecisionContext,
-  group: LiveGroup | undefined,
+  group: Pick<GroupView, 'phase' | 'protocolType' | 'isSubscribedTo'> | undefined,
   request: DeleteOffsetsRequest,
   reply: Reply<DeleteOffsetsAnswer>,
 ): void {

@@ -1,3 +1,5 @@
+import type { ConsumerGroupConfig } from '../consumer-group/consumer-group-config.js';
+
 /** Limits and timeouts of consumer groups. The comments give the name of the Kafka setting where there is one. */
 export interface GroupConfig {
   /** group.min.session.timeout.ms */
@@ -24,6 +26,8 @@ export interface GroupConfig {
   readonly groupsMax: number;
   /** Maximum number of committed offsets per group. */
   readonly offsetsPerGroupMax: number;
+  /** Groups that use the consumer protocol (KIP-848). Default: Kafka's settings. */
+  readonly consumer?: ConsumerGroupConfig;
 }
 
 const MINUTE_MS = 60_000;

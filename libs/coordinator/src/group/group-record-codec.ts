@@ -11,6 +11,7 @@ import {
   type RecordMessage,
   Writer,
 } from '@trunkline/protocol';
+import { decodeConsumerRecord, encodeConsumerRecord } from '../consumer-group/consumer-record-codec.js';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 import type { GroupRecord, OffsetRecord, StoredGroup, StoredOffset } from './group-records.js';
 
@@ -25,10 +26,13 @@ type Pair<Message extends RecordMessage> = (writer: Writer, version: number, val
  * Kafka's `__consumer_offsets` format: a key is an int16 record type and a body; a value is an int16 version and a
  * body.
  */
-export const groupRecordCodec: RecordCodec<GroupRecord> = {
-  encode: (record) => (record.kind === 'group' ? encodeGroup(record) : encodeOffset(record)),
-  decode,
-};
+export const groupRecordCodec: RecordCodec<GroupRecord> = { encode, decode };
+
+function encode(record: GroupRecord): ShardRecord {
+  if (record.kind === 'offset') return encodeOffset(record);
+  if (record.kind === 'group') return encodeGroup(record);
+  return encodeConsumerRecord(record);
+}
 
 const writer = new Writer();
 
@@ -96,7 +100,8 @@ function decode({ key, value, producer, isCopy }: ShardRecord): GroupRecord | un
     const { group } = GroupMetadataKey.read(reader, 0);
     return { kind: 'group', groupId: group, value: value && storedGroup(value) };
   }
-  if (kind !== OffsetCommitKey.key && kind !== LegacyOffsetCommitKey.key) return undefined;
+  if (kind !== OffsetCommitKey.key && kind !== LegacyOffsetCommitKey.key)
+    return decodeConsumerRecord(kind, reader, value);
   const { group, topic, partition } = OffsetCommitKey.read(reader, 0);
   const origin = { ...(producer && { producer }), ...(isCopy === true && { source: 'snapshot' as const }) };
   return { kind: 'offset', groupId: group, topic, partition, value: value && storedOffset(value), ...origin };

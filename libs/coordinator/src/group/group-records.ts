@@ -1,4 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
+import type { ConsumerRecord } from '../consumer-group/consumer-records.js';
 import type { ShardProducer } from '../state-machine.js';
 
 /** A member as stored in `__consumer_offsets`. */
@@ -59,6 +60,9 @@ export interface OffsetRecord {
   readonly source?: 'snapshot' | 'marker';
 }
 
-/** A record in the log of a group shard. A null value is a tombstone. */
-export type GroupRecord =
+/** A record of a classic group, or an offset of any group. */
+export type ClassicRecord =
   { readonly kind: 'group'; readonly groupId: string; readonly value: StoredGroup | null } | OffsetRecord;
+
+/** A record in the log of a group shard. A null value is a tombstone. */
+export type GroupRecord = ClassicRecord | ConsumerRecord;

@@ -1,16 +1,19 @@
 import { DeadlineHeap } from '@trunkline/kernel';
+import { ConsumerGroups } from '../consumer-group/consumer-groups.js';
 import type { Now, ShardMarker, ShardTransaction, StateMachine, Step } from '../state-machine.js';
 import { decideCommit } from './commit.js';
 import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from './describe.js';
 import { decideDeleteGroup, decideDeleteOffsets, decideExpire, decideForgetTopics } from './expiry.js';
 import type { GroupConfig } from './group-config.js';
+import { EMPTY_GROUP_ENVIRONMENT, type GroupEnvironment } from './group-environment.js';
 import type { GroupRecord, StoredMember, StoredOffset } from './group-records.js';
+import type { GroupType, GroupTypeHost, OffsetAccess } from './group-type.js';
 import { decideJoin, validateJoin } from './join.js';
 import { LiveGroup } from './live-group.js';
 import { decideHeartbeat, decideLeave, decideTick } from './membership.js';
 import type { PendingOffsetsView } from './pending-offsets.js';
 import { joinError, prepareRebalance, syncError } from './rebalance.js';
-import type { GroupInput, JoinRequest } from './requests.js';
+import type { GroupError, GroupInput, JoinRequest, MemberClaim } from './requests.js';
 import { StoredGroups } from './stored-groups.js';
 import { decideSync } from './sync.js';
 import { DecisionContext } from './decision-context.js';
@@ -21,14 +24,17 @@ export type MemberOrigin = Pick<StoredMember, 'memberId' | 'clientHost'>;
 type InputOf<Kind extends GroupInput['kind']> = Extract<GroupInput, { readonly kind: Kind }>;
 
 /**
- * The consumer groups of one `__consumer_offsets` partition, using the classic group protocol. It is a pure state
- * machine: it has no clock, random source or disk.
+ * The groups of one `__consumer_offsets` partition. It is a pure state machine: it has no clock, random source or disk.
+ * It implements the classic protocol and committed offsets, and passes everything else to a `GroupType`.
  *
  * `StoredGroups` is the durable state, derived from the records. Each `LiveGroup` is in-memory state (joining members,
  * parked requests, deadlines, the generation in progress). Requests and ticks change it immediately, and it is lost on
  * restart, as in Kafka.
  */
 export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
+  /** The groups that use the consumer protocol (KIP-848). */
+  readonly consumerGroups: ConsumerGroups;
+  readonly #types: readonly GroupType[];
   readonly #stored = new StoredGroups();
   readonly #live = new Map<string, LiveGroup>();
   readonly #deadlines = new DeadlineHeap<string>();
@@ -38,7 +44,26 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   constructor(
     readonly config: GroupConfig,
     private readonly isDead: (member: MemberOrigin) => boolean = () => false,
-  ) {}
+    environment: GroupEnvironment = EMPTY_GROUP_ENVIRONMENT,
+  ) {
+    const host: GroupTypeHost = {
+      config,
+      environment,
+      stored: this.#stored,
+      typeOf: (groupId) => this.typeOf(groupId),
+      isFull: (groupId) => this.#isFull(groupId),
+      isDead,
+      schedule: (groupId, atMs) => this.#deadlines.set(groupId, atMs),
+      classicGroup: (groupId, now) => this.#peek(groupId, now),
+      setClassicGroup: (groupId, group) => {
+        if (group === undefined) this.#live.delete(groupId);
+        else this.#live.set(groupId, group);
+        this.#deadlines.set(groupId, group?.nextDeadlineMs);
+      },
+    };
+    this.consumerGroups = new ConsumerGroups(host);
+    this.#types = [this.consumerGroups];
+  }
 
   keyOf(input: GroupInput): string {
     return input.request.groupId;
@@ -54,7 +79,8 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   }
 
   replay(record: GroupRecord): void {
-    this.#stored.replay(record);
+    if (record.kind === 'offset' || record.kind === 'group') this.#stored.replay(record);
+    else for (const type of this.#types) if (type.replay(record)) return;
   }
 
   replayMarker(marker: ShardMarker): void {
@@ -79,11 +105,13 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
       if (group.members.size > this.config.groupSizeMax) prepareRebalance(this.#newContext(now), group);
       this.#deadlines.set(groupId, group.nextDeadlineMs);
     }
+    for (const type of this.#types) type.loaded(now);
   }
 
   decide(input: GroupInput, now: Now): Step<GroupRecord> {
     const context = this.#newContext(now);
     const { groupId } = input.request;
+    for (const type of this.#types) if (type.decide(context, input)) return context;
     this.#dispatch(context, input);
     this.#evictOrReschedule(groupId, input.kind, context);
     return context;
@@ -93,6 +121,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
    * Restarts all sessions, because heartbeats were queued behind the slow commit and its responses are only sent now.
    */
   waited(groupId: string, now: Now): void {
+    for (const type of this.#types) type.waited(groupId, now);
     const group = this.#live.get(groupId);
     if (group === undefined) return;
     for (const member of group.members.values()) {
@@ -114,16 +143,33 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
       .map((groupId) => ({ kind: 'tick', request: { groupId } }));
     if (this.#expiryCheckMs === undefined || this.#expiryCheckMs > now.monotonicMs) return inputs;
     this.#expiryCheckMs = now.monotonicMs + this.config.offsetsRetentionCheckIntervalMs;
-    for (const groupId of this.#stored.ids()) inputs.push({ kind: 'expire', request: { groupId } });
+    const groupIds = new Set([...this.#stored.ids(), ...this.#types.flatMap((type) => [...type.ids()])]);
+    for (const groupId of groupIds) inputs.push({ kind: 'expire', request: { groupId } });
     return inputs;
   }
 
-  snapshot(): Iterable<GroupRecord> {
-    return this.#stored.snapshot();
+  *snapshot(): Iterable<GroupRecord> {
+    yield* this.#stored.snapshot();
+    for (const type of this.#types) yield* type.snapshot();
   }
 
   get entries(): number {
-    return this.#stored.records;
+    return this.#types.reduce((sum, type) => sum + type.entries, this.#stored.records);
+  }
+
+  /** The estimated memory of the groups that are not classic. */
+  get typedGroupBytes(): number {
+    return this.#types.reduce((sum, type) => sum + type.bytes, 0);
+  }
+
+  /** An id that has only committed offsets is classic. Undefined if the id is unused. */
+  typeOf(groupId: string): 'classic' | GroupType['name'] | undefined {
+    return this.#ownerOf(groupId)?.name ?? (this.#exists(groupId) ? 'classic' : undefined);
+  }
+
+  /** Validates the member that commits or fetches offsets. Returns undefined if the classic rules apply. */
+  validateOffsetAccess(claim: MemberClaim, access: OffsetAccess): GroupError | undefined {
+    return this.#ownerOf(claim.groupId)?.validateOffsetAccess(claim, access);
   }
 
   /** Returns the groups that have committed or pending offsets for any of `topics`. */
@@ -152,12 +198,14 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
 
   list(now: Now): readonly ListedGroup[] {
     const ids = new Set([...this.#stored.ids(), ...this.#live.keys()]);
-    return [...ids].map((groupId) => listGroup(groupId, this.#peek(groupId, now)));
+    const classic = [...ids].filter((groupId) => this.#ownerOf(groupId) === undefined);
+    const others = this.#types.flatMap((type) => [...type.list()]);
+    return [...classic.map((groupId) => listGroup(groupId, this.#peek(groupId, now))), ...others];
   }
 
-  /** Returns undefined if the group does not exist. */
+  /** Returns undefined if there is no such classic group. */
   describe(groupId: string, now: Now): DescribedGroup | undefined {
-    if (!this.#exists(groupId)) return undefined;
+    if (this.typeOf(groupId) !== 'classic') return undefined;
     return describeGroup(groupId, this.#peek(groupId, now), this.#stored);
   }
 
@@ -219,12 +267,23 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   }
 
   #commit(context: DecisionContext, group: LiveGroup | undefined, { request, reply }: InputOf<'commit'>): void {
-    if (this.#isFull(request.groupId)) context.respond(reply, { error: 'POLICY_VIOLATION', offsets: [] });
-    else decideCommit(context, group, request, reply);
+    if (this.#isFull(request.groupId)) return context.respond(reply, { error: 'POLICY_VIOLATION', offsets: [] });
+    const verdict = this.#ownerOf(request.groupId)?.validateOffsetAccess(request, {
+      kind: request.transaction === undefined ? 'commit' : 'transactional-commit',
+      hasMemberEpoch: request.unknownGroup === 'GROUP_ID_NOT_FOUND', // Both came with OffsetCommit v9.
+      partitions: request.offsets,
+    });
+    return decideCommit(context, group, request, reply, verdict);
   }
 
   #isFull(groupId: string): boolean {
-    return !this.#exists(groupId) && Math.max(this.#stored.size, this.#live.size) >= this.config.groupsMax;
+    if (this.typeOf(groupId) !== undefined) return false;
+    const sizes = [this.#stored.size, this.#live.size, ...this.#types.map((type) => type.size)];
+    return Math.max(...sizes) >= this.config.groupsMax;
+  }
+
+  #ownerOf(groupId: string): GroupType | undefined {
+    return this.#types.find((type) => type.has(groupId));
   }
 
   #exists(groupId: string): boolean {

@@ -72,8 +72,8 @@ function joinWithoutId(
   request: JoinRequest,
   reply: Reply<JoinAnswer>,
 ): void {
-  const { instanceId, clientId, freshId } = request;
-  const memberId = `${(instanceId ?? clientId).slice(0, MEMBER_ID_PREFIX_LENGTH_MAX)}-${freshId}`;
+  const { instanceId } = request;
+  const memberId = newMemberId(request);
   if (instanceId !== null) {
     const known = group.idOfInstance(instanceId);
     if (known === undefined) addMember(context, group, memberId, request, reply);
@@ -89,6 +89,11 @@ function joinWithoutId(
 
 /** Maximum length, in UTF-16 units, of the client-supplied prefix of a member id. */
 const MEMBER_ID_PREFIX_LENGTH_MAX = 255;
+
+/** The id for a member that joins without one. */
+export function newMemberId({ instanceId, clientId, freshId }: JoinRequest): string {
+  return `${(instanceId ?? clientId).slice(0, MEMBER_ID_PREFIX_LENGTH_MAX)}-${freshId}`;
+}
 
 function addMember(
   context: DecisionContext,

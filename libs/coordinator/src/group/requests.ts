@@ -1,4 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
+import type { ConsumerHeartbeatInput } from '../consumer-group/consumer-requests.js';
 import type { Reply, ShardTransaction } from '../state-machine.js';
 
 /** The error codes of group requests, by their Kafka names. */
@@ -13,14 +14,17 @@ export type GroupError =
   | 'INCONSISTENT_GROUP_PROTOCOL'
   | 'INVALID_COMMIT_OFFSET_SIZE'
   | 'INVALID_GROUP_ID'
+  | 'INVALID_REQUEST'
   | 'INVALID_SESSION_TIMEOUT'
   | 'MEMBER_ID_REQUIRED'
   | 'NON_EMPTY_GROUP'
   | 'OFFSET_METADATA_TOO_LARGE'
   | 'POLICY_VIOLATION'
   | 'REBALANCE_IN_PROGRESS'
+  | 'STALE_MEMBER_EPOCH'
   | 'UNKNOWN_MEMBER_ID'
-  | 'UNKNOWN_SERVER_ERROR';
+  | 'UNKNOWN_SERVER_ERROR'
+  | 'UNSUPPORTED_VERSION';
 
 /** A protocol that a member supports. Members list them in order of preference. The metadata is opaque. */
 export interface MemberProtocol {
@@ -145,6 +149,7 @@ export interface DeleteOffsetsAnswer {
 
 /** The inputs of the group state machine: requests, timer events and topic deletions. */
 export type GroupInput =
+  | ConsumerHeartbeatInput
   | { readonly kind: 'join'; readonly request: JoinRequest; readonly reply: Reply<JoinAnswer> }
   | { readonly kind: 'sync'; readonly request: SyncRequest; readonly reply: Reply<SyncAnswer> }
   | { readonly kind: 'heartbeat'; readonly request: MemberClaim; readonly reply: Reply<GroupError> }

@@ -1,6 +1,13 @@
 import type { ReplicatedState } from '@trunkline/kernel';
 import type { ShardMarker } from '../state-machine.js';
-import type { GroupRecord, OffsetRecord, StoredGroup, StoredMember, StoredOffset } from './group-records.js';
+import type {
+  ClassicRecord,
+  GroupRecord,
+  OffsetRecord,
+  StoredGroup,
+  StoredMember,
+  StoredOffset,
+} from './group-records.js';
 import { PendingOffsets, type PendingOffsetsView } from './pending-offsets.js';
 
 /** The stored state of one group. */
@@ -38,7 +45,7 @@ class Entry implements StoredEntry {
  * leaves the state unchanged. The order of a partition's committed and pending offsets matters as well, so a snapshot
  * marks those records as copies, and a copy is ignored if its original was replayed.
  */
-export class StoredGroups implements ReplicatedState<GroupRecord> {
+export class StoredGroups implements ReplicatedState<ClassicRecord> {
   readonly #entries = new Map<string, Entry>();
   readonly #pending = new PendingOffsets();
   #records = 0;
@@ -74,7 +81,9 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
     return this.#records + this.#pending.size;
   }
 
+  /** Ignores the records of other group types. */
   replay(record: GroupRecord): void {
+    if (record.kind !== 'offset' && record.kind !== 'group') return;
     const entry = this.#entries.get(record.groupId);
     if (entry !== undefined) this.#apply(entry, record);
     else if (record.value !== null) {
@@ -85,14 +94,14 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
   }
 
   /** Ends a transaction. The offsets that take effect are passed to `replay`, which must call this class's `replay`. */
-  replayMarker(marker: ShardMarker, replay: (record: GroupRecord) => void): void {
+  replayMarker(marker: ShardMarker, replay: (record: ClassicRecord) => void): void {
     const { records, groupIds } = this.#pending.complete(marker);
     for (const record of records) replay(record);
     for (const groupId of groupIds) this.#dropIfEmpty(groupId);
   }
 
   /** Yields the complete state as records. Consume it fully before the next replay that changes the state. */
-  *snapshot(): Generator<GroupRecord> {
+  *snapshot(): Generator<ClassicRecord> {
     yield* this.#pending.snapshot('before-committed');
     for (const [groupId, { group, offsets }] of this.#entries) {
       if (group !== null) yield { kind: 'group', groupId, value: group };
@@ -106,7 +115,7 @@ export class StoredGroups implements ReplicatedState<GroupRecord> {
     yield* this.#pending.snapshot('after-committed');
   }
 
-  #apply(entry: Entry, record: GroupRecord): void {
+  #apply(entry: Entry, record: ClassicRecord): void {
     const before = recordCount(entry);
     if (record.kind === 'group') entry.group = record.value;
     else this.#applyOffset(entry, record);

@@ -12,9 +12,15 @@ const GROUPS: readonly ConfigDefinition[] = [
   }),
   // Kafka has no default limit, which lets clients exhaust memory by joining. 200 is its default for share groups.
   define('group.max.size', 'INT', '200', 'Maximum number of members in a group.', { check: atLeast(1) }),
-  define('group.coordinator.rebalance.protocols', 'LIST', 'classic', 'The group protocols that this broker supports.', {
-    check: listFrom(['classic', 'consumer', 'streams', 'share'], 'not empty'),
-  }),
+  define(
+    'group.coordinator.rebalance.protocols',
+    'LIST',
+    'classic,consumer',
+    'Without consumer, the consumer group protocol is off.',
+    {
+      check: listFrom(['classic', 'consumer', 'streams', 'share'], 'not empty'),
+    },
+  ),
   define('offset.metadata.max.bytes', 'INT', '4096', 'Maximum size of the metadata of a committed offset.', {
     check: atLeast(0),
   }),
@@ -89,9 +95,15 @@ const NEW_GROUPS: readonly ConfigDefinition[] = [
   define('group.consumer.max.size', 'INT', INT_MAX, 'Maximum number of members in a consumer group.', {
     check: atLeast(1),
   }),
-  define('group.consumer.assignors', 'LIST', 'uniform,range', 'The assignors of consumer groups.', {
-    check: distinctList,
-  }),
+  define(
+    'group.consumer.assignors',
+    'LIST',
+    'uniform,range',
+    'The assignors of consumer groups, the default first. Only uniform and range exist.',
+    {
+      check: distinctList,
+    },
+  ),
   define(
     'group.consumer.migration.policy',
     'STRING',

@@ -1,4 +1,4 @@
-import { type ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import type { GroupShard, StoredOffset } from '@trunkline/coordinator';
 import type { MetadataImage } from '@trunkline/metadata';
 import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/protocol';
@@ -29,6 +29,8 @@ interface GroupQuery {
   readonly groupId: string;
   readonly topics: readonly TopicQuery[] | null;
   readonly requireStable: boolean;
+  readonly memberId?: string | null;
+  readonly memberEpoch?: number;
 }
 
 /**
@@ -37,8 +39,8 @@ interface GroupQuery {
  * Without a commit, or for an unknown topic, partition or group, the result is offset -1, leader epoch -1, empty
  * metadata and no error. An unknown topic id (v10+) gets UNKNOWN_TOPIC_ID. Null topics (v2+) return every committed
  * offset. An offset of an earlier topic with the same name is ignored. With RequireStable (v7+), a partition for which
- * an open transaction has an offset gets UNSTABLE_OFFSET_COMMIT; otherwise it gets its last committed offset. Member id and epoch (v9+) belong to the new group protocol and are
- * ignored.
+ * an open transaction has an offset gets UNSTABLE_OFFSET_COMMIT; otherwise it gets its last committed offset.
+ * In a consumer group, a request that names a member (v9+) must have its current epoch.
  */
 export const offsetFetch = handler({
   api: OffsetFetch,
@@ -69,6 +71,7 @@ function fetchGroup(
 ): GroupResponse {
   try {
     const { machine } = components.groups.shardOf(params.groupId);
+    requireMember(machine, params);
     const { image } = components.metadata;
     const topics =
       params.topics === null
@@ -78,6 +81,12 @@ function fetchGroup(
   } catch (reason) {
     return errorResult(params, partitionError(reason), apiVersion);
   }
+}
+
+function requireMember(machine: GroupShard, { groupId, memberId, memberEpoch = -1 }: GroupQuery): void {
+  const claim = { groupId, memberId: memberId ?? '', generation: memberEpoch, instanceId: null };
+  const error = machine.validateOffsetAccess(claim, { kind: 'fetch', hasMemberEpoch: true, partitions: [] });
+  if (error !== undefined && error !== 'NONE') throw new ApiError(error);
 }
 
 function fetchTopic(

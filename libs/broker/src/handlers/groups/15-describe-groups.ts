@@ -5,20 +5,18 @@ import type { BrokerComponents } from '../../components.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../partition-error.js';
 import { ResponseBudget, totalBytes } from '../response-budget.js';
+import { groupOperations } from './group-request.js';
 
 /** From this version on, an unknown group is an error (KIP-1043). Before, it is reported as Dead. */
 const NOT_FOUND_SINCE = 6;
-/** READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS: without an authorizer, every group operation is allowed. */
-const ALL_GROUP_OPERATIONS = (1 << 3) | (1 << 6) | (1 << 8) | (1 << 10) | (1 << 11);
-const NOT_REQUESTED = -2147483648;
 
 type Described = DescribeGroupsResponse['groups'][number];
 
 /**
  * DescribeGroups (15), v0 to v6: returns the state, protocol and members of groups, in request order.
  *
- * An unknown group is Dead, without an error up to v5 and with GROUP_ID_NOT_FOUND from v6. Member metadata and
- * assignments are returned only for a stable group.
+ * An unknown group, or one that is not classic, is Dead: without an error up to v5, and with GROUP_ID_NOT_FOUND from v6.
+ * Member metadata and assignments are returned only for a stable group.
  */
 export const describeGroups = handler({
   api: DescribeGroups,
@@ -46,10 +44,11 @@ function describe(
   try {
     const { machine, now } = groups.shardOf(groupId);
     const group = machine.describe(groupId, now);
-    const authorizedOperations = withOperations ? ALL_GROUP_OPERATIONS : NOT_REQUESTED;
+    const authorizedOperations = groupOperations(withOperations);
     if (group !== undefined) return { ...toDescribed(group), authorizedOperations };
     if (apiVersion < NOT_FOUND_SINCE) return { ...empty(groupId), groupState: 'Dead', authorizedOperations };
-    const error = new ApiError('GROUP_ID_NOT_FOUND', `Group ${groupId} not found.`);
+    const reason = machine.typeOf(groupId) === undefined ? 'not found' : 'is not a classic group';
+    const error = new ApiError('GROUP_ID_NOT_FOUND', `Group ${groupId} ${reason}.`);
     return { ...errorResult(groupId, error), groupState: 'Dead' };
   } catch (reason) {
     return errorResult(groupId, partitionError(reason));

@@ -21,15 +21,15 @@ export const listGroups = handler({
     for (const shard of components.groups.shards()) {
       for (const group of listed(() => shard.machine.list(shard.now))) groups.push(group);
     }
-    const isWanted = ({ phase }: ListedGroup): boolean =>
-      (states.size === 0 || states.has(phase.toLowerCase())) && (types.size === 0 || types.has(CLASSIC));
+    const isWanted = ({ phase, state = phase, type = CLASSIC }: ListedGroup): boolean =>
+      (states.size === 0 || states.has(state.toLowerCase())) && (types.size === 0 || types.has(type));
     return {
       errorCode: 0,
-      groups: groups.filter(isWanted).map(({ groupId, protocolType, phase }) => ({
+      groups: groups.filter(isWanted).map(({ groupId, protocolType, phase, state = phase, type = CLASSIC }) => ({
         groupId,
         protocolType,
-        groupState: phase,
-        groupType: CLASSIC,
+        groupState: state,
+        groupType: type,
       })),
     };
   },

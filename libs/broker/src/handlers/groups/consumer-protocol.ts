@@ -1,0 +1,14 @@
+import { ApiError } from '@trunkline/kernel';
+import { featureLevel, listOf } from '@trunkline/metadata';
+import type { BrokerComponents } from '../../components.js';
+
+/** Throws ApiError UNSUPPORTED_VERSION while the consumer group protocol (KIP-848) is switched off. */
+export function requireConsumerProtocol({ config, metadata }: BrokerComponents): void {
+  const protocols = listOf(config.text('group.coordinator.rebalance.protocols') ?? '');
+  if (!protocols.includes('consumer')) {
+    throw new ApiError('UNSUPPORTED_VERSION', 'group.coordinator.rebalance.protocols does not include consumer');
+  }
+  if (featureLevel(metadata.image, 'group.version') === 0) {
+    throw new ApiError('UNSUPPORTED_VERSION', 'The consumer group protocol is off, because group.version is 0');
+  }
+}
