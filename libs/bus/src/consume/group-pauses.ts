@@ -79,7 +79,8 @@ export class GroupPauses {
         (delivery) => this.#receive(delivery),
       );
       if (!engine.features.replay) return;
-      for await (const delivery of readHistory(this.deps, PAUSES.channel)) await this.#receive(delivery);
+      for await (const delivery of readHistory(this.deps, PAUSES.channel, { catchUp: true }))
+        await this.#receive(delivery);
     } catch (reason) {
       const subscription = this.#subscription;
       this.#subscription = undefined;

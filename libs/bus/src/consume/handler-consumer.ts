@@ -309,5 +309,8 @@ export class HandlerConsumer implements RegisteredHandler {
 
 function withoutTransactions(name: string, engine: string): TrunklineError {
   const detail = `${name}: transactional: true needs transactions, which the ${engine} engine or its broker does not support`;
-  return new TrunklineError('UNSUPPORTED', `${detail}; use Apache Kafka, or the idempotent option instead`);
+  return new TrunklineError(
+    'UNSUPPORTED',
+    `${detail}; use a current Trunkline broker, embedded() or Apache Kafka, or the idempotent option instead`,
+  );
 }

@@ -45,11 +45,13 @@ export function idempotent(options: IdempotentOptions & { readonly store: Dedupe
       await write(key, 'release').catch(() => {});
       throw reason;
     }
+    const { message } = exchange;
+    const transaction = message instanceof DeliveredMessage ? message.delivery.transaction : undefined;
+    // The key is marked before the commit. A crash between the two must not affect a whole batch of messages.
+    transaction?.commitAlone?.();
     await write(key, 'done').catch((reason: unknown) => {
       // Rejecting rolls a transaction back, so its handler has to run again.
-      const { message } = exchange;
-      if (message instanceof DeliveredMessage && message.delivery.transaction !== undefined)
-        unwritten.set(key, 'release');
+      if (transaction !== undefined) unwritten.set(key, 'release');
       throw reason;
     });
     return result;

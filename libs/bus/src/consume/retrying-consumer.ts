@@ -109,7 +109,7 @@ function checkTransactional(name: string, order: DeliveryOrder, { mode, options 
       : order !== 'partition'
         ? `needs order 'partition', because offsets are committed in sequence; omit order: '${order}'`
         : options.batch !== undefined
-          ? 'cannot be combined with batch, because each message has its own transaction'
+          ? 'cannot be combined with batch, because each message is committed with its own sends'
           : undefined;
   if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true ${problem}`);
 }

@@ -89,10 +89,15 @@ export interface Failures {
  * Messages published in it become visible atomically with the delivery's acknowledgement, and never if it is rejected.
  */
 export interface DeliveryTransaction {
-  /** Resolves once the engine has accepted the messages. */
+  /** Resolves once the engine has accepted the messages. It may buffer them until the delivery is committed. */
   publish(messages: readonly OutgoingMessage[]): Promise<void>;
   /** Discards everything published so far. */
   restart(): Promise<void>;
+  /**
+   * For engines that commit several deliveries together: this one is committed before the next one of its partition
+   * starts.
+   */
+  commitAlone?(): void;
 }
 
 /**
@@ -140,6 +145,11 @@ export interface HistoryMode {
   readonly since?: HistoryPoint;
   /** The exclusive end. Default, and upper bound: the end of the log when `subscribe` resolved. */
   readonly until?: HistoryPoint;
+  /**
+   * Without `until`: reads on until a read reaches the current end of the log. Compaction may remove a message from the
+   * range in favour of a newer one after it, so only this sees every key. Engines that do not compact may ignore it.
+   */
+  readonly catchUp?: boolean;
 }
 
 /** A position in a partition: a message timestamp in milliseconds since the epoch, or an offset. */

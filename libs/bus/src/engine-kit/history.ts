@@ -1,4 +1,5 @@
 import type { HistoryPoint } from '../core/engine.js';
+import type { AssignedPartition } from './dispatcher.js';
 
 /** Detects when a `history` subscription has finished all its messages. For engines with partitions. */
 export class HistoryWatch {
@@ -15,6 +16,16 @@ export class HistoryWatch {
   /** The exclusive end offset of a partition. Undefined if it is finished or was never added. */
   endOf(channel: string, partition: number): number | undefined {
     return this.#ends.get(`${channel}/${partition}`);
+  }
+
+  /** Sets the end of a partition that was added with an end of Infinity. See `HistoryMode.catchUp`. */
+  reachedEnd(
+    { channel, partition, position }: Pick<AssignedPartition, 'channel' | 'partition' | 'position'>,
+    endOffset: number,
+  ): void {
+    if (this.endOf(channel, partition) !== Infinity) return;
+    this.expect(channel, partition, endOffset);
+    this.moved(channel, partition, position);
   }
 
   begin(): void {

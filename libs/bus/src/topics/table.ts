@@ -115,7 +115,8 @@ export class Table<T> {
       let signal: AbortSignal;
       do {
         signal = this.#generation.signal;
-        for await (const delivery of readHistory(this.deps, this.topic.name, {}, signal)) await this.#apply(delivery);
+        for await (const delivery of readHistory(this.deps, this.topic.name, { catchUp: true }, signal))
+          await this.#apply(delivery);
       } while (signal.aborted);
       this.#isLoaded = true;
       for (const [key, { value }] of this.#rows) if (value === null) this.#rows.delete(key);
