@@ -34,6 +34,8 @@ export class Channels {
   #supportsFlush: boolean | undefined;
   /** Managed services may restrict segment.ms. */
   #withSegmentMs = true;
+  /** They restrict the lower values of compacted topics more often. */
+  #withPromptCompaction = true;
   readonly #admin: Admin;
   /** The specs of the topics that `ensure` has created or found. */
   readonly #ensured = new Map<string, ChannelSpec>();
@@ -199,7 +201,8 @@ export class Channels {
     if (shortRetention.length > 0) await this.#extendRetention(shortRetention);
     if (underReplicated !== undefined) problem = await shortage.explain(underReplicated.name, underReplicated.error);
     if (rejected.length === 0) return problem;
-    this.#withSegmentMs = false;
+    if (rejected.some(({ compact }) => compact === true)) this.#withPromptCompaction = false;
+    if (rejected.some(({ compact }) => compact !== true)) this.#withSegmentMs = false;
     this.logger.debug('the brokers rejected a topic with segment.ms; creating topics without it');
     return (await this.#create(rejected, shortage)) ?? problem;
   }
@@ -230,6 +233,7 @@ export class Channels {
         maxMessageBytes,
         withFlush: this.#supportsFlush === true,
         withSegmentMs: this.#withSegmentMs,
+        withPromptCompaction: this.#withPromptCompaction,
       }),
       ...(partitions > 0 && { partitions }),
       ...(replicationFactor > 0 && { replicationFactor }),

@@ -272,7 +272,7 @@ it('with transactions, records only the first message, and only until it has run
   process.start(MAIL, 1);
   expect(await process.settle()).toEqual(['mail 1']);
   expect(committed.get('mail/0')).toBe('');
-  expect(process.tracker(MAIL).remove(MAIL)).toBeUndefined();
+  expect(process.tracker(MAIL).remove(MAIL)).toBe(''); // The final commit removes the holder that transactions wrote.
 });
 
 it('keeps counting for a job whose session expired just as its exclusive run ended', async () => {

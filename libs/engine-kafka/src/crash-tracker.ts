@@ -81,7 +81,9 @@ export class CrashTracker {
     this.#stalls.delete(name);
     const { wasGraceful, deaths } = countCrashes(record, processId, stall !== undefined);
     // Even if no started message is recorded, the first uncommitted message is known to have started.
-    if (stall?.hadWork === true && record.begun.length === 0) deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
+    // With transactions it may have finished long before, and be waiting for its commit.
+    const isFirstSuspect = stall?.hadWork === true && record.begun.length === 0 && !isTransactional;
+    if (isFirstSuspect) deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
     for (const known of deaths.keys()) if (known < offset) deaths.delete(known);
     if (!wasGraceful && stall?.hadWork !== false) this.#logRedelivery(name, offset, deaths, stall);
     const lastFinished = decodeProgress(offset, metadata).finished.at(-1)?.until ?? offset;
@@ -126,7 +128,7 @@ export class CrashTracker {
     this.#updateFastPath();
     if (tracked === undefined) return undefined;
     // A transaction may have advanced the offset already, or may still do so.
-    if (this.options.isTransactional && (tracked.started.size === 0 || tracked.running > 0)) return undefined;
+    if (this.options.isTransactional && tracked.running > 0) return undefined;
     return encodeCrashRecord({ begun: [], deaths: tracked.crashes });
   }
 
@@ -201,7 +203,7 @@ export class CrashTracker {
     this.options.exclusiveRun.wake();
   }
 
-  /** The message's transaction has committed an offset without a crash record. */
+  /** The message's transaction has committed the next offset, so the recorded start no longer applies. */
   #transactionCommitted(tracked: TrackedPartition): void {
     tracked.started.clear();
     tracked.untilOffset = 0;

@@ -10,6 +10,7 @@ import {
   nameOfPartition,
 } from '@trunkline/client';
 import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { decodeCrashRecord } from './crash-record.js';
 import type { CrashTracker } from './crash-tracker.js';
 import type { KafkaSettings } from './options.js';
 import { decodeProgress, withProgress } from './progress-codec.js';
@@ -17,7 +18,8 @@ import type { PartitionReader } from './reader.js';
 import { StallDetector } from './stall-detector.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
-import type { TransactionalDeliveries, TransactionalMember } from './transactional.js';
+import type { TransactionalMember } from './transactions/context.js';
+import type { TransactionalDeliveries } from './transactions/transactional-deliveries.js';
 
 export interface MembershipOptions extends StartPolicy {
   readonly topics: readonly string[];
@@ -114,11 +116,9 @@ export class Membership implements TransactionalMember {
     return found?.offset;
   }
 
-  metadataOf(partition: TopicPartition, retry: PendingRetry): string {
-    return withProgress(this.options.crashTracker?.metadataOf(partition) ?? '', retry.offset, {
-      finished: [],
-      retries: [retry],
-    });
+  metadataOf(partition: TopicPartition, retry: PendingRetry | undefined): string {
+    const owner = this.options.crashTracker?.metadataOf(partition) ?? '';
+    return retry === undefined ? owner : withProgress(owner, retry.offset, { finished: [], retries: [retry] });
   }
 
   /** Commits a partition to update its metadata, even if its position is unchanged. Rejects if the commit fails. */
@@ -129,11 +129,14 @@ export class Membership implements TransactionalMember {
 
   /** Schedules a commit within `commitMs`. */
   moved(): void {
-    if (this.options.transactions !== undefined) return;
     if (this.#commitTimer !== undefined || this.#isClosing) return;
     this.#commitTimer = this.cluster.after(this.settings.commitMs, () => {
       this.#commitTimer = undefined;
-      void this.#commitMoved();
+      const { transactions } = this.options;
+      if (transactions === undefined) return void this.#commitMoved();
+      for (const [, { channel: topic, partition, position }] of this.reader.assigned()) {
+        transactions.of({ topic, partition })?.advance(position);
+      }
     });
   }
 
@@ -142,6 +145,7 @@ export class Membership implements TransactionalMember {
     const name = nameOfPartition(partition);
     const assigned = this.reader.assignedOf(partition);
     if (assigned === undefined || !this.#committed.has(name)) return;
+    this.options.transactions?.of(partition)?.truncate(assigned.position);
     if (isOtherTopic) {
       this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
       this.options.crashTracker?.assign(partition, assigned.position, '');
@@ -203,6 +207,7 @@ export class Membership implements TransactionalMember {
       this.#committed.set(name, state);
       this.#topicIds.set(name, topicIds[index]!);
       const crashMetadata = this.options.crashTracker?.assign(partition, offset, metadata);
+      this.options.transactions?.of(partition)?.start(offset, decodeCrashRecord(metadata).holder !== undefined);
       // Committing the start pins "latest": a later owner must not skip messages by resolving it again.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
       if (crashMetadata !== undefined || isLatest) first.push(this.#offsetOf(partition, state, crashMetadata ?? ''));
@@ -247,14 +252,15 @@ export class Membership implements TransactionalMember {
     }
     const before = this.#committed.get(nameOfPartition(partition));
     this.#forget(partition);
+    const committed = transactions === undefined ? -1 : await transactions.release(partition);
     const crashMetadata = crashTracker?.remove(partition);
-    const isInDoubt = transactions?.isInDoubt(partition) === true;
-    await transactions?.revoke([partition]);
-    if (transactions !== undefined && crashMetadata === undefined) return; // The transactions have committed everything.
+    // After transactions, a plain commit only removes this process from the metadata.
+    if (committed === undefined || (transactions !== undefined && crashMetadata === undefined)) return;
     const now = assigned === undefined ? before : this.#stateOf(assigned);
-    const last = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
+    const known = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
+    const last = committed > (known?.offset ?? -1) ? stateAt(committed, { finished: [], retries: [] }) : known;
     if (this.#isObsolete(partition)) return;
-    if (last === undefined || isInDoubt || (crashMetadata === undefined && !hasChanged(last, before))) return;
+    if (last === undefined || (crashMetadata === undefined && !hasChanged(last, before))) return;
     // If this commit fails, the next owner handles the messages again.
     await this.#commit([this.#offsetOf(partition, last, crashMetadata ?? '')]).catch(() => {});
   }
@@ -282,7 +288,9 @@ export class Membership implements TransactionalMember {
     if (assigned === undefined) return false;
     if (assigned.busy) return true;
     const before = this.#committed.get(nameOfPartition(partition));
-    return this.options.transactions === undefined && hasChanged(this.#stateOf(assigned), before);
+    const { transactions } = this.options;
+    if (transactions !== undefined) return (transactions.of(partition)?.uncommitted ?? 0) > 0;
+    return hasChanged(this.#stateOf(assigned), before);
   }
 
   #warnAboutRedelivery(partitions: readonly TopicPartition[], cause: string): void {
@@ -312,7 +320,7 @@ export class Membership implements TransactionalMember {
     this.options.crashTracker?.revoke(partitions);
     this.reader.revoke(partitions);
     for (const partition of partitions) this.options.crashTracker?.remove(partition);
-    void this.options.transactions?.revoke(partitions);
+    this.options.transactions?.revoke(partitions);
   }
 
   /**

@@ -1,4 +1,10 @@
-import type { AssignedPartition, HistoryWatch, PartitionDispatcher, Progress } from '@trunkline/bus/engine';
+import type {
+  AssignedPartition,
+  HistoryWatch,
+  PartitionDispatcher,
+  PendingRetry,
+  Progress,
+} from '@trunkline/bus/engine';
 import {
   type Cluster,
   FetchError,
@@ -12,6 +18,7 @@ import {
 import { type Timer, asError } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
 import type { KafkaSettings } from './options.js';
+import { StableOffsetWatch } from './stable-offset-watch.js';
 
 /** How long after the fetch's maximum wait a broker may respond before it counts as unreachable. */
 const FETCH_GRACE_MS = 3_000;
@@ -24,6 +31,12 @@ export type ResetPolicy = 'start' | 'end';
 /** Called when a partition is read from an earlier offset again, because its log was truncated or its topic re-created. */
 export type Rewound = (partition: TopicPartition, isRecreated: boolean) => void;
 
+interface HistoryRange {
+  readonly partition: TopicPartition;
+  readonly from: number;
+  readonly until: number;
+}
+
 interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
   /** The next offset to fetch. */
@@ -31,6 +44,11 @@ interface ReadState extends TopicPartition {
   /** Why the partition cannot be read. */
   lastError: string | undefined;
   retry: Timer | undefined;
+  stableOffset?: StableOffsetWatch;
+  /** For a history read with `catchUp`: the earliest offset at which it may end. */
+  catchUpFrom?: number;
+  /** Set once it is no longer fetched. */
+  isStopped?: boolean;
 }
 
 /** Fetches partitions for a dispatcher, with backpressure. */
@@ -71,7 +89,7 @@ export class PartitionReader {
   /** Why a partition cannot be read at the moment, if any cannot. */
   get lastError(): string | undefined {
     for (const { lastError } of this.#states.values()) if (lastError !== undefined) return lastError;
-    return this.#fetcher.lastError?.message;
+    return this.#fetcher.lastError?.message ?? this.#blockedError();
   }
 
   has(partition: TopicPartition): boolean {
@@ -87,10 +105,13 @@ export class PartitionReader {
     this.#fetcher.add(topic, index, offset);
   }
 
-  /** Reads each range once, and reports the progress to `history`. */
-  addHistory(ranges: readonly { readonly partition: TopicPartition; readonly from: number; readonly until: number }[]) {
-    for (const { partition, until } of ranges) this.history?.expect(partition.topic, partition.partition, until);
-    for (const { partition, from } of ranges) this.add(partition, from);
+  /** Reads each range once, and reports the progress to `history`. For `catchUp`, see `HistoryMode`. */
+  addHistory(ranges: readonly HistoryRange[], catchUp: boolean): void {
+    for (const { partition, from, until } of ranges) {
+      this.history?.expect(partition.topic, partition.partition, catchUp ? Infinity : until);
+      this.add(partition, from);
+      if (catchUp) this.#states.get(nameOfPartition(partition))!.catchUpFrom = until;
+    }
     this.history?.begin();
   }
 
@@ -112,6 +133,26 @@ export class PartitionReader {
     await state.assigned.release(deadlineMs);
     if (this.#states.get(nameOfPartition(partition)) === state) this.#states.delete(nameOfPartition(partition));
     return state.assigned;
+  }
+
+  /**
+   * Waits up to `deadlineMs` for the handlers of a partition, and then reads it again from the message to retry.
+   * Resolves with false if the partition was released meanwhile.
+   */
+  async reread(partition: TopicPartition, retry: PendingRetry, deadlineMs: number): Promise<boolean> {
+    const { topic, partition: index } = partition;
+    const state = this.#states.get(nameOfPartition(partition));
+    if (state === undefined) return false;
+    const { assigned } = state;
+    await assigned.release(deadlineMs);
+    const isRead = this.#states.get(nameOfPartition(partition)) === state && !state.isStopped;
+    if (!isRead) return false;
+    state.assigned.revoke();
+    state.assigned = this.dispatcher.assign(topic, index, retry.offset, { finished: [], retries: [retry] });
+    state.nextOffset = retry.offset;
+    this.#fetcher.seek(topic, index, retry.offset);
+    this.#fetcher.resume(topic, index);
+    return true;
   }
 
   /** Drops partitions immediately, because they have a new owner. Late results are ignored. */
@@ -136,16 +177,30 @@ export class PartitionReader {
   }
 
   stop(): void {
-    for (const state of this.#states.values()) state.retry?.cancel();
+    for (const state of this.#states.values()) {
+      state.retry?.cancel();
+      state.isStopped = true;
+    }
     this.#fetcher.stop();
   }
 
+  #blockedError(): string | undefined {
+    const nowMs = this.cluster.ports.clock.monotonicMs();
+    const errors = [...this.#states].map(([name, state]) => {
+      // The watermarks of a partition that is not being fetched are out of date.
+      const marks = state.assigned.full ? undefined : this.#fetcher.watermarks(state.topic, state.partition);
+      return (state.stableOffset ??= new StableOffsetWatch()).check(name, marks, nowMs);
+    });
+    return errors.find((error) => error !== undefined);
+  }
+
   #stop(state: ReadState): void {
+    state.isStopped = true;
     state.retry?.cancel();
     this.#fetcher.remove(state.topic, state.partition);
   }
 
-  #onRecords({ topic, partition, batches, nextOffset, sizeBytes }: FetchedPartition): void {
+  #onRecords({ topic, partition, batches, nextOffset, sizeBytes, lastStableOffset }: FetchedPartition): void {
     const state = this.#states.get(nameOfPartition({ topic, partition }));
     if (state === undefined) return;
     // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
@@ -163,8 +218,10 @@ export class PartitionReader {
       }
       state.nextOffset = nextOffset;
       state.lastError = undefined;
-      if (nextOffset >= end) this.#fetcher.remove(topic, partition);
+      const isCaughtUp = nextOffset >= Math.max(state.catchUpFrom ?? Infinity, lastStableOffset);
+      if (nextOffset >= end || isCaughtUp) this.#fetcher.remove(topic, partition);
       assigned.advance(Math.min(nextOffset, end));
+      if (isCaughtUp) this.history?.reachedEnd(assigned, nextOffset);
     } catch (reason) {
       this.#retryLater(state, asError(reason).message);
     }
@@ -185,6 +242,7 @@ export class PartitionReader {
     state.assigned = this.dispatcher.assign(state.topic, state.partition, target, known);
     state.nextOffset = target;
     this.#fetcher.seek(state.topic, state.partition, target);
+    if (target >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(state.assigned, target);
     this.history?.moved(state.topic, state.partition, target);
     if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated);
   }

@@ -20,7 +20,8 @@ import { PartitionReader } from './reader.js';
 import type { ExclusiveRun } from './exclusive-run.js';
 import { coveredPartitions } from './start-offsets.js';
 import { TopicWatch } from './topic-watch.js';
-import { TransactionalDeliveries } from './transactional.js';
+import type { TransactionContext } from './transactions/context.js';
+import { TransactionalDeliveries } from './transactions/transactional-deliveries.js';
 
 /** How long a subscription may take to start consuming. */
 const READY_TIMEOUT_MS = 60_000;
@@ -62,7 +63,7 @@ export class KafkaSubscription implements Subscription {
     const history = mode.kind === 'history' ? new HistoryWatch(() => void this.close(0)) : undefined;
     const transactions =
       options.transactional === true && mode.kind === 'group'
-        ? new TransactionalDeliveries(cluster, settings, mode.group, deliver, () => this.#member!)
+        ? this.#createTransactions(mode.group, deliver)
         : undefined;
     this.#transactions = transactions;
     const run: Deliver = transactions === undefined ? deliver : (delivery) => transactions.run(delivery);
@@ -126,9 +127,12 @@ export class KafkaSubscription implements Subscription {
   }
 
   status(): SubscriptionStatus {
-    const { inFlight, stalledMs } = this.#dispatcher;
+    const { stalledMs } = this.#dispatcher;
+    // A group is not drained until its handled messages are committed.
+    const inFlight = this.#dispatcher.inFlight + (this.#transactions?.uncommitted ?? 0);
     const assigned = this.#reader.names;
-    const lastError = this.#member?.lastError ?? this.#reader.lastError ?? this.#missingTopicError();
+    const lastError =
+      this.#member?.lastError ?? this.#reader.lastError ?? this.#transactions?.lastError ?? this.#missingTopicError();
     const reason = this.#state === 'closed' ? undefined : lastError;
     if (reason !== undefined) return { state: 'failed', reason, inFlight, stalledMs, assigned };
     return { state: this.#state, inFlight, stalledMs, assigned };
@@ -218,6 +222,19 @@ export class KafkaSubscription implements Subscription {
     }
   }
 
+  #createTransactions(group: string, deliver: Deliver): TransactionalDeliveries {
+    const { cluster, settings } = this;
+    const deadlineMs = this.options.isWork === true ? settings.jobDeadlineMs : settings.revokeDeadlineMs;
+    const context: TransactionContext = {
+      cluster,
+      settings,
+      group,
+      member: () => this.#member!,
+      reread: (partition, retry) => this.#reader.reread(partition, retry, deadlineMs),
+    };
+    return new TransactionalDeliveries(context, deliver);
+  }
+
   #createCrashTracker(deliver: Deliver): CrashTracker {
     const { processId, exclusiveRun } = this.shared;
     const isTransactional = this.#transactions !== undefined;
@@ -240,7 +257,7 @@ export class KafkaSubscription implements Subscription {
   }
 
   /** Reads the given range, at most up to the current end of each partition. */
-  async #readHistory(partitions: readonly TopicPartition[], { since, until }: HistoryMode): Promise<void> {
+  async #readHistory(partitions: readonly TopicPartition[], { since, until, catchUp }: HistoryMode): Promise<void> {
     const [starts, ends, first, last] = await Promise.all([
       this.#offsets(partitions, 'earliest'),
       this.#offsets(partitions, 'latest'),
@@ -253,7 +270,10 @@ export class KafkaSubscription implements Subscription {
       const from = historyOffset(since, both.start, both, () => first?.[at]);
       return { partition, from, until: historyOffset(until, both.end, both, () => last?.[at]) };
     });
-    this.#reader.addHistory(ranges.filter(({ from, until: end }) => from < end));
+    this.#reader.addHistory(
+      ranges.filter(({ from, until: end }) => from < end),
+      catchUp === true && until === undefined,
+    );
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
-import type { Admin } from '@trunkline/client';
+import type { Admin, ConfigEntry } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
 
 /** Our broker's topic config for what a power failure may lose. Apache Kafka has no such config. */
@@ -13,12 +13,19 @@ const KAFKA_DEFAULT_MESSAGE_BYTES = 1_048_588;
 const KAFKA_DEFAULT_SEGMENT_MS = 604_800_000;
 /** Shorter segments would mean many small files. */
 const MIN_SEGMENT_MS = 600_000;
+/** The active segment is never compacted, so these two bound what a table loads besides its latest values. */
+const COMPACTED_SEGMENT_BYTES = 16_777_216;
+const COMPACTED_SEGMENT_MS = 60_000;
+/** Compaction merges segments. A large table with few changes would otherwise collect small ones for weeks. */
+const MAX_COMPACTION_LAG_MS = 3_600_000;
+const TUNING_CONFIGS = ['segment.bytes', 'segment.ms', 'min.compaction.lag.ms', 'max.compaction.lag.ms'];
 const DESCRIBE_TIMEOUT_MS = 5_000;
 
 export interface TopicConfigOptions {
   readonly maxMessageBytes: number;
   readonly withFlush: boolean;
   readonly withSegmentMs: boolean;
+  readonly withPromptCompaction: boolean;
 }
 
 /** The configs of a new topic. */
@@ -27,8 +34,10 @@ export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Re
   const configs: Record<string, string> = {};
   const maxMessageBytes = options.maxMessageBytes + OVERHEAD_BYTES;
   if (maxMessageBytes > KAFKA_DEFAULT_MESSAGE_BYTES) configs['max.message.bytes'] = String(maxMessageBytes);
-  if (compact === true) configs['cleanup.policy'] = 'compact';
-  else if (retentionMs !== undefined) {
+  if (compact === true) {
+    configs['cleanup.policy'] = 'compact';
+    if (options.withPromptCompaction) Object.assign(configs, promptCompactionConfigs(maxMessageBytes));
+  } else if (retentionMs !== undefined) {
     const effectiveMs = isWork === true ? Math.max(retentionMs, MIN_JOB_RETENTION_MS) : retentionMs;
     configs['retention.ms'] = String(effectiveMs);
     // Retention deletes whole segments, and a segment stays open for a week by default.
@@ -40,12 +49,44 @@ export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Re
   return configs;
 }
 
-/** Warns about queues and compacted topics whose configs lose messages or cannot be read. Never rejects. */
+/** A segment must hold the topic's largest batch. */
+function promptCompactionConfigs(maxMessageBytes: number): Record<string, string> {
+  return {
+    'segment.bytes': String(Math.max(COMPACTED_SEGMENT_BYTES, maxMessageBytes)),
+    'segment.ms': String(COMPACTED_SEGMENT_MS),
+    'max.compaction.lag.ms': String(MAX_COMPACTION_LAG_MS),
+  };
+}
+
+/** Gives an existing compacted topic the configs of a new one, unless an operator has tuned its compaction. */
+async function enablePromptCompaction(
+  admin: Admin,
+  name: string,
+  configs: ReadonlyMap<string, ConfigEntry>,
+  logger: Logger,
+): Promise<void> {
+  const set = promptCompactionConfigs(Number(configs.get('max.message.bytes')?.value ?? 0));
+  if (TUNING_CONFIGS.some((config) => configs.get(config)?.source === 'dynamic_topic')) return;
+  if (Number(configs.get('min.compaction.lag.ms')?.value ?? 0) > 0) return;
+  const topic = { type: 'topic', name, set } as const;
+  const changed = await admin.configs.alter([topic], { timeoutMs: DESCRIBE_TIMEOUT_MS }).catch(() => undefined);
+  const outcome = changed?.get(topic);
+  if (outcome?.ok === true) return logger.info(`topic ${name} is now configured for prompt compaction`, set);
+  logger.debug(`cannot configure topic ${name} for prompt compaction`, {
+    error: outcome?.error.message ?? 'no response',
+  });
+}
+
+/**
+ * Warns about queues and compacted topics whose configs lose messages or cannot be read, and makes compaction prompt.
+ * Never rejects.
+ */
 export async function checkTopicConfigs(admin: Admin, specs: readonly ChannelSpec[], logger: Logger): Promise<void> {
   const checked = specs.filter(({ isWork, compact }) => isWork === true || compact === true);
   if (checked.length === 0) return;
   const resources = checked.map(({ channel }) => ({ type: 'topic', name: channel }) as const);
-  const options = { names: ['retention.ms', 'cleanup.policy'], timeoutMs: DESCRIBE_TIMEOUT_MS };
+  const names = ['retention.ms', 'cleanup.policy', 'max.message.bytes', ...TUNING_CONFIGS];
+  const options = { names, timeoutMs: DESCRIBE_TIMEOUT_MS };
   const described = await admin.configs.describe(resources, options).catch(() => undefined);
   for (const spec of checked) {
     const outcome = described?.get({ type: 'topic', name: spec.channel });
@@ -57,6 +98,8 @@ export async function checkTopicConfigs(admin: Admin, specs: readonly ChannelSpe
     const policy = outcome.value.get('cleanup.policy')?.value ?? 'delete';
     const problem = problemOf(spec, policy, Number(outcome.value.get('retention.ms')?.value ?? -1));
     if (problem !== undefined) logger.warn(`topic ${spec.channel} has ${problem}`);
+    if (spec.compact === true && policy === 'compact')
+      await enablePromptCompaction(admin, spec.channel, outcome.value, logger);
   }
 }
 

@@ -2,6 +2,7 @@ import type { Delivery, Engine, OutgoingMessage } from '@trunkline/bus';
 import {
   type ChannelSpec,
   type Deliver,
+  type DeliveryTransaction,
   type EngineStartOptions,
   type GlobalRate,
   PublishFailed,
@@ -23,7 +24,7 @@ const DEFAULT_RETRY_DELAY_MS = 100;
  */
 export class TrackedEngine implements Engine {
   readonly name: string;
-  readonly features: Engine['features'];
+  readonly negotiatesTransactions: boolean;
   readonly messageBytesMax: number;
   readonly emptyGroupMs?: number;
   readonly native?: () => object;
@@ -37,11 +38,15 @@ export class TrackedEngine implements Engine {
     readonly onOpenChange: (delta: 1 | -1) => void,
   ) {
     this.name = inner.name;
-    this.features = inner.features;
+    this.negotiatesTransactions = inner.negotiatesTransactions === true;
     this.messageBytesMax = inner.messageBytesMax;
     if (inner.emptyGroupMs !== undefined) this.emptyGroupMs = inner.emptyGroupMs;
     if (inner.native !== undefined) this.native = inner.native.bind(inner);
     if (inner.takePlace !== undefined) this.takePlace = inner.takePlace.bind(inner);
+  }
+
+  get features(): Engine['features'] {
+    return this.inner.features;
   }
 
   async start(options: EngineStartOptions = {}): Promise<void> {
@@ -109,12 +114,31 @@ export class TrackedEngine implements Engine {
     }
     activity.deliveryStarted(consumer, delivery);
     try {
-      await chaos.deliver(delivery, deliver);
+      if (delivery.transaction === undefined) await chaos.deliver(delivery, deliver);
+      else await this.#deliverInTransaction(delivery, delivery.transaction, deliver);
     } catch (reason) {
       activity.deliveryEnded(consumer, delivery, clock.monotonicMs() + this.#retryDelayMs(reason));
       throw reason;
     }
     activity.deliveryEnded(consumer, delivery);
+  }
+
+  /** The sends of a transaction count as written once its handler has succeeded. */
+  async #deliverInTransaction(delivery: Delivery, inner: DeliveryTransaction, deliver: Deliver): Promise<void> {
+    let sent: OutgoingMessage[] = [];
+    const transaction: DeliveryTransaction = {
+      publish: async (messages) => {
+        await inner.publish(messages);
+        sent.push(...messages);
+      },
+      restart: () => {
+        sent = [];
+        return inner.restart();
+      },
+      commitAlone: () => inner.commitAlone?.(),
+    };
+    await this.chaos.deliver({ ...delivery, transaction }, deliver);
+    this.activity.recordWrites(sent);
   }
 
   /**
