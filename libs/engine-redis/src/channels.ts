@@ -13,7 +13,7 @@ export interface ChannelConfig {
   readonly isWork: boolean;
   /** The messages are requests or replies, which are read within moments or never. */
   readonly isEphemeral: boolean;
-  /** The source of a table: no message is ever trimmed. */
+  /** The source of a table: only superseded messages and old tombstones are removed. */
   readonly isCompact: boolean;
   /** Dead letters, and pause and resume commands: a queue cannot drain without them, so a full Redis accepts them. */
   readonly isEssential: boolean;
@@ -23,7 +23,7 @@ export interface ChannelConfig {
 export type GrowthListener = (channel: string, config: ChannelConfig) => void;
 
 const MAX_CACHED_CHANNELS = 100_000;
-/** A hundred years. Redis streams are not compacted, so a compacted channel keeps everything. */
+/** A hundred years. This retention marks a channel as compacted. */
 const FOREVER_MS = 36_525 * 86_400_000;
 
 /** How long a stream lives after its last message, in ms. 0 means until all its jobs are done. */

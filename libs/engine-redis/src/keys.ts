@@ -15,6 +15,8 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:groups               set     the names of the stream's groups, which outlive the stream
  * tl:{orders/3}:due                  zset    delayed messages, scored by their due time
  * tl:{orders/3}:ids                  zset    dedupe IDs, scored by their expiry time
+ * tl:{orders/3}:latest               hash    compacted channels: each key's latest entry, and how far that is known
+ * tl:{orders/3}:tombstones           zset    compacted channels: deleted keys, scored by when their values were removed
  * tl:{orders/3}:lease:billing        hash    the group's owner, fencing number and progress past the position
  * tl:{orders/3}:sender:<id>          string  a sender's last batch number, kept for ten minutes
  * ```
@@ -45,6 +47,8 @@ export class Keys {
       due: `${base}:due`,
       ids: `${base}:ids`,
       groups: `${base}:groups`,
+      latest: `${base}:latest`,
+      tombstones: `${base}:tombstones`,
     };
   }
 }
@@ -64,4 +68,6 @@ export interface PartitionKeys {
   readonly due: string;
   readonly ids: string;
   readonly groups: string;
+  readonly latest: string;
+  readonly tombstones: string;
 }

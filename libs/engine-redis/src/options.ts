@@ -50,6 +50,10 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   readonly replayMs?: number;
   /** How many such messages a partition keeps. Default 100,000. */
   readonly maxReplayMessages?: number;
+  /** How old a message in a compacted topic must be before the earlier ones with its key are removed. Default 5,000. */
+  readonly compactionLagMs?: number;
+  /** How long a compacted topic keeps a tombstone after its key's values were removed. Default 1 day. */
+  readonly tombstoneRetentionMs?: number;
   /** How long to wait for a connection. Default 5,000. */
   readonly connectTimeoutMs?: number;
   /** How long to wait for a response before reconnecting. Default 5,000. */
@@ -106,6 +110,8 @@ export const REDIS_DEFAULTS = Object.freeze({
   retentionMs: 604_800_000,
   replayMs: 3_600_000,
   maxReplayMessages: 100_000,
+  compactionLagMs: 5_000,
+  tombstoneRetentionMs: 86_400_000,
   connectTimeoutMs: 5_000,
   requestTimeoutMs: 5_000,
   deliveryTimeoutMs: 30_000,
@@ -128,6 +134,8 @@ const RANGES = {
   retentionMs: [1_000, 31_536_000_000],
   replayMs: [0, 31_536_000_000],
   maxReplayMessages: [0, 1_000_000_000],
+  compactionLagMs: [0, 604_800_000],
+  tombstoneRetentionMs: [0, 31_536_000_000],
   connectTimeoutMs: [1, 600_000],
   requestTimeoutMs: [100, 300_000],
   deliveryTimeoutMs: [200, 600_000],

@@ -26,6 +26,8 @@ export interface ReaderOptions {
   readonly cursor: Cursor;
   /** The offset before which to stop. Default: reads indefinitely. */
   readonly until?: number;
+  /** Reads until a read reaches the end of the stream, then stops and calls this with that offset. */
+  readonly reachedEnd?: (offset: number) => void;
   /** Applied to each message until it returns one: the first that an earlier owner may have been running. */
   readonly firstRunnable?: (delivery: Delivery) => Delivery | undefined;
   readonly onTruncation: TruncationPolicy;
@@ -50,6 +52,7 @@ export class PartitionReader {
   #assigned: AssignedPartition;
   /** The number of rewinds: see `Delivery.epoch`. */
   #epoch = 0;
+  #until: number;
   /** A truncation was detected, and the rewind has not succeeded yet. */
   #isRewinding = false;
   /** The end of the partition at the last check. */
@@ -74,6 +77,7 @@ export class PartitionReader {
     const { channel, partition } = options.assigned;
     this.#keys = context.keys.partition(channel, partition);
     this.#cursor = options.cursor;
+    this.#until = options.until ?? Infinity;
     this.#assigned = options.assigned;
     this.#firstRunnable = options.firstRunnable;
   }
@@ -150,7 +154,7 @@ export class PartitionReader {
       const isRewritten = batch.from < cursor.offset && batch.timestampMs > cursor.timeMs;
       if (isRewritten) this.#needsCheck = true;
       const isContiguous = !isRewritten && !this.#hasMore && batch.from <= cursor.offset;
-      if (!isContiguous || this.#isStopped || assigned.full || this.options.until !== undefined) {
+      if (!isContiguous || this.#isStopped || assigned.full || this.#isHistory) {
         this.#hasMore = true;
         return;
       }
@@ -169,9 +173,13 @@ export class PartitionReader {
     this.#assigned.offer(first ?? (this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery));
   }
 
+  get #isHistory(): boolean {
+    return this.options.until !== undefined || this.options.reachedEnd !== undefined;
+  }
+
   #isBehind(): boolean {
     if (!this.#hasMore || this.#isStopped) return false;
-    return this.#cursor.offset < (this.options.until ?? Infinity) && !this.#assigned.full;
+    return this.#cursor.offset < this.#until && !this.#assigned.full;
   }
 
   /** Moves due messages into the stream, gets the end of the partition, and checks the cursor for truncation. */
@@ -186,10 +194,10 @@ export class PartitionReader {
       [streamTtlMs(config), offset, timeMs],
     );
     const [endOffset, dueInMs, nowMs, isTruncated] = reply as readonly [number, number, number, number];
-    if (offset >= (this.options.until ?? Infinity)) return;
+    if (offset >= this.#until) return;
     if (isTruncated === 1 || this.#isRewinding) return await this.#recover();
     this.#end = { offset: endOffset, timeMs: nowMs };
-    if (endOffset > offset) this.#hasMore = true;
+    if (endOffset > offset || this.#isHistory) this.#hasMore = true;
     this.context.trimmer.used(this.#keys, config, 0, 0);
     this.#timer?.cancel();
     if (dueInMs < 0 || dueInMs > MAX_TIMER_MS || this.#isStopped) return;
@@ -197,7 +205,7 @@ export class PartitionReader {
   }
 
   async #readSome(): Promise<void> {
-    const { until = Infinity } = this.options;
+    const until = this.#until;
     const assigned = this.#assigned;
     const cursor = this.#cursor;
     const count = this.#readSize;
@@ -206,19 +214,24 @@ export class PartitionReader {
     const range = [this.#keys.log, `${cursor.offset}-${cursor.timeMs + 1}`, '+', 'COUNT', count];
     const entries = (await this.context.reads.command('xrange', range, true)) as readonly unknown[];
     let bytes = 0;
+    let isExhausted = entries.length < count;
     for (const entry of entries) {
       const delivery = deliveryOf(assigned.channel, assigned.partition, entry);
       if (delivery.offset < cursor.offset) return await this.#recover();
+      isExhausted ||= delivery.offset >= until;
       if (delivery.offset >= until) break;
       bytes += (delivery.value?.byteLength ?? 0) + 1;
       this.#offer(delivery);
     }
     const perMessage = bytes / Math.max(1, entries.length);
     this.#readSize = Math.max(1, Math.min(MAX_READ_MESSAGES, 4 * count, Math.floor(TARGET_READ_BYTES / perMessage)));
-    if (entries.length === count) this.#hasMore = true;
+    if (!isExhausted) this.#hasMore = true;
     else if (until !== Infinity) cursor.offset = until;
-    else if (this.#end.offset > cursor.offset) Object.assign(cursor, this.#end); // The missing messages were trimmed.
+    else if (this.#end.offset > cursor.offset) Object.assign(cursor, this.#end); // The missing messages were trimmed or compacted.
     assigned.advance(cursor.offset);
+    if (!isExhausted || this.options.reachedEnd === undefined) return;
+    this.#until = cursor.offset;
+    this.options.reachedEnd(cursor.offset);
   }
 
   async #recover(): Promise<void> {

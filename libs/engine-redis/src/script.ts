@@ -7,7 +7,7 @@ export interface Script {
 }
 
 /**
- * Lua functions shared by all scripts. An entry's id is `<offset + 1>-<ms since 1970>`, which gives gapless offsets and
+ * Lua functions shared by all scripts. An entry's id is `<offset + 1>-<ms since 1970>`, which gives consecutive offsets and
  * a timestamp; its first part is called `seq`. A group's position is stored as the `seq` of its last finished entry,
  * with the highest possible time.
  */
@@ -42,11 +42,15 @@ local function time_at(log, seq)
   return found and time_of(found[1]) or now_ms()
 end
 -- Whether a reader's cursor belongs to a history that Redis has lost: the log ends before it, or holds another entry at
--- its seq. Both ranges exclude the expected entry, so its payload is not loaded.
+-- its seq. Both ranges exclude the expected entry, so its payload is not loaded. Compaction may have removed that
+-- entry from either history. An earlier entry that was written after the cursor's time then reveals the loss.
 local function is_truncated(log, last, seq, time)
   if tonumber(seq) > last then return true end
-  return #redis.call('XRANGE', log, '(' .. seq .. '-' .. time, seq) > 0
-    or #redis.call('XRANGE', log, seq .. '-0', '(' .. seq .. '-' .. time) > 0
+  if #redis.call('XRANGE', log, '(' .. seq .. '-' .. time, seq) > 0
+    or #redis.call('XRANGE', log, seq .. '-0', '(' .. seq .. '-' .. time) > 0 then return true end
+  if redis.call('EXISTS', string.sub(log, 1, -4) .. 'latest') == 0 then return false end
+  local before = redis.call('XREVRANGE', log, seq, '-', 'COUNT', 1)[1]
+  return before ~= nil and time_of(before[1]) > tonumber(time)
 end
 local function groups_of(log)
   local groups = {}

@@ -180,7 +180,8 @@ export class RedisSubscription implements Subscription {
   }
 
   /** Reads the given range, at most up to the current end of each partition. */
-  async #readHistory(targets: readonly ChannelPartition[], { since, until }: HistoryMode): Promise<void> {
+  async #readHistory(targets: readonly ChannelPartition[], { since, until, catchUp }: HistoryMode): Promise<void> {
+    const isOpenEnded = catchUp === true && until === undefined;
     const history = this.#history!;
     const ranges = await Promise.all(
       targets.map(async (target) => {
@@ -194,15 +195,19 @@ export class RedisSubscription implements Subscription {
       }),
     );
     const wanted = ranges.filter(({ from, until: end }) => from < end);
-    for (const { channel, partition, until: end } of wanted) history.expect(channel, partition, end);
+    for (const { channel, partition, until: end } of wanted)
+      history.expect(channel, partition, isOpenEnded ? Infinity : end);
     for (const { channel, partition, config, from, timeMs, until: end } of wanted) {
       const assigned = this.#dispatcher.assign(channel, partition, from);
       const cursor = { offset: from, timeMs };
+      const reachedEnd = (offset: number): void => history.reachedEnd(assigned, offset);
       const stopped = (): void => {
         reportTruncation(this.context, assigned, cursor);
         assigned.advance(end); // The rest of the range no longer exists.
+        if (isOpenEnded) reachedEnd(Math.max(end, cursor.offset));
       };
-      await this.#read({ config, cursor, until: end, assigned, onTruncation: { kind: 'stop', stopped } });
+      const range = isOpenEnded ? { reachedEnd } : { until: end };
+      await this.#read({ config, cursor, ...range, assigned, onTruncation: { kind: 'stop', stopped } });
     }
     history.begin();
   }

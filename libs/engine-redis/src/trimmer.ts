@@ -1,6 +1,7 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import type { Logger, Timer } from '@trunkline/kernel';
 import type { ChannelConfig } from './channels.js';
+import { Compactor } from './compactor.js';
 import type { Connection } from './connection/connection.js';
 import { isOutOfMemory } from './errors.js';
 import type { PartitionKeys } from './keys.js';
@@ -24,9 +25,10 @@ interface PartitionUsage {
   bytes: number;
 }
 
-/** Bounds the memory used in Redis. {@link TRIM} defines what is deleted. */
+/** Bounds the memory used in Redis. {@link TRIM} and {@link Compactor} define what is deleted. */
 export class Trimmer {
   readonly #used = new Map<string, PartitionUsage>();
+  readonly #compactor: Compactor;
   #timer: Timer | undefined;
   /** Whether a rejected trim was logged in this round. */
   #hasWarned = false;
@@ -35,7 +37,9 @@ export class Trimmer {
     private readonly connection: Connection,
     private readonly settings: RedisSettings,
     private readonly logger: Logger,
-  ) {}
+  ) {
+    this.#compactor = new Compactor(connection, settings, logger);
+  }
 
   start(): void {
     this.#timer = this.settings.clock.after(TRIM_INTERVAL_MS, () => {
@@ -47,11 +51,14 @@ export class Trimmer {
   /** Trims once more, because this may be the last process to use these partitions. */
   async close(): Promise<void> {
     this.#timer?.cancel();
+    this.#compactor.close();
     if (this.connection.lastError === undefined) await this.#trimUsed();
   }
 
   /** Records a write to a partition, or a read if `messages` is 0. */
   used(keys: PartitionKeys, config: ChannelConfig, messages: number, bytes: number): void {
+    // A backlog from before this process started should not wait for the first round.
+    if (config.isCompact && !this.#used.has(keys.base)) void this.#compactor.compact(keys);
     const usage = this.#used.get(keys.base) ?? { keys, config, messages: 0, bytes: 0 };
     this.#used.set(keys.base, usage);
     usage.messages += messages;
@@ -76,6 +83,7 @@ export class Trimmer {
     const args = [retentionMs, ...(await this.#replayLimits(keys, config)), isWork ? retentionMs : 0];
     try {
       await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
+      if (config.isCompact) await this.#compactor.compact(keys);
     } catch (reason) {
       const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       // Senders and subscriptions report an outage themselves.

@@ -49,7 +49,7 @@ describeUnless(whyLeftOut('redis-server'), 'Redis memory', () => {
     expect(fixture.warnings).toMatch(/volatile-lru.*noeviction/);
   });
 
-  it('keeps every message of a compacted topic, also when a group has read it', async () => {
+  it('does not trim a compacted topic, also when a group has read it', async () => {
     const server = await fixture.server();
     const engine = await fixture.engine({ url: server.url, replayMs: 0, maxReplayMessages: 0 });
     await engine.ensure([{ channel: 'prices', compact: true }]);
