@@ -1,8 +1,9 @@
 import type { Delivery, OutgoingMessage } from '@trunkline/bus/engine';
+import { KeyIndex, sizeOf } from './compaction.js';
 
 /**
  * The capacity of a partition. Beyond it the oldest messages are dropped, read or not. Jobs are dropped only once they
- * are done.
+ * are done. A compacted partition keeps the latest value of each key, and has this capacity again for older ones.
  */
 export interface PartitionLimits {
   readonly messagesMax: number;
@@ -15,8 +16,12 @@ export class MemoryPartition {
   /** The number of empty slots at the front of the array. */
   #dropped = 0;
   #startOffset = 0;
+  #endOffset = 0;
   #bytes = 0;
-  readonly #readers = new Set<() => void>();
+  /** Each reader's `wake` function, and the next offset that it reads. */
+  readonly #readers = new Map<() => void, () => number>();
+  /** Set for compacted channels. `committed` returns the lowest offset of the groups that read the partition. */
+  #compaction: { readonly keys: KeyIndex; readonly committed: () => number; atCount: number } | undefined;
   /** Set for queues. Returns the offset before which all jobs are done. */
   doneBefore: (() => number) | undefined;
 
@@ -33,7 +38,7 @@ export class MemoryPartition {
 
   /** The offset of the next message. */
   get endOffset(): number {
-    return this.#startOffset + this.count;
+    return this.#endOffset;
   }
 
   /** The number of stored messages. */
@@ -41,8 +46,18 @@ export class MemoryPartition {
     return this.#messages.length - this.#dropped;
   }
 
+  get isCompacted(): boolean {
+    return this.#compaction !== undefined;
+  }
+
+  /** Call before the first append. */
+  enableCompaction(committed: () => number): void {
+    this.#compaction = { keys: new KeyIndex(), committed, atCount: MIN_OBSOLETE_MESSAGES };
+  }
+
   /** Drops finished jobs as needed, and returns whether the message fits. */
   makeRoomFor(message: OutgoingMessage): boolean {
+    if (this.#compaction !== undefined) return this.#fitsLatestValues(this.#compaction.keys, message);
     if (this.doneBefore === undefined) return true;
     const bytes = sizeOf(message);
     const isFull = (): boolean => {
@@ -56,7 +71,7 @@ export class MemoryPartition {
 
   /** Stores a copy, so the sender may reuse its buffers. */
   append(message: OutgoingMessage, timestampMs: number): void {
-    this.#messages.push({
+    const stored: Delivery = {
       channel: this.channel,
       partition: this.index,
       offset: this.endOffset,
@@ -65,28 +80,60 @@ export class MemoryPartition {
       headers: new Map([...message.headers].map(([name, value]) => [name, value.slice()])),
       timestampMs,
       attempt: 1,
-    });
+    };
+    this.#messages.push(stored);
+    this.#endOffset += 1;
     this.#bytes += sizeOf(message);
-    this.#trim();
-    for (const wake of this.#readers) wake();
+    this.#compaction?.keys.add(stored);
+    if (this.#compaction === undefined) this.#trim();
+    else this.#compact();
+    for (const wake of this.#readers.keys()) wake();
   }
 
-  /** The message at an offset, or undefined if the offset is out of range. */
-  at(offset: number): Delivery | undefined {
-    return offset < this.#startOffset ? undefined : this.#messages[this.#dropped + offset - this.#startOffset];
+  /** The first message at or after an offset, or undefined if there is none. */
+  from(offset: number): Delivery | undefined {
+    if (this.#compaction === undefined) return this.#messages[this.#dropped + Math.max(0, offset - this.#startOffset)];
+    let [low, high] = [0, this.#messages.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#messages[middle]!.offset < offset) low = middle + 1;
+      else high = middle;
+    }
+    return this.#messages[low];
   }
 
   /** The offset of the first message at or after a time; undefined when all are older. */
   offsetAt(timeMs: number): number | undefined {
-    for (let offset = this.#startOffset; offset < this.endOffset; offset++)
-      if ((this.at(offset)?.timestampMs ?? 0) >= timeMs) return offset;
-    return undefined;
+    return this.#messages.find((message) => message !== undefined && message.timestampMs >= timeMs)?.offset;
   }
 
-  /** Calls `wake` after each append. Returns a function that removes the listener. */
-  onAppend(wake: () => void): () => void {
-    this.#readers.add(wake);
+  /** Calls `wake` after each append. `next` returns the reader's offset. Returns a function that removes the reader. */
+  onAppend(wake: () => void, next: () => number): () => void {
+    this.#readers.set(wake, next);
     return () => this.#readers.delete(wake);
+  }
+
+  #fitsLatestValues(keys: KeyIndex, message: OutgoingMessage): boolean {
+    if (message.value === null && message.key !== undefined) return true;
+    const replaced = keys.get(message.key);
+    const count = this.count - keys.obsolete.count + (replaced === undefined ? 1 : 0);
+    const bytes = this.#bytes - keys.obsolete.bytes + sizeOf(message) - (replaced === undefined ? 0 : sizeOf(replaced));
+    return count === 1 || (count <= this.limits.messagesMax && bytes <= this.limits.bytesMax);
+  }
+
+  /** Removes the obsolete messages that every reader and group has passed, or all of them if they exceed the capacity. */
+  #compact(): void {
+    const compaction = this.#compaction!;
+    const { obsolete } = compaction.keys;
+    const isFull = obsolete.count > this.limits.messagesMax || obsolete.bytes > this.limits.bytesMax;
+    if (!isFull && obsolete.count < compaction.atCount) return;
+    const readers = [...this.#readers.values()].map((next) => next());
+    const before = isFull ? Infinity : Math.min(compaction.committed(), ...readers);
+    const kept = compaction.keys.compact(this.#messages as Delivery[], before);
+    this.#messages = kept;
+    this.#bytes = kept.reduce((sum, message) => sum + sizeOf(message), 0);
+    // Waiting for as many new obsolete messages as were kept makes the cost per append constant.
+    compaction.atCount = obsolete.count + Math.max(MIN_OBSOLETE_MESSAGES, kept.length);
   }
 
   #trim(): void {
@@ -109,7 +156,5 @@ export class MemoryPartition {
 
 /** Fewer empty slots than this are not worth copying the array for. */
 const COMPACT_AFTER_SLOTS = 1_024;
-
-function sizeOf({ key, value }: { key?: Uint8Array | null; value: Uint8Array | null }): number {
-  return (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
-}
+/** Fewer obsolete messages than this are not worth compacting. */
+const MIN_OBSOLETE_MESSAGES = 1_000;

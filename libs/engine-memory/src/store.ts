@@ -44,13 +44,13 @@ export class MemoryStore {
   }
 
   /** Creates a channel if it is missing. */
-  ensure({ channel, partitions = this.#partitions, isWork = false }: ChannelSpec): void {
-    if (!this.#channels.has(channel)) this.#create(channel, partitions);
+  ensure({ channel, partitions = this.#partitions, isWork = false, compact = false }: ChannelSpec): void {
+    if (!this.#channels.has(channel)) this.#create(channel, partitions, compact);
     if (!isWork) return;
     for (const partition of this.partitionsOf(channel)) partition.doneBefore ??= () => this.#doneBefore(partition);
   }
 
-  #create(channel: string, partitions: number): void {
+  #create(channel: string, partitions: number, isCompacted: boolean): void {
     if (!/^[a-zA-Z0-9._-]{1,249}$/.test(channel)) {
       throw new TrunklineError(
         'ENGINE_REFUSED',
@@ -63,6 +63,8 @@ export class MemoryStore {
         `cannot create channel ${channel}: the store already has ${MAX_CHANNELS} channels`,
       );
     const created = Array.from({ length: partitions }, (_, index) => new MemoryPartition(channel, index, this.#limits));
+    if (isCompacted)
+      for (const partition of created) partition.enableCompaction(() => this.#doneBefore(partition, Infinity));
     this.#channels.set(channel, created);
   }
 
@@ -103,10 +105,10 @@ export class MemoryStore {
     }
   }
 
-  /** The lowest committed offset of the groups that read a partition, or 0 if there are none. */
-  #doneBefore(partition: MemoryPartition): number {
+  /** The lowest committed offset of the groups that read a partition, or `withoutGroups` if there are none. */
+  #doneBefore(partition: MemoryPartition, withoutGroups = 0): number {
     const groups = [...this.#groups.values()].filter((group) => group.knows(partition));
-    return groups.length === 0 ? 0 : Math.min(...groups.map((group) => group.committed(partition)));
+    return groups.length === 0 ? withoutGroups : Math.min(...groups.map((group) => group.committed(partition)));
   }
 
   #isFirst({ dedupe }: OutgoingMessage, nowMs: number): boolean {
@@ -136,6 +138,10 @@ export class MemoryStore {
       return new TrunklineError('ENGINE_REFUSED', `channel ${channel} has no partition ${index}`);
     }
     if (partition.makeRoomFor(message)) return partition;
+    if (partition.isCompacted) {
+      const detail = `${channel}: partition ${index} is full with the latest values of its keys`;
+      return new TrunklineError('OVERLOADED', `${detail}; delete keys, or raise maxMessages or maxBytes of the store`);
+    }
     const advice = 'start a worker, or raise maxMessages or maxBytes of the store';
     return new TrunklineError(
       'OVERLOADED',

@@ -101,12 +101,13 @@ export class MemorySubscription implements Subscription, Member {
       });
     };
     this.#byAssigned.set(assigned, partition);
-    this.#states.set(partition, { assigned, stop: partition.onAppend(wake), next: offset });
+    const state: ReadState = { assigned, stop: partition.onAppend(wake, () => state.next), next: offset };
+    this.#states.set(partition, state);
     wake();
   }
 
   /** Reads the given range, then closes the subscription. */
-  takeHistory(partitions: readonly MemoryPartition[], { since, until }: HistoryMode): void {
+  takeHistory(partitions: readonly MemoryPartition[], { since, until, catchUp }: HistoryMode): void {
     const history = new HistoryWatch(() => void this.close(0));
     this.#history = history;
     for (const partition of partitions) {
@@ -115,7 +116,7 @@ export class MemorySubscription implements Subscription, Member {
       const first = historyOffset(since, ends.start, ends, offsetAt);
       const end = historyOffset(until, ends.end, ends, offsetAt);
       if (first >= end) continue;
-      history.expect(partition.channel, partition.index, end);
+      history.expect(partition.channel, partition.index, catchUp === true && until === undefined ? Infinity : end);
       this.take(partition, first);
     }
     history.begin();
@@ -140,9 +141,13 @@ export class MemorySubscription implements Subscription, Member {
     const end = this.#history === undefined ? Infinity : (this.#history.endOf(channel, index) ?? 0);
     if (state.next >= end) return state.assigned.advance(end); // The rest of the range was dropped.
     while (!state.assigned.full && state.next < end) {
-      const delivery = partition.at(state.next);
-      if (delivery === undefined) return;
-      state.next += 1;
+      const delivery = partition.from(state.next);
+      if (delivery === undefined || delivery.offset >= end) {
+        state.next = Math.min(partition.endOffset, end); // The offsets in between were compacted.
+        state.assigned.advance(state.next);
+        return this.#history?.reachedEnd(state.assigned, state.next);
+      }
+      state.next = delivery.offset + 1;
       state.assigned.offer(delivery);
     }
   }
