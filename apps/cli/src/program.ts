@@ -10,6 +10,7 @@ import { addGroups } from './commands/groups.js';
 import { addQueues } from './commands/queues.js';
 import { addRecords } from './commands/records.js';
 import { addTopics } from './commands/topics.js';
+import { addTransactions } from './commands/transactions.js';
 import { attachHost, duration } from './commands/run.js';
 import type { Host } from './core/host.js';
 import { VERSION } from './version.js';
@@ -21,6 +22,7 @@ const COMMANDS = [
   addDev,
   addTopics,
   addGroups,
+  addTransactions,
   addRecords,
   addCalls,
   addQueues,

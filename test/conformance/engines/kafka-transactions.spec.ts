@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { Bus, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -12,6 +12,8 @@ import {
   until,
   whyLeftOut,
 } from '@trunkline/testing';
+import { describeTransactionBatches } from './transaction-batches.js';
+import { WITHOUT_VERIFICATION, describeTransactionCommands } from './transaction-commands.js';
 import { startTrunkline } from './trunkline-process.js';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 110;
@@ -40,12 +42,18 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'transactional 
   let server: ApacheKafka;
   const open: { close(): Promise<unknown> }[] = [];
   beforeAll(async () => {
-    server = await startApacheKafka({ port: PORT });
+    server = await startApacheKafka({
+      port: PORT,
+      properties: { ...WITHOUT_VERIFICATION, 'group.initial.rebalance.delay.ms': '0' },
+    });
   }, WAIT_MS);
   afterEach(async () => {
     for (const each of open.splice(0).toReversed()) await each.close();
   }, WAIT_MS);
   afterAll(() => server?.close(), WAIT_MS);
+
+  describe('batches', () => describeTransactionBatches(() => server.bootstrap));
+  describe('the CLI', () => describeTransactionCommands(() => server.bootstrap));
 
   function createBus(service: string): Bus {
     const engine = kafka({ brokers: [server.bootstrap] });

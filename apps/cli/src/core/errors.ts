@@ -31,6 +31,7 @@ const BROKER_REJECTION = 'the broker rejected the request';
 const EXPLANATIONS: Readonly<Record<string, string>> = {
   UNKNOWN_TOPIC_OR_PARTITION: 'not found; "trunkline topics list" shows the existing topics',
   GROUP_ID_NOT_FOUND: 'not found; "trunkline groups list" shows the existing groups',
+  TRANSACTIONAL_ID_NOT_FOUND: 'not found; "trunkline transactions list" shows the existing IDs',
   UNKNOWN_MEMBER_ID: 'the group has active members',
   NON_EMPTY_GROUP: 'the group has active members; stop them first',
 };
