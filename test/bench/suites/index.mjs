@@ -14,6 +14,8 @@ import { redisSuite } from './redis.mjs';
 import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
 import { startSuite } from './start.mjs';
+import { tablesSuite } from './tables.mjs';
+import { transactionsSuite } from './transactions.mjs';
 import { timedJobsSuite } from './timed-jobs.mjs';
 
 /** The suites by name. `--only` selects every suite whose name contains its value. */
@@ -29,6 +31,8 @@ export const suites = {
   client: clientSuite,
   kafka: kafkaSuite,
   redis: redisSuite,
+  transactions: transactionsSuite,
+  tables: tablesSuite,
   start: startSuite,
   developer: developerSuite,
   'cluster-boot': clusterBootSuite,

@@ -1,0 +1,73 @@
+// Transactions on Trunkline's broker against Apache Kafka, and transactional handlers against the released commit. The
+// servers stay up for all runs, so that the JVM is warm.
+import { fileURLToPath } from 'node:url';
+import { RELEASED_COMMIT, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
+import { median, runRole } from '../lib/measure.mjs';
+import { hasApacheKafka, startApacheKafka, startBroker } from '../lib/servers.mjs';
+
+const TRANSFORM = { recordsPerTransaction: 10, warmMs: 1_000, measureMs: 1_500 };
+const HANDLER = { warmMs: 1_000, measureMs: 2_000 };
+/** Each backlog lasts for about the measured time or longer. */
+const BACKLOG = { current: 60_000, released: 10_000 };
+const HANDLER_ROLE = fileURLToPath(new URL('../roles/transactional-handler.mjs', import.meta.url));
+
+/** Runs the measurements in turns, alternating their order, and returns the median rate of each. */
+async function medianRates(runs, measurements) {
+  const rates = measurements.map(() => []);
+  for (let run = 0; run < runs; run++) {
+    const order = [...measurements.keys()];
+    for (const index of run % 2 === 0 ? order : order.toReversed())
+      rates[index].push((await measurements[index](`bench-${index}-${run}`)).perSecond);
+  }
+  return rates.map(median);
+}
+
+async function compareBrokers(report, runs, kafka) {
+  const brokers = [await startBroker('os'), await startBroker('group-commit')];
+  try {
+    const transform =
+      ({ port }) =>
+      (name) =>
+        runRole('transform.mjs', { port, name, ...TRANSFORM });
+    const [os, flushed, yardstick] = await medianRates(runs, [...brokers, ...(kafka ? [kafka] : [])].map(transform));
+    const row = {
+      name: 'consume-transform-produce, same client',
+      unit: 'transactions/s',
+      yardstickName: 'Apache Kafka',
+      yardstick,
+    };
+    report.add({ ...row, mode: 'os', ours: os, goal: { atLeast: 0.8 } });
+    report.add({ ...row, mode: 'group-commit', ours: flushed });
+  } finally {
+    for (const broker of brokers) await broker.stop();
+  }
+}
+
+async function compareReleases(report, runs, { port }) {
+  const trees = { current: SourceTree.current(), released: SourceTree.released() };
+  try {
+    const measurements = [];
+    for (const [version, tree] of Object.entries(trees)) {
+      const program = await tree.bundle(HANDLER_ROLE);
+      measurements.push((name) => runRole(program, { port, name, backlog: BACKLOG[version], ...HANDLER }));
+    }
+    const [ours, yardstick] = await medianRates(runs, measurements);
+    const row = { name: 'transactional handler, 4 partitions', mode: 'Apache Kafka', unit: 'messages/s' };
+    report.add({ ...row, ours, yardstickName: RELEASED_COMMIT, yardstick, goal: { atLeast: 10 } });
+  } finally {
+    for (const tree of Object.values(trees)) tree.close();
+  }
+}
+
+export async function transactionsSuite(report, runs) {
+  const kafka = hasApacheKafka() ? await startApacheKafka() : undefined;
+  try {
+    const reason = kafka === undefined ? 'Apache Kafka is missing (npm run kafka:jars)' : whyUnavailable();
+    // The handlers go first: their transactions also warm up the JVM for the comparison of the brokers.
+    if (reason === undefined) await compareReleases(report, runs, kafka);
+    else console.log(`left out: transactional handlers: ${reason}`);
+    await compareBrokers(report, runs, kafka);
+  } finally {
+    await kafka?.stop();
+  }
+}
