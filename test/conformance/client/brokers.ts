@@ -94,11 +94,16 @@ export function nodePorts(overrides: Partial<ClientPorts> = {}): ClientPorts {
   };
 }
 
-const OUR_SETTINGS = { 'auto.create.topics.enable': 'false', 'group.initial.rebalance.delay.ms': '0' };
+const OUR_SETTINGS = {
+  'auto.create.topics.enable': 'false',
+  'group.initial.rebalance.delay.ms': '0',
+  'group.consumer.min.heartbeat.interval.ms': '50',
+  'group.consumer.heartbeat.interval.ms': '50',
+};
 
 export const trunkline: TestedBroker = {
   name: 'Trunkline',
-  has: { transactions: false, consumerGroups: false, shareGroups: false },
+  has: { transactions: false, consumerGroups: true, shareGroups: false },
   start: async (config = {}) => {
     const test = await startTestBroker({ network: new NodeNetwork(), config: { ...OUR_SETTINGS, ...config } });
     const { host, port } = test.broker.addresses[0]!.advertised;

@@ -217,7 +217,10 @@ function describeConsumerProtocol(tested: TestedBroker): void {
 
 describe('the consumer protocol on a broker that does not support it', () => {
   it('fails with UNSUPPORTED_BROKER', async () => {
-    const fixture = await GroupFixture.start(trunkline);
+    const fixture = await GroupFixture.start({
+      ...trunkline,
+      start: () => trunkline.start({ 'group.coordinator.rebalance.protocols': 'classic' }),
+    });
     const probe = fixture.member({ groupId: fixture.name('old'), topics: ['nothing'], protocol: 'consumer' });
     await expect(probe.member.ready).rejects.toMatchObject({ code: 'UNSUPPORTED_BROKER' });
     await fixture.close();

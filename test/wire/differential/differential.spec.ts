@@ -23,6 +23,7 @@ const SETTINGS = {
   'num.partitions': '2',
   'offsets.topic.num.partitions': '4',
   'group.initial.rebalance.delay.ms': '0',
+  'group.consumer.assignment.interval.ms': '0',
   'auto.create.topics.enable': 'true',
 };
 

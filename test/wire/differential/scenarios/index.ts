@@ -2,6 +2,7 @@ import type { Scenario } from '../scenario.js';
 import { ALTER_CONFIGS } from './alter-configs.js';
 import { CONFIGS } from './configs.js';
 import { CONNECTION } from './connection.js';
+import { CONSUMER_GROUPS } from './consumer-groups.js';
 import { FEATURES } from './features.js';
 import { FETCH } from './fetch.js';
 import { FETCH_SESSIONS } from './fetch-sessions.js';
@@ -34,6 +35,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...LOG_DIRS,
   ...GROUPS,
   ...GROUP_OFFSETS,
+  ...CONSUMER_GROUPS,
   ...TRANSACTIONAL_OFFSETS,
   ...FEATURES,
 ];
