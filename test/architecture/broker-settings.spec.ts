@@ -6,7 +6,6 @@ import { readSourceTree } from './source-tree.js';
 /** Files that define, validate or list settings without acting on them. */
 const TABLES = /\/config\/([a-z-]+-configs|[a-z-]+-settings|setting-[a-z]+)\.ts$/;
 const READ_WITHOUT_EFFECT = new Set([
-  'transaction.max.timeout.ms', // Chooses the error for a transactional producer, which is rejected either way.
   'controller.quorum.bootstrap.servers', // Read only to warn that it does not form a cluster.
 ]);
 

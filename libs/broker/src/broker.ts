@@ -1,6 +1,5 @@
 import {
   type Address,
-  ApiError,
   type Clock,
   type Compression,
   type Crc32c,
@@ -56,6 +55,7 @@ import { Router } from './server/router.js';
 import { Scheduler } from './server/scheduler.js';
 import { Server } from './server/server.js';
 import { StartFault, directoryError, listenerError } from './start-fault.js';
+import { openTransactions } from './transactions/open-transactions.js';
 
 /** A broker's config and its platform dependencies. */
 export interface BrokerOptions {
@@ -255,6 +255,7 @@ async function start(options: BrokerOptions, closeStack: CloseStack, create: Cre
   closeStack.add(() => server.drain());
   closeStack.add(async () => delayed.stop()); // Parked fetches would hold up the drain.
   closeStack.add(async () => groups.drain()); // So would group members that wait for a rebalance.
+  closeStack.add(async () => components.transactions.drain());
   closeStack.add(() => server.stopListening());
   const bound: BoundListener[] = [];
   for (const listener of config.listeners) bound.push(await bind(server, listener));
@@ -350,8 +351,10 @@ async function openComponents(
   const groupOptions = { runId: options.runId, stateBytesMax: limits.groupStateBytesMax };
   const groups = await GroupCoordinator.open({ ...platform, ...groupOptions, metadata, autoTopics, replicas, markers });
   closeStack.add(async () => groups.close());
-  const transactionVerifier = { verify: () => Promise.reject(new ApiError('COORDINATOR_NOT_AVAILABLE')) };
-  const node = { peers, controllerChannel, activeController, forwarding, quorum, transactionVerifier };
+  const coordinating = { ...platform, metadata, autoTopics, replicas, peers, markers, producerIds };
+  const transactional = await openTransactions({ ...coordinating, stateBytesMax: limits.transactionStateBytesMax });
+  closeStack.add(async () => transactional.transactions.close());
+  const node = { peers, controllerChannel, activeController, forwarding, quorum, ...transactional };
   const data = {
     directoryId,
     directories,

@@ -17,6 +17,7 @@ import type { LateTransactions } from './replica/transactions/late-transactions.
 import type { MarkerWriter } from './replica/transactions/marker-writer.js';
 import type { BrokerMetrics } from './server/metrics.js';
 import type { Scheduler } from './server/scheduler.js';
+import type { TransactionCoordinator } from './transactions/transaction-coordinator.js';
 import type { TransactionVerifier } from './transactions/transaction-verifier.js';
 
 /**
@@ -69,6 +70,8 @@ export interface BrokerComponents {
   readonly producerIds: ProducerIds;
   /** The consumer groups that this node coordinates. */
   readonly groups: GroupCoordinator;
+  /** The transactions that this node coordinates. */
+  readonly transactions: TransactionCoordinator;
   /** Confirms transactional writes with their coordinator. */
   readonly transactionVerifier: TransactionVerifier;
 }

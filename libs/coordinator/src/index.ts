@@ -14,3 +14,8 @@ export * from './group/requests.js';
 export * from './group/subscription.js';
 export * from './shard-runtime.js';
 export * from './state-machine.js';
+export type { TransactionMemory } from './transaction/transaction-memory.js';
+export * from './transaction/transaction-record-codec.js';
+export * from './transaction/transaction-records.js';
+export * from './transaction/transaction-requests.js';
+export * from './transaction/transaction-shard.js';

@@ -116,6 +116,7 @@ export type {
 } from './controller/topics/topic-control.js';
 export {
   OFFSETS_TOPIC,
+  TRANSACTION_STATE_TOPIC,
   TopicAutoCreation,
   type CreateTopics,
   type TopicAutoCreationOptions,

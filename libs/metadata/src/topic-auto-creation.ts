@@ -86,6 +86,40 @@ export class TopicAutoCreation {
     if (outcome?.error !== undefined && outcome.error.code !== 'TOPIC_ALREADY_EXISTS') throw outcome.error;
   }
 
+  /**
+   * Creates `__transaction_state` as {@link createOffsetsTopic} does its topic. Settings that are unset follow those of
+   * the offsets topic, so that a cluster that replicates its groups also replicates its transactions.
+   */
+  async createTransactionStateTopic(): Promise<void> {
+    const { manager, statics } = this.options;
+    if (manager.image.topics.byName(TRANSACTION_STATE_TOPIC) !== undefined) return;
+    const setOr = (name: string, fallback: number): number =>
+      statics.values.has(name) ? this.#number(name) : fallback;
+    const replicationFactor = setOr(
+      'transaction.state.log.replication.factor',
+      this.#number('offsets.topic.replication.factor'),
+    );
+    const segmentBytes = Math.max(this.#number('transaction.state.log.segment.bytes'), SEGMENT_BYTES_MIN);
+    const requested: NewTopic = {
+      name: TRANSACTION_STATE_TOPIC,
+      partitionCount: setOr('transaction.state.log.num.partitions', this.#number('offsets.topic.num.partitions')),
+      replicationFactor,
+      assignments: [],
+      configs: [
+        { name: 'cleanup.policy', value: 'compact' },
+        { name: 'compression.type', value: 'uncompressed' },
+        {
+          name: 'min.insync.replicas',
+          value: String(setOr('transaction.state.log.min.isr', replicationFactor < 3 ? 1 : 2)),
+        },
+        { name: 'segment.bytes', value: String(segmentBytes) },
+        { name: 'unclean.leader.election.enable', value: 'false' },
+      ],
+    };
+    const [outcome] = await this.#createTopics([requested]);
+    if (outcome?.error !== undefined && outcome.error.code !== 'TOPIC_ALREADY_EXISTS') throw outcome.error;
+  }
+
   async #createWithDefaults(names: readonly string[]): Promise<readonly Pick<CreateTopicOutcome, 'name' | 'error'>[]> {
     if (names.length === 0) return [];
     const requested = names.map((name) => this.#defaultTopic(name));
@@ -118,5 +152,7 @@ export class TopicAutoCreation {
 const WARN_EVERY_MS = 10_000;
 /** The topic in which groups store their state. */
 export const OFFSETS_TOPIC = '__consumer_offsets';
+/** The topic in which transaction coordinators store their state. */
+export const TRANSACTION_STATE_TOPIC = '__transaction_state';
 /** The minimum of segment.bytes. */
 const SEGMENT_BYTES_MIN = 1024 * 1024;

@@ -19,6 +19,7 @@ export class Prometheus {
     this.#cluster(broker);
     this.#replicas(broker);
     this.#quorum();
+    this.#coordinator();
   }
 
   text(): Promise<string> {
@@ -168,6 +169,30 @@ export class Prometheus {
     this.#gauges('kafka_server_replicafetchermanager', [
       ['maxlag', 'Largest lag of a follower on this broker, in records', (stats) => stats.followerLagMax],
     ]);
+  }
+
+  /** Metrics of the transactions that this node coordinates. */
+  #coordinator(): void {
+    const prefix = 'trunkline_transactions';
+    const gauges = [
+      ['ids', 'Transactional ids that have not expired', 'transactionalIds'],
+      ['open', 'Open transactions', 'open'],
+      ['completing', 'Transactions whose markers are being written', 'completing'],
+      ['oldest_open_ms', 'Age of the oldest open transaction', 'oldestOpenMs'],
+      ['state_bytes', 'Estimated heap of the transaction state', 'stateBytes'],
+    ] as const;
+    const counters = [
+      ['committed', 'Transactions committed', 'committed'],
+      ['aborted', 'Transactions aborted, including by timeout', 'aborted'],
+      ['timed_out', 'Transactions that exceeded their timeout', 'timedOut'],
+      ['marker_retries', 'Marker writes that failed and were retried', 'markerRetries'],
+    ] as const;
+    for (const [name, help, field] of gauges) {
+      this.#gauge(`${prefix}_${name}`, help, () => this.#stats.transactions?.[field] ?? 0);
+    }
+    for (const [name, help, field] of counters) {
+      this.#counter(`${prefix}_${name}_total`, help, () => this.#stats.transactions?.[field] ?? 0);
+    }
   }
 
   #quorum(): void {

@@ -116,7 +116,6 @@ const KAFKA_4: readonly string[] = [
   'socket.receive.buffer.bytes',
   'socket.send.buffer.bytes',
   'telemetry.max.bytes',
-  'transaction.remove.expired.transaction.cleanup.interval.ms',
   'transaction.state.log.load.buffer.size',
   'transaction.two.phase.commit.enable',
   'unstable.api.versions.enable',

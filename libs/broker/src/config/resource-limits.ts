@@ -23,6 +23,8 @@ export interface ResourceLimits {
   readonly producerEntriesMax: number;
   /** trunkline.group.state.max.bytes */
   readonly groupStateBytesMax: number;
+  /** trunkline.transaction.state.max.bytes */
+  readonly transactionStateBytesMax: number;
   /** Partitions in all fetch sessions. */
   readonly sessionPartitionsMax: number;
   /** Partitions in all parked fetches. */
@@ -39,6 +41,7 @@ export function resourceLimits(config: BrokerConfig, { heapBytes = 2048 * MIB }:
       heapBytes / HEAP_BYTES_PER_PRODUCER,
     ),
     groupStateBytesMax: configured(config.integer('trunkline.group.state.max.bytes'), heapBytes / 8),
+    transactionStateBytesMax: configured(config.integer('trunkline.transaction.state.max.bytes'), heapBytes / 16),
     sessionPartitionsMax: Math.min(500_000, Math.floor(heapBytes / HEAP_BYTES_PER_SESSION_PARTITION)),
     parkedPartitionsMax: Math.floor(heapBytes / 8 / PARKED_PARTITION_BYTES),
   };

@@ -56,6 +56,11 @@ import { removeRaftVoter } from './quorum/81-remove-raft-voter.js';
 import { updateRaftVoter } from './quorum/82-update-raft-voter.js';
 import { rejectedOnSingleNode } from './quorum/single-node-voters.js';
 import { withLoggerLevels } from './admin/broker-loggers.js';
+import { addPartitionsToTxn } from './transactions/24-add-partitions-to-txn.js';
+import { addOffsetsToTxn } from './transactions/25-add-offsets-to-txn.js';
+import { endTxn } from './transactions/26-end-txn.js';
+import { describeTransactions } from './transactions/65-describe-transactions.js';
+import { listTransactions } from './transactions/66-list-transactions.js';
 import { forwarded } from './controller/forwarded.js';
 
 /**
@@ -83,6 +88,11 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     deleteRecords,
     initProducerId,
     offsetForLeaderEpoch,
+    addPartitionsToTxn,
+    addOffsetsToTxn,
+    endTxn,
+    describeTransactions,
+    listTransactions,
     writeTxnMarkers,
     txnOffsetCommit,
     describeConfigs,

@@ -1,5 +1,6 @@
 import { topicConfigText } from '@trunkline/metadata';
 import type { BrokerComponents } from '../components.js';
+import type { TransactionStats } from '../transactions/transaction-stats.js';
 import { type PartitionStats, partitionStats } from './partition-stats.js';
 
 /** The state of the metadata quorum, as this node sees it. */
@@ -32,6 +33,8 @@ export interface BrokerStats {
   /** All metadata records below this offset have been applied. */
   readonly metadataOffset: number;
   readonly quorum: QuorumStats;
+  /** The transactions that this node coordinates. */
+  readonly transactions?: TransactionStats;
 }
 
 /** Visits every partition, so it is meant for scrapes and not for requests. */
@@ -51,6 +54,7 @@ export function collectStats(components: BrokerComponents): BrokerStats {
     fencedBrokers,
     metadataOffset: image.endOffset,
     quorum: quorumStats(components),
+    transactions: components.transactions.stats(),
   };
 }
 

@@ -49,7 +49,7 @@ const GROUPS: readonly ConfigDefinition[] = [
   define('offsets.topic.compression.codec', 'INT', '0', 'The codec of __consumer_offsets: 0, none.'),
 ];
 
-/** Transaction configs. They are accepted and reported; the broker has no transaction coordinator. */
+/** The transaction coordinator and its log. */
 const TRANSACTIONS: readonly ConfigDefinition[] = [
   define('transaction.max.timeout.ms', 'INT', '900000', 'Maximum transaction timeout.', {
     check: atLeast(1),
@@ -57,15 +57,33 @@ const TRANSACTIONS: readonly ConfigDefinition[] = [
   define('transactional.id.expiration.ms', 'INT', '604800000', 'Milliseconds an unused transactional id is kept.', {
     check: atLeast(1),
   }),
-  define('transaction.state.log.num.partitions', 'INT', '50', 'Partitions of __transaction_state.', {
-    check: between(1, 10_000),
-  }),
-  define('transaction.state.log.replication.factor', 'SHORT', '1', 'Replicas of __transaction_state.', {
-    check: atLeast(1),
-  }),
-  define('transaction.state.log.min.isr', 'INT', '1', 'min.insync.replicas of __transaction_state.', {
-    check: atLeast(1),
-  }),
+  define(
+    'transaction.state.log.num.partitions',
+    'INT',
+    '50',
+    'Partitions of __transaction_state. If unset, offsets.topic.num.partitions applies.',
+    {
+      check: between(1, 10_000),
+    },
+  ),
+  define(
+    'transaction.state.log.replication.factor',
+    'SHORT',
+    '1',
+    'Replicas of __transaction_state. If unset, offsets.topic.replication.factor applies.',
+    {
+      check: atLeast(1),
+    },
+  ),
+  define(
+    'transaction.state.log.min.isr',
+    'INT',
+    '1',
+    'min.insync.replicas of __transaction_state. If unset, 2 with three or more replicas.',
+    {
+      check: atLeast(1),
+    },
+  ),
   define('transaction.state.log.segment.bytes', 'INT', '104857600', 'Segment size of __transaction_state.', {
     check: atLeast(1),
   }),
@@ -77,6 +95,13 @@ const TRANSACTIONS: readonly ConfigDefinition[] = [
     {
       check: atLeast(1),
     },
+  ),
+  define(
+    'transaction.remove.expired.transaction.cleanup.interval.ms',
+    'INT',
+    '3600000',
+    'Interval between checks for expired transactional ids.',
+    { check: atLeast(1) },
   ),
   define(
     'transaction.partition.verification.enable',

@@ -98,6 +98,13 @@ const LIMITS: readonly ConfigDefinition[] = [
     'Estimated heap for committed offsets, and the same again for group members. -1: derived from the heap size.',
     { check: atLeast(-1) },
   ),
+  define(
+    'trunkline.transaction.state.max.bytes',
+    'LONG',
+    '-1',
+    'Estimated heap for transactional ids, and the same again for their partitions. -1: derived from the heap size.',
+    { check: atLeast(-1) },
+  ),
   define('queued.max.requests', 'INT', '500', 'Requests in progress before reading pauses.', { check: atLeast(1) }),
   define(
     'max.connections',

@@ -7,6 +7,7 @@ import {
 } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
 import { handler } from '../../server/handler.js';
+import type { ShardEndpoint } from '../../shard-host.js';
 import { partitionError } from '../partition-error.js';
 
 const KEY_TYPES = { group: 0, transaction: 1, share: 2 } as const;
@@ -17,14 +18,13 @@ const BATCH_SINCE = 4;
 type Coordinator = NonNullable<FindCoordinatorResponse['coordinators']>[number];
 
 /**
- * FindCoordinator (10), v0 to v6: returns the address of a group's coordinator on the client's listener.
+ * FindCoordinator (10), v0 to v6: returns the address of a group's or transaction's coordinator on the client's listener.
  *
- * The first request creates `__consumer_offsets` and waits for it. Kafka returns COORDINATOR_NOT_AVAILABLE until then,
+ * The first request creates the internal topic and waits for it. Kafka returns COORDINATOR_NOT_AVAILABLE until then,
  * which a client that does not retry never gets past. An empty group id has a coordinator too. Up to v3 there is one
  * key; from v4 there are several, each with its own error.
  *
- * Transaction (1) and share group (2) coordinators are not supported. They get INVALID_REQUEST, as disabled share
- * groups do in Kafka, so that the client fails immediately instead of retrying indefinitely.
+ * An unsupported key type gets INVALID_REQUEST, so that the client fails instead of retrying indefinitely.
  */
 export const findCoordinator = handler({
   api: FindCoordinator,
@@ -53,18 +53,23 @@ async function find(
   listenerName: string,
 ): Promise<Coordinator> {
   try {
-    if (keyType !== KEY_TYPES.group) throw new ApiError('INVALID_REQUEST', notServed(keyType));
-    const { nodeId, host, port } = await components.groups.find(key, listenerName);
+    const { nodeId, host, port } = await locate(key, keyType, components, listenerName);
     return { key, errorCode: 0, errorMessage: '', nodeId, host, port };
   } catch (reason) {
     return errorResult(key, partitionError(reason));
   }
 }
 
-function notServed(keyType: number): string {
-  if (keyType === KEY_TYPES.transaction) return 'this broker does not support transactions';
-  if (keyType === KEY_TYPES.share) return 'this broker does not support share groups';
-  return `unknown coordinator type ${keyType}`;
+function locate(
+  key: string,
+  keyType: number,
+  components: BrokerComponents,
+  listenerName: string,
+): Promise<ShardEndpoint> {
+  if (keyType === KEY_TYPES.group) return components.groups.find(key, listenerName);
+  if (keyType === KEY_TYPES.transaction) return components.transactions.find(key, listenerName);
+  if (keyType === KEY_TYPES.share) throw new ApiError('INVALID_REQUEST', 'this broker does not support share groups');
+  throw new ApiError('INVALID_REQUEST', `unknown coordinator type ${keyType}`);
 }
 
 function errorResult(key: string, error: ApiError): Coordinator {

@@ -1,0 +1,93 @@
+import { type TransactionPartitions, transactionPartitions } from '@trunkline/coordinator';
+import {
+  AddPartitionsToTxn,
+  type AddPartitionsToTxnRequest,
+  type AddPartitionsToTxnResponse,
+  errorCode,
+} from '@trunkline/protocol';
+import type { BrokerComponents } from '../../components.js';
+import { handler } from '../../server/handler.js';
+import { partitionError } from '../partition-error.js';
+import { transactionErrorCode } from './fenced-error.js';
+
+const FENCED_SINCE = 2;
+/** From this version on, the request comes from a broker and names several transactions (KIP-890). */
+const BATCH_SINCE = 4;
+
+type Transaction = AddPartitionsToTxnRequest['transactions'][number];
+type TopicResults = NonNullable<AddPartitionsToTxnResponse['resultsByTopicV3AndBelow']>;
+
+/**
+ * AddPartitionsToTxn (24), v0 to v5: adds partitions to a transaction, and opens it if necessary.
+ *
+ * All partitions are added or none: an unknown one gets UNKNOWN_TOPIC_OR_PARTITION, and the others then get
+ * OPERATION_NOT_ATTEMPTED. With `verifyOnly` (v4+), a partition outside the transaction gets TRANSACTION_ABORTABLE.
+ * Results are in the order of the request's transactions, on which the verifier relies.
+ */
+export const addPartitionsToTxn = handler({
+  api: AddPartitionsToTxn,
+  async handle(request, components, { apiVersion }) {
+    if (apiVersion < BATCH_SINCE)
+      return { throttleTimeMs: 0, resultsByTopicV3AndBelow: await add(single(request), components, apiVersion) };
+    const results = request.transactions.map(async (transaction) => ({
+      transactionalId: transaction.transactionalId,
+      topicResults: await add(transaction, components, apiVersion),
+    }));
+    return { throttleTimeMs: 0, errorCode: 0, resultsByTransaction: await Promise.all(results) };
+  },
+  failed(request, error, { apiVersion }) {
+    const code = errorCode(error.code);
+    if (apiVersion >= BATCH_SINCE) return { throttleTimeMs: 0, errorCode: code, resultsByTransaction: [] };
+    return { throttleTimeMs: 0, resultsByTopicV3AndBelow: resultsOf(partitionsOf(single(request)), () => code) };
+  },
+});
+
+function single(request: AddPartitionsToTxnRequest): Transaction {
+  return {
+    transactionalId: request.v3AndBelowTransactionalId,
+    producerId: request.v3AndBelowProducerId,
+    producerEpoch: request.v3AndBelowProducerEpoch,
+    verifyOnly: false,
+    topics: request.v3AndBelowTopics,
+  };
+}
+
+async function add(
+  transaction: Transaction,
+  { metadata, transactions }: BrokerComponents,
+  apiVersion: number,
+): Promise<TopicResults> {
+  const { transactionalId, producerId, producerEpoch, verifyOnly } = transaction;
+  const partitions = partitionsOf(transaction);
+  const exists = (topic: string, index: number): boolean =>
+    metadata.image.topics.byName(topic)?.partitions[index] !== undefined;
+  if (!transaction.topics.every(({ name, partitions: indexes }) => indexes.every((index) => exists(name, index)))) {
+    return resultsOf(partitions, (...at) =>
+      errorCode(exists(...at) ? 'OPERATION_NOT_ATTEMPTED' : 'UNKNOWN_TOPIC_OR_PARTITION'),
+    );
+  }
+  try {
+    const request = { kind: 'add', producerId, producerEpoch, partitions, verifyOnly } as const;
+    const { partitions: held } = await transactions.submit(transactionalId, request);
+    return resultsOf(partitions, (topic, index) =>
+      held.get(topic)?.has(index) === true ? 0 : errorCode('TRANSACTION_ABORTABLE'),
+    );
+  } catch (reason) {
+    const code = transactionErrorCode(partitionError(reason), apiVersion, FENCED_SINCE);
+    return resultsOf(partitions, () => code);
+  }
+}
+
+function partitionsOf({ topics }: Transaction): TransactionPartitions {
+  return transactionPartitions(topics.map(({ name, partitions }) => [name, partitions]));
+}
+
+function resultsOf(partitions: TransactionPartitions, codeOf: (topic: string, index: number) => number): TopicResults {
+  return [...partitions].map(([name, indexes]) => ({
+    name,
+    resultsByPartition: [...indexes].map((index) => ({
+      partitionIndex: index,
+      partitionErrorCode: codeOf(name, index),
+    })),
+  }));
+}
