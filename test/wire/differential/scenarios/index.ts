@@ -17,6 +17,7 @@ import { PRODUCE_BATCHES } from './produce-batches.js';
 import { PRODUCERS } from './producers.js';
 import { TOPICS } from './topics.js';
 import { TRANSACTIONAL_OFFSETS } from './transactional-offsets.js';
+import { TRANSACTIONS } from './transactions.js';
 
 /** All scenarios of the differential tests. Each family has its own file. */
 export const SCENARIOS: readonly Scenario[] = [
@@ -37,5 +38,6 @@ export const SCENARIOS: readonly Scenario[] = [
   ...GROUP_OFFSETS,
   ...CONSUMER_GROUPS,
   ...TRANSACTIONAL_OFFSETS,
+  ...TRANSACTIONS,
   ...FEATURES,
 ];
