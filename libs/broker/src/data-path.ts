@@ -9,7 +9,7 @@ import {
   type Random,
   type Uuid,
 } from '@trunkline/kernel';
-import { type CleanStop, ProducerBudget } from '@trunkline/log';
+import { type CleanStop, type LogCleaner, ProducerBudget } from '@trunkline/log';
 import { brokerConfigText, type MetadataManager, type ProducerIdBlock } from '@trunkline/metadata';
 import { AllocateProducerIds, errorName } from '@trunkline/protocol';
 import type { BrokerConfig } from './config.js';
@@ -26,6 +26,7 @@ import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';
 import { ProducerIds } from './producer-ids.js';
 import type { Partition } from './replica/partition.js';
+import { cleanerConfigOf, startLogCleaner } from './replica/log-cleaning.js';
 import { Purgatory } from './replica/purgatory.js';
 import { ReplicaRecovery } from './replica/recovery/replica-recovery.js';
 import { ReplicaManager } from './replica/replica-manager.js';
@@ -80,6 +81,7 @@ export class DataPath {
   readonly lateTransactions: LateTransactions;
   readonly flows: ReplicaFlows;
   readonly producerIds: ProducerIds;
+  readonly cleaner: LogCleaner;
   /** Called when a directory fails, after it has been taken offline. */
   onDirectoryFailed: (() => void) | undefined;
   readonly #assignments: DirectoryAssignments;
@@ -128,6 +130,7 @@ export class DataPath {
       count: config.integer('replication.quota.window.num'),
     });
     this.producerIds = new ProducerIds(() => this.#allocateProducerIds());
+    this.cleaner = startLogCleaner(options, directories);
   }
 
   /** Opens the logs of the partitions that are assigned to this node, and subscribes to metadata changes. */
@@ -151,6 +154,7 @@ export class DataPath {
     const path = new DataPath(options, directories);
     await metadata.subscribe(async (delta, image) => {
       path.flows.apply(delta, image);
+      if (delta.changedConfigs.length > 0) path.cleaner.reconfigure(cleanerConfigOf(options, image));
       await path.replicas.apply(delta, image);
       if (directories.all.length > 1) path.#assignments.compare(delta, image);
     });
@@ -264,6 +268,7 @@ export class DataPath {
     this.#assignments.close();
     this.delayed.close();
     this.replicas.close();
+    await this.cleaner.close();
     await this.directories.close(Number(this.#epoch));
   }
 }

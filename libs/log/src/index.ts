@@ -16,4 +16,5 @@ export { readOwnIdentity } from './files/log-identity.js';
 export { ProducerBudget } from './producers/producer-budget.js';
 export { type DamagedCopy } from './manager/damaged-copies.js';
 export { type LogFault, logFaultOf } from './log-fault.js';
+export * from './compaction/log-cleaner.js';
 export type * from './deprecated.js';

@@ -56,6 +56,11 @@ export interface Log {
 
   /** Retention keeps everything from this offset on, because other replicas may lack it. Default: `durableEnd`. */
   replicatedEnd: (() => Offset) | undefined;
+  /**
+   * Whether every replica is in sync. Otherwise compaction keeps expired tombstones and transaction markers, because a
+   * replica that missed one would keep the deleted key or the open transaction. Default: true.
+   */
+  isFullyReplicated?: (() => boolean) | undefined;
 
   /**
    * Checks the sequence of an idempotent producer (KIP-98), assigns offsets and the leader epoch, and appends. The
@@ -64,9 +69,9 @@ export interface Log {
    */
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo;
   /**
-   * Appends the leader's batches byte for byte. They start at `endOffset` or, in a compacted log, after it. Sequences
+   * Appends the leader's batches byte for byte. They must start at `endOffset`, also in a compacted log. Sequences
    * and sizes are not checked again, because the leader checked them (KAFKA-6003). Throws ApiError KAFKA_STORAGE_ERROR,
-   * or CORRUPT_MESSAGE for a gap in a log that is not compacted.
+   * or CORRUPT_MESSAGE for a gap.
    *
    * The log only borrows the batches' memory: the caller may reuse it once `durableEnd` has passed them.
    */
@@ -74,7 +79,8 @@ export interface Log {
   /**
    * Reads complete batches, from the one that contains `from` up to the last that starts before `until`. The result has
    * at most `bytesMax` bytes, except that `atLeastOne` always allows the first batch. A chunk may hold several batches.
-   * The call is synchronous if the tail cache holds them.
+   * The call is synchronous if the tail cache holds them. Batches that compaction has emptied do not count as the
+   * first batch.
    *
    * Records that are not durable yet are read too, so the caller limits visibility with `until`. The result ends before
    * a damaged batch. Throws ApiError OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE if the first batch is damaged, or
@@ -164,8 +170,16 @@ export interface LogConfig {
   readonly retentionBytes: number;
   /** Whether cleanup.policy includes `delete`. */
   readonly deletes: boolean;
-  /** Whether cleanup.policy includes `compact`. The log then allows offset gaps, but does not run compaction. */
+  /** Whether cleanup.policy includes `compact`. */
   readonly compacts: boolean;
+  /** delete.retention.ms. Default: one day. */
+  readonly deleteRetentionMs?: number;
+  /** min.compaction.lag.ms. Default: 0. */
+  readonly minCompactionLagMs?: number;
+  /** max.compaction.lag.ms. Default: no limit. */
+  readonly maxCompactionLagMs?: number;
+  /** min.cleanable.dirty.ratio. Default: 0.5. */
+  readonly minCleanableRatio?: number;
   /** message.timestamp.type */
   readonly timestampType: 'CreateTime' | 'LogAppendTime';
   /** max.message.bytes */

@@ -75,7 +75,7 @@ export const RECOVERY = [
     changes: [
       {
         file: 'libs/log/src/segment/segment-read.ts',
-        find: 'error = this.#contentError(bytes, at, looksAhead);',
+        find: 'error = this.#contentError(bytes, at);',
         replace: '',
       },
     ],

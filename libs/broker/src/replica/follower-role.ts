@@ -1,6 +1,6 @@
 import { ApiError, type Crc32c, type Epoch, type NodeId, type Offset, offset } from '@trunkline/kernel';
 import type { Log } from '@trunkline/log';
-import { batchesIn, type RecordBatch } from '@trunkline/records';
+import { batchesIn, type RecordBatch, trimPlaceholder } from '@trunkline/records';
 
 /** What a follower role needs of its partition. */
 export interface FollowingPartition {
@@ -103,8 +103,12 @@ export class FollowerRole {
     if (this.#ended) return undefined;
     const { log } = this.partition;
     const first = firstOf(chunks);
-    if (first !== undefined && first.baseOffset < log.endOffset)
-      return this.#takeFromInside(first, chunks, response, crc32c);
+    if (first !== undefined && first.baseOffset < log.endOffset) {
+      // A leader that does not compact may have copied placeholders, and sends them whole.
+      const trimmed = first.checksumHolds(crc32c) ? trimPlaceholder(first, log.endOffset, crc32c) : undefined;
+      if (trimmed === undefined) return this.#takeFromInside(first, chunks, response, crc32c);
+      return this.take([trimmed.bytes, chunks[0]!.subarray(first.sizeBytes), ...chunks.slice(1)], response, crc32c);
+    }
     this.#append(chunks, crc32c);
     if (response.logStartOffset > log.startOffset) return this.#moveStart(response);
     this.partition.updateLeaderWatermark(response.highWatermark);

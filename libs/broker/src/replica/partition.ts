@@ -72,6 +72,7 @@ export class Partition implements IsrProposer {
     });
     log.onDurable = (end) => this.#reached(end);
     log.replicatedEnd = () => this.highWatermark;
+    log.isFullyReplicated = () => this.#state.isr.length >= this.#state.replicas.length;
     log.onFailed = (reason) => {
       this.#end(new ApiError('KAFKA_STORAGE_ERROR', `the log of ${this.name} failed`, { cause: reason }));
       this.#context.logFailed?.();

@@ -15,6 +15,7 @@ export type Suffix = (typeof SUFFIX)[keyof typeof SUFFIX];
 export const EPOCH_FILE = 'leader-epoch-checkpoint';
 export const START_FILE = 'log-start-offset-checkpoint';
 export const RECOVERY_FILE = 'recovery-point-offset-checkpoint';
+export const CLEANER_FILE = 'cleaner-offset-checkpoint';
 export const IDENTITY_FILE = 'partition.metadata';
 /** Marker files of a replica that is moving to another data directory. See `ReplicaMark`. */
 export const FUTURE_FILE = 'future-replica';
@@ -35,7 +36,15 @@ export function offsetOfName(name: string, suffix: Suffix): Offset | undefined {
   return offset(Number(digits));
 }
 
-const FIXED_NAMES = new Set([EPOCH_FILE, START_FILE, RECOVERY_FILE, IDENTITY_FILE, FUTURE_FILE, REPLACED_FILE]);
+const FIXED_NAMES = new Set([
+  EPOCH_FILE,
+  START_FILE,
+  RECOVERY_FILE,
+  CLEANER_FILE,
+  IDENTITY_FILE,
+  FUTURE_FILE,
+  REPLACED_FILE,
+]);
 
 /** Whether a log writes a file of this name, finished or temporary. */
 export function isLogFile(name: string): boolean {

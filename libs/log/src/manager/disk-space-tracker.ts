@@ -70,6 +70,11 @@ export class DiskSpaceTracker {
       throw diskFullError('replication will resume');
   }
 
+  /** Whether compaction may write `bytes`. It frees space, so like followers it may use the first half of the reserve. */
+  canCompact(bytes: number): boolean {
+    return this.freeBytes - bytes >= this.options.reserveBytes / 2;
+  }
+
   /** Counts bytes that a log has queued for writing. */
   queued(bytes: number): void {
     this.#queuedBytes += bytes;

@@ -3,6 +3,7 @@ import { RecordBatch } from '@trunkline/records';
 import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from '../log.js';
 import { FutureLog } from './future-log.js';
 import type { PartitionLog } from '../partition/partition-log.js';
+import type { LogTransactions } from '../transactions/log-transactions.js';
 
 const QUEUED_TASKS_MAX = 4096;
 
@@ -38,6 +39,7 @@ export class MovableLog implements Log {
   onFailed: ((reason: Error) => void) | undefined;
   onDamaged: (() => void) | undefined;
   replicatedEnd: (() => Offset) | undefined;
+  isFullyReplicated: (() => boolean) | undefined;
   #current: PartitionLog;
   #future: FutureLog | undefined;
   /** The durable end that had been reported when the future log joined. `durableEnd` must not drop below it. */
@@ -71,6 +73,9 @@ export class MovableLog implements Log {
     const { durableEnd } = this.#current;
     if (this.#future?.isJoined !== true) return durableEnd;
     return offset(Math.max(this.#floor, Math.min(durableEnd, this.#future.log.durableEnd)));
+  }
+  get transactions(): LogTransactions {
+    return this.#current.transactions;
   }
   get isDamaged(): boolean {
     return this.current.isDamaged;
@@ -259,6 +264,8 @@ export class MovableLog implements Log {
     };
     log.onDamaged = () => this.onDamaged?.();
     log.replicatedEnd = () => this.replicatedEnd?.() ?? log.durableEnd;
+    // A copy in progress is a replica that may not have reached a tombstone yet.
+    log.isFullyReplicated = () => this.#future === undefined && (this.isFullyReplicated?.() ?? true);
   }
 
   #reportDurable(): void {

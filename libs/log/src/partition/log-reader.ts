@@ -1,8 +1,11 @@
 import { ApiError, asError, type Offset, systemCode } from '@trunkline/kernel';
-import { allowsGaps, SegmentDamage } from '../segment/batch-check.js';
+import { completeRead, startsEmpty } from '../compaction/compacted-read.js';
+import { SegmentDamage } from '../segment/batch-check.js';
 import type { EpochCache } from './epoch-cache.js';
 import type { LogConfig, LogRead, TimedOffset } from '../log.js';
 import type { LogOptions } from '../log-options.js';
+import { type LogWriter, storageError } from './log-writer.js';
+import type { TailCache } from './tail-cache.js';
 import type { SegmentChain } from '../segment/segment-chain.js';
 import { emptyRead, type ReadRange, type ReadRules, readSegment, spanAt } from '../segment/segment-read.js';
 import { findByTime, findLargestTime, type TimeSearch } from '../segment/time-lookup.js';
@@ -13,9 +16,9 @@ const REPORTS_MAX = 100;
 export interface ReadableLog {
   readonly chain: SegmentChain;
   readonly epochs: EpochCache;
+  readonly tail: TailCache;
+  readonly writer: Pick<LogWriter, 'writtenEnd' | 'flush'>;
   config(): LogConfig;
-  /** Everything below this offset is in the files. */
-  writtenEnd(): Offset;
   /** Called whenever a read finds damaged records. */
   onDamaged(): void;
 }
@@ -27,6 +30,8 @@ export class LogReader {
   #damagedOffset = -1;
   /** Incremented when a truncation starts and when it ends, so it is odd during one. */
   #generation = 0;
+  /** The latest replacement of segments by compaction, and whether it has succeeded. */
+  #replacement: { readonly settled: Promise<void>; isDone: boolean } | undefined;
 
   constructor(
     private readonly options: Pick<LogOptions, 'crc32c' | 'compression' | 'logger' | 'dir'>,
@@ -38,7 +43,6 @@ export class LogReader {
     return {
       crc32c: this.options.crc32c,
       epochs: this.log.epochs,
-      allowsGaps: allowsGaps(config),
       indexIntervalBytes: config.indexIntervalBytes,
       onIndexDamage: (damage) => this.#report('a log index is damaged', damage),
     };
@@ -50,21 +54,23 @@ export class LogReader {
   }
 
   /** See `Log.read`. */
-  async read(range: ReadRange): Promise<LogRead> {
-    const { chain } = this.log;
-    const span = spanAt(chain.all, chain.indexFor(range.from), this.log.writtenEnd());
-    if (range.from >= span.endOffset) return emptyRead(range.from); // Truncated since the read was requested.
-    const found = await this.#guarded(span.segment.path, () => readSegment(span, range, this.rules));
-    if (found === undefined || found.chunk.byteLength === 0) return emptyRead(range.from);
-    return { chunks: [found.chunk], sizeBytes: found.chunk.byteLength, nextOffset: found.nextOffset as Offset };
+  readLog(from: number, until: number, bytesMax: number, atLeastOne: boolean): LogRead | Promise<LogRead> {
+    const cached = this.log.tail.read(from, until, bytesMax, atLeastOne);
+    if (cached !== undefined && !startsEmpty(cached)) return cached;
+    return this.#readAndComplete({ from, until, bytesMax, atLeastOne }, cached);
+  }
+
+  /** Reads batches from one segment, exactly as they are in its file. */
+  read(range: ReadRange): Promise<LogRead> {
+    return this.#retryIfReplaced(() => this.#readSegment(range));
   }
 
   findByTime(timestampMs: number, from: Offset, until: Offset): Promise<TimedOffset | undefined> {
-    return this.#guarded(this.options.dir, () => findByTime(this.#search(from, until), timestampMs));
+    return this.#lookUp(() => findByTime(this.#search(from, until), timestampMs));
   }
 
   findLargestTime(from: Offset, until: Offset): Promise<TimedOffset | undefined> {
-    return this.#guarded(this.options.dir, () => findLargestTime(this.#search(from, until)));
+    return this.#lookUp(() => findLargestTime(this.#search(from, until)));
   }
 
   /** Runs a truncation. A read that overlaps it finds files that end early, which is not damage. */
@@ -77,9 +83,59 @@ export class LogReader {
     }
   }
 
+  /** Runs a replacement of segments. A read that fails because it has closed them waits for it, and starts again. */
+  async whileReplacing(replace: () => Promise<void>): Promise<void> {
+    const replacement = { settled: Promise.resolve().then(replace), isDone: false };
+    this.#replacement = replacement;
+    await replacement.settled;
+    replacement.isDone = true;
+  }
+
+  async #readAndComplete(range: ReadRange, cached: LogRead | undefined): Promise<LogRead> {
+    const first = cached ?? (await this.#readUncached(range));
+    if (!startsEmpty(first)) return first;
+    const readMore = (more: ReadRange): LogRead | Promise<LogRead> =>
+      this.log.tail.read(more.from, more.until, more.bytesMax, more.atLeastOne) ?? this.#readUncached(more);
+    return completeRead(first, range, readMore, this.options.crc32c);
+  }
+
+  async #readUncached(range: ReadRange): Promise<LogRead> {
+    const { writer } = this.log;
+    if (range.from >= writer.writtenEnd) await writer.flush((range.from + 1) as Offset); // It was evicted from the cache.
+    return this.read(range);
+  }
+
+  async #readSegment(range: ReadRange): Promise<LogRead> {
+    const { chain, writer } = this.log;
+    if (range.from < chain.first.baseOffset)
+      throw new ApiError('OFFSET_OUT_OF_RANGE', `offset ${range.from} was removed`);
+    const span = spanAt(chain.all, chain.indexFor(range.from), writer.writtenEnd);
+    if (range.from >= span.endOffset) return emptyRead(range.from); // Truncated since the read was requested.
+    const found = await this.#guarded(span.segment.path, () => readSegment(span, range, this.rules));
+    if (found === undefined || found.chunk.byteLength === 0) return emptyRead(range.from);
+    return { chunks: [found.chunk], sizeBytes: found.chunk.byteLength, nextOffset: found.nextOffset as Offset };
+  }
+
+  #lookUp(search: () => Promise<TimedOffset | undefined>): Promise<TimedOffset | undefined> {
+    return this.#retryIfReplaced(() => this.#guarded(this.options.dir, search));
+  }
+
+  async #retryIfReplaced<T>(read: () => Promise<T>): Promise<T> {
+    for (;;) {
+      const doneBefore = this.#replacement?.isDone === true ? this.#replacement : undefined;
+      try {
+        return await read();
+      } catch (reason) {
+        const isClosed = reason instanceof ApiError && reason.code === 'OFFSET_OUT_OF_RANGE';
+        if (!isClosed || this.#replacement === doneBefore) throw reason;
+        await this.#replacement?.settled.catch((failure: unknown) => Promise.reject(storageError(asError(failure))));
+      }
+    }
+  }
+
   #search(from: Offset, until: Offset): TimeSearch {
     const segments = this.log.chain.all;
-    const spans = segments.map((_, index) => spanAt(segments, index, this.log.writtenEnd()));
+    const spans = segments.map((_, index) => spanAt(segments, index, this.log.writer.writtenEnd));
     return { spans, from, until, rules: this.rules, codecs: this.options.compression };
   }
 

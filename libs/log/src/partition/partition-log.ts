@@ -1,6 +1,7 @@
 import { ApiError, asError, type Epoch, invariant, SerialQueue, type Offset, offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
-import { allowsGaps, SegmentDamage } from '../segment/batch-check.js';
+import { LogCompaction } from '../compaction/log-compaction.js';
+import { SegmentDamage } from '../segment/batch-check.js';
 import type { EpochCache } from './epoch-cache.js';
 import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from '../log.js';
 import { LogCheckpoints } from './log-checkpoints.js';
@@ -33,6 +34,8 @@ export class PartitionLog implements Log {
   onFailed: ((reason: Error) => void) | undefined;
   onDamaged: (() => void) | undefined;
   replicatedEnd: (() => Offset) | undefined;
+  isFullyReplicated: (() => boolean) | undefined;
+  readonly compaction: LogCompaction;
   #startOffset: Offset;
   #endOffset: Offset;
   #config: LogConfig;
@@ -85,8 +88,19 @@ export class PartitionLog implements Log {
       chain: this.#chain,
       epochs: this.#epochs,
       config: () => this.#config,
-      writtenEnd: () => this.#writer.writtenEnd,
+      tail: this.#tail,
+      writer: this.#writer,
       onDamaged: () => this.onDamaged?.(),
+    });
+    const internals = { chain: this.#chain, reader: this.#reader, tail: this.#tail, producers: this.#producers };
+    this.compaction = new LogCompaction(loaded.cleaned, {
+      ...internals,
+      options,
+      status: this,
+      isStopped: () => this.#stopped !== undefined,
+      roll: () => this.#roll(),
+      exclusively: (task) => this.#queue.run(task),
+      runMaintenance: (task) => this.#runMaintenance(task),
     });
   }
 
@@ -160,7 +174,7 @@ export class PartitionLog implements Log {
     for (const batch of batches) {
       this.#checkAppend(batch);
       invariant(batch.baseOffset >= this.#endOffset, 'a follower appends at or after its end offset');
-      if (batch.baseOffset > this.#endOffset && !allowsGaps(this.#config)) {
+      if (batch.baseOffset > this.#endOffset) {
         const problem = `${this.dir} ends at offset ${this.#endOffset}, but the next batch starts at ${batch.baseOffset}`;
         throw new ApiError('CORRUPT_MESSAGE', `${problem}: the source is missing records`);
       }
@@ -178,7 +192,7 @@ export class PartitionLog implements Log {
     }
     const end = Math.min(until, this.#endOffset);
     if (from >= end) return emptyRead(from);
-    return this.#tail.read(from, end, bytesMax, atLeastOne) ?? this.#readFiles(from, end, bytesMax, atLeastOne);
+    return this.#reader.readLog(from, end, bytesMax, atLeastOne);
   }
 
   async offsetForTime(timestampMs: number, until: Offset): Promise<TimedOffset | undefined> {
@@ -287,6 +301,7 @@ export class PartitionLog implements Log {
     this.#stopped = 'closed';
     this.#transactions.close();
     try {
+      await this.compaction.interrupt();
       const seal = (): Promise<void> => this.#sealer.close(this.#endOffset, () => this.#producerSnapshot());
       if (this.failed === undefined) await this.#queue.run(seal);
     } finally {
@@ -305,6 +320,7 @@ export class PartitionLog implements Log {
     this.onDurable = undefined;
     this.onFailed = undefined;
     this.#writer.abandon(new Error(`${this.dir} was closed without flushing`));
+    await this.compaction.interrupt();
     await this.#queue.idle();
     this.#tail.clear();
     this.#producers.clear();
@@ -373,12 +389,6 @@ export class PartitionLog implements Log {
     return encodeSnapshot(this.#producers.entries(), this.options.crc32c, transactions.unreplicated);
   }
 
-  async #readFiles(from: number, until: number, bytesMax: number, atLeastOne: boolean): Promise<LogRead> {
-    if (from >= this.#writer.writtenEnd) await this.#writer.flush((from + 1) as Offset); // It was evicted from the cache.
-    if (from < this.#chain.first.baseOffset) throw new ApiError('OFFSET_OUT_OF_RANGE', `offset ${from} was removed`);
-    return this.#reader.read({ from, until, bytesMax, atLeastOne });
-  }
-
   async #advanceStart(to: Offset): Promise<void> {
     if (to <= this.#startOffset) return;
     await this.#writer.flush(to); // A start offset beyond the synced data would leave a gap after a power failure.
@@ -391,7 +401,10 @@ export class PartitionLog implements Log {
   async #truncate(to: Offset, truncate: (log: LogState) => Promise<OffsetRange>): Promise<void> {
     this.#stopped ??= 'truncating';
     this.#sealer.invalidate();
+    const cleaning = this.compaction.interrupt();
+    if (cleaning !== undefined) await cleaning;
     await this.#runMaintenance(async () => {
+      await this.compaction.beforeTruncation(to);
       const { options: deps, dir } = this;
       const { rules } = this.#reader;
       const ends = { startOffset: this.#startOffset, endOffset: this.#endOffset };

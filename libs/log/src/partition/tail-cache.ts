@@ -155,6 +155,11 @@ export class TailCache {
     this.#free(freed);
   }
 
+  /** Evicts the batches that start before `offset`. */
+  dropBefore(offset: number): void {
+    while ((this.startOffset ?? offset) < offset) this.shrinkTo(this.#sizeBytes - 1);
+  }
+
   /** Drops the batches that contain offset `end` or later ones. */
   truncateTo(end: number): void {
     let freed = 0;

@@ -150,7 +150,7 @@ describe('damage in the active segment', () => {
     { compacts: false, batch: 4 },
     { compacts: false, batch: 9 },
     { compacts: true, batch: 4 },
-    { compacts: true, batch: 8 },
+    { compacts: true, batch: 9 },
   ])('is not mistaken for a gap or a torn tail (compacts: $compacts, batch $batch)', async ({ compacts, batch }) => {
     await write({ compacts });
     disk.kill();
@@ -208,20 +208,9 @@ describe('a gap in the batches of a leader', () => {
     return batch;
   };
 
-  it('is not copied', async () => {
-    const log = await write();
+  it.each([false, true])('is not copied (compacts: %s)', async (compacts) => {
+    const log = await write({ compacts });
     expect(() => log.appendAsFollower([leaderBatch(END + 2)])).toThrow(/CORRUPT_MESSAGE: .* ends at offset 60/);
     expect(log.endOffset).toBe(END);
-  });
-
-  it('is copied, read and recovered in a compacted log', async () => {
-    const log = await write({ compacts: true });
-    log.appendAsFollower([leaderBatch(70), leaderBatch(80), leaderBatch(82), leaderBatch(90)]);
-    await log.flush();
-    const offsets = [...range(0, END), 70, 71, 80, 81, 82, 83, 90, 91];
-    expect(await consume(log)).toEqual({ offsets });
-    expect(await consume(log, 75)).toEqual({ offsets: offsets.slice(-6) });
-    disk.kill();
-    expect(await consume(await open(false))).toEqual({ offsets });
   });
 });

@@ -1,9 +1,15 @@
 import { type Offset, offset } from '@trunkline/kernel';
-import { allowsGaps, SegmentDamage } from '../segment/batch-check.js';
+import {
+  type CleanerCheckpoint,
+  readCleanerCheckpoint,
+  removeCleanerCheckpoint,
+} from '../compaction/cleaner-checkpoint.js';
+import { SegmentDamage } from '../segment/batch-check.js';
 import { checkpointNumber, parseCheckpoint, readWhole, replaceFile } from '../files/checkpoint-file.js';
 import { DamagedLog } from '../damaged-log.js';
 import { EpochCache } from '../partition/epoch-cache.js';
 import {
+  CLEANER_FILE,
   EPOCH_FILE,
   fileName,
   IDENTITY_FILE,
@@ -41,6 +47,8 @@ export interface LoadedLog {
   readonly recoveryPoint: Offset;
   /** The indexes, the producer snapshot and the recovery point on disk describe the log up to its end. */
   readonly isCheckpointed: boolean;
+  /** Undefined if the log has not been compacted. */
+  readonly cleaned: CleanerCheckpoint | undefined;
 }
 
 /** Opens or creates a log directory, and recovers it after a crash. See "Recovery" in docs/internals/log.md. */
@@ -89,7 +97,24 @@ class LogLoader {
       endOffset: end,
       recoveryPoint: offset(this.#recoveryPoint),
       isCheckpointed: this.#hasCleanTail && end === endOffset,
+      cleaned: await this.#readCleaned(segments[0]!, end),
     };
+  }
+
+  async #readCleaned(first: Segment, end: Offset): Promise<CleanerCheckpoint | undefined> {
+    if (!this.#names.has(CLEANER_FILE)) return undefined;
+    const cleaned = await readCleanerCheckpoint(this.options);
+    if (cleaned === undefined || cleaned.cleanOffset > end) {
+      await removeCleanerCheckpoint(this.options);
+      return undefined;
+    }
+    // The first segment of a compacted log holds its oldest keys, which may have no other record.
+    const start = Math.max(this.#startOffset, cleaned.startOffset);
+    if (first.baseOffset <= start) return cleaned;
+    throw new DamagedLog(
+      `${this.#dir} is damaged: the log starts at offset ${start}, but its first segment starts at ${first.baseOffset}`,
+      `Restore the missing segment from a backup, or remove ${CLEANER_FILE} to continue without it; then restart the broker`,
+    );
   }
 
   async #openDir(): Promise<void> {
@@ -197,13 +222,12 @@ class LogLoader {
    * Loads the segments below the recovery point from their indexes, checking that each ends where the next starts.
    * Returns the index of the first segment that must be scanned.
    */
-  async #loadSealed(segments: readonly Segment[]): Promise<number> {
+  async #loadSealed(segments: Segment[]): Promise<number> {
     for (const [index, segment] of segments.entries()) {
       const next = segments[index + 1];
       if (next === undefined || next.baseOffset > this.#recoveryPoint) return index;
-      const end = await this.#endByIndexes(segment);
-      // A log rolls at its end offset, so even a compacted one has no gap between segments.
-      if (end !== next.baseOffset) await this.#rescanSealed(segment, next.baseOffset);
+      // No log has a gap between segments: it rolls at its end offset, and compaction keeps the offsets covered.
+      if ((await this.#endByIndexes(segment)) !== next.baseOffset) await this.#rescanSealed(segments, index);
       segment.sealed = true;
       await segment.releaseIfIdle();
       await segment.releaseIfIdle();
@@ -219,12 +243,18 @@ class LogLoader {
     return (await confirmsMaxTimestamp({ segment, endOffset }, this.#rules)) ? endOffset : undefined;
   }
 
-  async #rescanSealed(segment: Segment, nextBase: Offset): Promise<void> {
-    const scan = await this.#scan(segment, () => {});
-    if (scan.error !== undefined) throw corruptLog(segment, scan.position, scan.nextOffset, scan.error);
-    if (scan.nextOffset !== nextBase) {
-      throw corruptLog(segment, scan.position, scan.nextOffset, `the next segment starts at offset ${nextBase}`);
+  /** Rebuilds a segment's indexes. If it is the result of an interrupted merge, the segments it covers are removed. */
+  async #rescanSealed(segments: Segment[], index: number): Promise<void> {
+    const segment = segments[index]!;
+    const { error, position, nextOffset } = await this.#scan(segment, () => {});
+    if (error !== undefined) throw corruptLog(segment, position, nextOffset, error);
+    const next = segments.findIndex(({ baseOffset }) => baseOffset === nextOffset);
+    if (next <= index || nextOffset > this.#recoveryPoint) {
+      const problem = `the next segment starts at offset ${segments[index + 1]!.baseOffset}`;
+      throw corruptLog(segment, position, nextOffset, problem);
     }
+    await this.options.disk.syncDir(this.#dir); // The rename of a compacted segment may not be durable yet.
+    for (const covered of segments.splice(index + 1, next - index - 1)) await this.#remove(covered);
     await this.#seal(segment);
   }
 
@@ -320,7 +350,7 @@ class LogLoader {
   get #rules(): ReadRules {
     const { crc32c, config } = this.options;
     const { indexIntervalBytes } = config;
-    return { crc32c, epochs: this.#epochs, allowsGaps: allowsGaps(config), indexIntervalBytes };
+    return { crc32c, epochs: this.#epochs, indexIntervalBytes };
   }
 
   #scan(segment: Segment, onBatch: Parameters<typeof scanSegment>[2]): Promise<Scan> {
@@ -336,7 +366,11 @@ class LogLoader {
 
   /** Writes the producer snapshot that allows the segment starting at `at` to become the first of the log. */
   async #writeSnapshot(at: number): Promise<void> {
-    const bytes = encodeSnapshot(this.#producers.entries(), this.options.crc32c);
+    const bytes = encodeSnapshot(
+      this.#producers.entries(),
+      this.options.crc32c,
+      this.#producers.transactions.unreplicated,
+    );
     await replaceFile(this.options.disk, this.#dir, fileName(at, SUFFIX.producers), bytes);
   }
 

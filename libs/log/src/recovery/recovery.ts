@@ -24,7 +24,7 @@ export interface Scan {
 /** Reads a segment from the start, verifies each batch and passes it to `onBatch`. Rebuilds the segment's indexes. */
 export async function scanSegment(
   segment: Segment,
-  { crc32c, indexIntervalBytes, allowsGaps }: ReadRules,
+  { crc32c, indexIntervalBytes }: ReadRules,
   onBatch: (batch: RecordBatch) => void,
 ): Promise<Scan> {
   segment.resetIndexes();
@@ -49,9 +49,9 @@ export async function scanSegment(
         ? parseValidBatch(bytes, at, 0, crc32c)
         : `invalid batch size of ${size} bytes with ${left} bytes remaining`;
       if (typeof batch === 'string') return { ...current, error: batch };
-      const failure = sequenceError(batch, current, previous, allowsGaps);
+      const failure = sequenceError(batch, current, previous);
       if (failure !== undefined) return failure;
-      previous = { before: current, gap: batch.baseOffset - nextOffset, leaderEpoch: batch.leaderEpoch };
+      previous = { before: current, leaderEpoch: batch.leaderEpoch };
       segment.indexBatch(batch, current.position, indexIntervalBytes);
       onBatch(batch);
       nextOffset = batch.nextOffset;
@@ -67,26 +67,16 @@ export async function scanSegment(
 interface ScannedBatch {
   /** The scan position before the batch. */
   readonly before: Scan;
-  /** The number of offsets that the batch skipped. */
-  readonly gap: number;
   readonly leaderEpoch: number;
 }
 
 /**
  * Checks the fields that no checksum covers against the previous batch. The scan ends before the first suspect batch.
  */
-function sequenceError(
-  batch: RecordBatch,
-  current: Scan,
-  previous: ScannedBatch | undefined,
-  allowsGaps: boolean,
-): Scan | undefined {
+function sequenceError(batch: RecordBatch, current: Scan, previous: ScannedBatch | undefined): Scan | undefined {
   const { baseOffset, leaderEpoch } = batch;
-  if (baseOffset > current.nextOffset && !allowsGaps) {
+  if (baseOffset > current.nextOffset) {
     return { ...current, error: `base offset ${baseOffset} instead of ${current.nextOffset}`, isComplete: true };
-  }
-  if (previous !== undefined && previous.gap > 0 && baseOffset === current.nextOffset - previous.gap) {
-    return { ...previous.before, error: 'its base offset overlaps the next batch', isComplete: true };
   }
   // A sector that never reached the disk may hold just the first bytes of a batch, so this one can be torn.
   if (baseOffset < current.nextOffset)

@@ -1,13 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
 import { BATCH_HEADER_BYTES, batchBaseOffsetAt, batchNextOffsetAt, batchSizeAt, MAGIC } from '@trunkline/records';
-import type { LogConfig } from '../log.js';
 
 const MAGIC_AT = 16;
-
-/** Whether batches of a log may skip offsets. Only compaction removes batches from the middle of a segment. */
-export function allowsGaps({ compacts }: Pick<LogConfig, 'compacts'>): boolean {
-  return compacts;
-}
 
 /** A log file does not contain what was written to it. */
 export class SegmentDamage extends ApiError<'CORRUPT_MESSAGE'> {
@@ -25,8 +19,6 @@ export class SegmentDamage extends ApiError<'CORRUPT_MESSAGE'> {
 /** The constraints on the header of the next batch in a segment. */
 export interface ExpectedBatch {
   readonly offset: number;
-  /** Whether the base offset may be higher than `offset`. */
-  readonly mayFollowGap: boolean;
   /** The bytes from the start of the batch to the end of the segment. */
   readonly bytesLeft: number;
   /** The offset after the last record of the segment. */
@@ -35,7 +27,8 @@ export interface ExpectedBatch {
 
 /**
  * Describes what is wrong with the batch header at `at`, or returns undefined if it is valid. A batch's checksum covers
- * neither its length nor its base offset, so both are checked against the neighbouring batches.
+ * neither its length nor its base offset, so both are checked against the neighbouring batches. Compaction leaves
+ * no gaps between batches, so this holds for every log.
  */
 export function headerError(bytes: Uint8Array, at: number, expected: ExpectedBatch): string | undefined {
   const size = batchSizeAt(bytes, at);
@@ -44,7 +37,7 @@ export function headerError(bytes: Uint8Array, at: number, expected: ExpectedBat
   }
   if (bytes[at + MAGIC_AT] !== MAGIC) return `magic ${bytes[at + MAGIC_AT]} instead of ${MAGIC}`;
   const base = batchBaseOffsetAt(bytes, at);
-  if (base < expected.offset || (base > expected.offset && !expected.mayFollowGap)) {
+  if (base !== expected.offset) {
     return `base offset ${base} instead of ${expected.offset}`;
   }
   const next = batchNextOffsetAt(bytes, at);

@@ -109,6 +109,15 @@ export class SegmentChain {
     if (removed.length > 0) await this.deps.disk.syncDir(this.dir);
   }
 
+  /** Puts a compacted segment in place of the consecutive segments that it covers. The caller handles the files. */
+  replace(sources: readonly Segment[], replacement: Segment): void {
+    const first = this.#segments.indexOf(sources[0]!);
+    invariant(first >= 0 && first + sources.length < this.#segments.length, 'compaction replaces sealed segments');
+    this.#segments = this.#segments.toSpliced(first, sources.length, replacement);
+    for (const source of sources) this.#sizeBytes -= source.sizeBytes;
+    this.#sizeBytes += replacement.sizeBytes;
+  }
+
   /** Removes the segments after index `last`, newest first, syncing each removal so that a crash leaves no gap. */
   async removeAfter(last: number): Promise<void> {
     while (this.#segments.length > last + 1) {

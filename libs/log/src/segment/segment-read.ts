@@ -1,12 +1,5 @@
 import { type Crc32c, EMPTY_BYTES, type Offset } from '@trunkline/kernel';
-import {
-  BATCH_HEADER_BYTES,
-  batchBaseOffsetAt,
-  batchesIn,
-  batchNextOffsetAt,
-  batchSizeAt,
-  RecordBatch,
-} from '@trunkline/records';
+import { BATCH_HEADER_BYTES, batchesIn, batchNextOffsetAt, batchSizeAt, RecordBatch } from '@trunkline/records';
 import { headerError, SegmentDamage } from './batch-check.js';
 import type { EpochBounds, EpochCache } from '../partition/epoch-cache.js';
 import type { LogRead } from '../log.js';
@@ -28,7 +21,6 @@ export interface ReadRange {
 export interface ReadRules {
   readonly crc32c: Crc32c;
   readonly epochs: EpochCache;
-  readonly allowsGaps: boolean;
   readonly indexIntervalBytes: number;
   /** Called if a read succeeds although an index entry is wrong. */
   readonly onIndexDamage?: (damage: SegmentDamage) => void;
@@ -60,8 +52,7 @@ export async function readSegment(span: SegmentSpan, range: ReadRange, rules: Re
   const index = await span.segment.offsets();
   const entry = index.entryFor(range.from);
   try {
-    // Where gaps are legal, only its checksum proves that a batch really ends before the range.
-    return await new SegmentCursor(span, range, rules, entry, rules.allowsGaps).read();
+    return await new SegmentCursor(span, range, rules, entry, false).read();
   } catch (reason) {
     if (!(reason instanceof SegmentDamage)) throw reason;
     // The cause may be earlier than the symptom: a skipped batch, or the index entry, which has no checksum.
@@ -149,18 +140,13 @@ class SegmentCursor {
       const next = batchNextOffsetAt(bytes, at);
       const isSkipped = next <= from;
       if (error === undefined && (!isSkipped || this.verifiesSkipped)) {
-        const base = batchBaseOffsetAt(bytes, at);
         const fits = isSkipped || (isFirst ? atLeastOne || size <= bytesMax : at - first + size <= bytesMax);
-        if (!fits || (base >= until && !isFirst)) break;
-        // A base offset that damage has increased looks like a gap, but makes the batch overlap the next one.
-        const looksAhead = base > this.#offset && next < this.span.endOffset;
-        const needed = size + (looksAhead ? BATCH_HEADER_BYTES : 0);
-        if (needed > left) {
-          if (isFirst) return needed;
+        if (!fits) break;
+        if (size > left) {
+          if (isFirst) return size;
           break;
         }
-        error = this.#contentError(bytes, at, looksAhead);
-        if (error === undefined && base >= until) break;
+        error = this.#contentError(bytes, at);
       }
       if (error !== undefined) {
         if (isFirst) throw this.#damage(error);
@@ -179,22 +165,17 @@ class SegmentCursor {
   }
 
   #headerError(bytes: Uint8Array, at: number): string | undefined {
-    const isIndexed = this.#position > 0 && this.#position === this.start.position;
     return headerError(bytes, at, {
       offset: this.#offset,
-      mayFollowGap: this.rules.allowsGaps && !isIndexed,
       bytesLeft: this.span.segment.sizeBytes - this.#position,
       endOffset: this.span.endOffset,
     });
   }
 
-  #contentError(bytes: Uint8Array, at: number, looksAhead: boolean): string | undefined {
+  #contentError(bytes: Uint8Array, at: number): string | undefined {
     const batch = RecordBatch.parse(bytes, at);
     if (!batch.checksumHolds(this.rules.crc32c)) {
       return `checksum mismatch in the batch at offset ${batch.baseOffset}`;
-    }
-    if (looksAhead && batchBaseOffsetAt(bytes, at + batch.sizeBytes) < batch.nextOffset) {
-      return `base offset ${batch.baseOffset} overlaps the next batch`;
     }
     const { baseOffset, leaderEpoch } = batch;
     if (this.#epochBounds === undefined || baseOffset >= this.#epochBounds.until) {

@@ -56,6 +56,13 @@ export class Segment {
     return segment;
   }
 
+  /** Creates an empty segment whose files the caller writes, and puts in place before the segment is read. */
+  static withoutFile(disk: Disk, dir: string, baseOffset: Offset, nowMs: number): Segment {
+    const segment = new Segment(disk, dir, baseOffset, nowMs);
+    segment.resetIndexes();
+    return segment;
+  }
+
   /** Opens an existing segment. Only its size and modification time are read. */
   static async find(disk: Disk, dir: string, baseOffset: Offset, nowMs: number): Promise<Segment> {
     const segment = new Segment(disk, dir, baseOffset, nowMs);

@@ -6,16 +6,10 @@ const CLUSTER = 'cluster-wide';
 
 /** Topic defaults. They apply to every topic that does not override them. */
 const TOPIC_DEFAULTS: readonly ConfigDefinition[] = [
-  define(
-    'log.cleanup.policy',
-    'LIST',
-    'delete',
-    'Default of cleanup.policy. With compact, keys are required but logs are not compacted.',
-    {
-      check: listFrom(['compact', 'delete'], 'may be empty'),
-      update: CLUSTER,
-    },
-  ),
+  define('log.cleanup.policy', 'LIST', 'delete', 'Default of cleanup.policy.', {
+    check: listFrom(['compact', 'delete'], 'may be empty'),
+    update: CLUSTER,
+  }),
   define('log.retention.ms', 'LONG', null, 'Default of retention.ms; unset: log.retention.minutes, then hours.', {
     update: CLUSTER,
   }),
@@ -130,9 +124,9 @@ const FLUSH: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** The log cleaner's configs. They are stored and reported to tools, but the broker does not compact logs. */
+/** The log cleaner's configs. */
 const CLEANER: readonly ConfigDefinition[] = [
-  define('log.cleaner.enable', 'BOOLEAN', 'true', 'No effect: this broker does not compact logs.'),
+  define('log.cleaner.enable', 'BOOLEAN', 'true', 'Whether topics with cleanup.policy=compact are compacted.'),
   define('log.cleaner.threads', 'INT', '1', 'Maximum number of concurrent compactions.', {
     check: atLeast(0),
     update: CLUSTER,
@@ -141,9 +135,15 @@ const CLEANER: readonly ConfigDefinition[] = [
     check: atLeast(0),
     update: CLUSTER,
   }),
-  define('log.cleaner.dedupe.buffer.size', 'LONG', '134217728', 'Size of the cleaner’s key map.', {
-    update: CLUSTER,
-  }),
+  define(
+    'log.cleaner.dedupe.buffer.size',
+    'LONG',
+    '134217728',
+    'Memory limit of the cleaner’s key maps; more keys take several passes.',
+    {
+      update: CLUSTER,
+    },
+  ),
   define('log.cleaner.io.buffer.size', 'INT', '524288', 'Size of the cleaner’s I/O buffers.', {
     check: atLeast(0),
     update: CLUSTER,

@@ -144,7 +144,7 @@ const FLUSH: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** Compaction configs. They are stored and reported to tools, but the broker does not compact logs. */
+/** These apply if cleanup.policy includes `compact`. */
 const COMPACTION: readonly ConfigDefinition[] = [
   define('delete.retention.ms', 'LONG', '86400000', 'Milliseconds a tombstone is kept in a compacted log.', {
     check: atLeast(0),
