@@ -345,7 +345,7 @@ async function openComponents(
   const limits = resourceLimits(config, options.resources);
   const dataPath = await DataPath.open({ ...options, limits, metadata, peers, controllerChannel, found, onAllLost });
   closeStack.add(() => dataPath.close());
-  const { replicas, directories, delayed, fetches, markers, lateTransactions, flows, producerIds } = dataPath;
+  const { replicas, directories, delayed, fetches, markers, lateTransactions, flows, producerIds, cleaner } = dataPath;
   const scheduler = new Scheduler(clock, options.defer ?? queueMicrotask);
   const platform = { config, clock, random, logger, crc32c, compression, scheduler };
   const groupOptions = { runId: options.runId, stateBytesMax: limits.groupStateBytesMax };

@@ -1,4 +1,5 @@
 import type { Clock, Compression, Crc32c, Logger, Random, Uuid } from '@trunkline/kernel';
+import type { LogCleaner } from '@trunkline/log';
 import type { MetadataManager, QuorumMetadataLog, TopicAutoCreation } from '@trunkline/metadata';
 import type { BrokerConfig } from './config.js';
 import type { LogDirectories } from './directories/log-directories.js';
@@ -56,6 +57,8 @@ export interface BrokerComponents {
   readonly directoryId: Uuid;
   /** The directories that hold partitions. */
   readonly directories: LogDirectories;
+  /** Compacts the logs of topics with `cleanup.policy=compact`. */
+  readonly cleaner?: LogCleaner;
   /** The partitions that this node hosts. */
   readonly replicas: ReplicaManager;
   /** Requests that wait for a watermark. */

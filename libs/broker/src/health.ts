@@ -47,6 +47,9 @@ export function problemsOf(
   for (const { name, reason } of offline.filter(({ fault }) => fault !== 'shortage').slice(0, PARTITIONS_SHOWN_MAX)) {
     add('degraded', `${name} is offline: ${reason}`);
   }
+  for (const { name, reason } of components.cleaner?.uncleanable.slice(0, PARTITIONS_SHOWN_MAX) ?? []) {
+    add('degraded', `${name} cannot be compacted: ${reason}`);
+  }
   const damaged = [...replicas.partitions()].filter(({ log }) => log.isDamaged === true);
   for (const { name } of damaged.slice(0, PARTITIONS_SHOWN_MAX)) {
     add('degraded', `${name} has damaged records; the broker's log names the file and position`);

@@ -19,6 +19,7 @@ export class Prometheus {
     this.#cluster(broker);
     this.#replicas(broker);
     this.#quorum();
+    this.#cleaner();
     this.#coordinator();
   }
 
@@ -193,6 +194,25 @@ export class Prometheus {
     for (const [name, help, field] of counters) {
       this.#counter(`${prefix}_${name}_total`, help, () => this.#stats.transactions?.[field] ?? 0);
     }
+  }
+
+  #cleaner(): void {
+    const read =
+      (name: keyof NonNullable<Figures['cleaner']>, factor = 1) =>
+      (): number =>
+        factor * (this.#stats.cleaner?.[name] ?? 0);
+    this.#gauges('kafka_log_logcleanermanager', [
+      ['uncleanable_partitions_count', 'Logs whose last compaction failed', read('uncleanableLogs')],
+      ['max_dirty_percent', 'Largest share of uncompacted bytes in a log', read('dirtyRatioMax', 100)],
+    ]);
+    this.#gauges('kafka_log_logcleaner', [
+      ['max_compaction_delay_secs', 'Longest excess over max.compaction.lag.ms', read('compactionDelayMsMax', 0.001)],
+    ]);
+    const own = 'trunkline_log_cleaner';
+    this.#gauge(`${own}_last_pass_seconds`, 'Duration of the last compaction pass', read('lastCleaningMs', 0.001));
+    this.#counter(`${own}_passes_total`, 'Completed compaction passes', read('cleanings'));
+    this.#counter(`${own}_read_bytes_total`, 'Bytes read by completed compaction passes', read('bytesRead'));
+    this.#counter(`${own}_removed_bytes_total`, 'Bytes freed by completed compaction passes', read('bytesRemoved'));
   }
 
   #quorum(): void {

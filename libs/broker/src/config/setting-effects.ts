@@ -25,7 +25,6 @@ export const ALIASES: ReadonlyMap<string, string> = new Map([
 const NO_EFFECT: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^(num\.(io|network)|background)\.threads$/, 'The broker runs on one event loop.'],
   [/^num\.recovery\.threads\.per\.data\.dir$/, 'Recovery concurrency is not configurable.'],
-  [/^log\.cleaner\./, 'Log compaction is not implemented.'],
   [/^group\.share\./, 'Share groups are not implemented.'],
   [/^group\.streams\./, 'Streams groups are not implemented.'],
   [/^group\.consumer\.assignment\.interval\.ms$/, 'Assignments are computed without delay.'],

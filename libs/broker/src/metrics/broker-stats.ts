@@ -1,3 +1,4 @@
+import type { LogCleanerStats } from '@trunkline/log';
 import { topicConfigText } from '@trunkline/metadata';
 import type { BrokerComponents } from '../components.js';
 import type { TransactionStats } from '../transactions/transaction-stats.js';
@@ -33,6 +34,7 @@ export interface BrokerStats {
   /** All metadata records below this offset have been applied. */
   readonly metadataOffset: number;
   readonly quorum: QuorumStats;
+  readonly cleaner?: LogCleanerStats | undefined;
   /** The transactions that this node coordinates. */
   readonly transactions?: TransactionStats;
 }
@@ -54,6 +56,7 @@ export function collectStats(components: BrokerComponents): BrokerStats {
     fencedBrokers,
     metadataOffset: image.endOffset,
     quorum: quorumStats(components),
+    cleaner: components.cleaner?.stats,
     transactions: components.transactions.stats(),
   };
 }
