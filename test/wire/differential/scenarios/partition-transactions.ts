@@ -73,7 +73,10 @@ async function setUp(conversation: Conversation, base: string) {
       const { records, abortedTransactions, ...rest } = (await client.send(Fetch, 12, body)).responses[0]!
         .partitions[0]!;
       const batches = [...batchesIn(records!)].map((at) => [at.baseOffset, at.attributes, at.sizeBytes]);
-      const seen = { ...rest, abortedTransactions, batches };
+      // Apache Kafka also lists transactions that start after the last batch, which no consumer needs.
+      const last = batches.at(-1)?.[0] ?? -1;
+      const listed = abortedTransactions?.filter(({ firstOffset }) => firstOffset <= last) ?? null;
+      const seen = { ...rest, abortedTransactions: listed, batches };
       conversation.record(`fetch ${offset}, level ${isolationLevel}`, seen, { unordered: ['abortedTransactions'] });
       for (const timestamp of [-1n, BigInt(BASE_TIMESTAMP_MS)]) {
         const topics = [{ name, partitions: [{ partitionIndex: 0, timestamp }] }];
