@@ -47,12 +47,12 @@ describe('init-producer-id', () => {
     expect(await init(3, { producerEpoch: 7 })).toEqual(rejected);
   });
 
-  it('validates a transactional request and reports that there is no coordinator', async () => {
+  it('validates a transactional request before it looks for the coordinator', async () => {
     const error = async (more: object) => (await init(4, more)).error;
     expect(await error({ transactionalId: '' })).toBe('INVALID_REQUEST');
     expect(await error({ transactionalId: 'tx', transactionTimeoutMs: 0 })).toBe('INVALID_TRANSACTION_TIMEOUT');
     expect(await error({ transactionalId: 'tx', transactionTimeoutMs: 900_001 })).toBe('INVALID_TRANSACTION_TIMEOUT');
-    expect(await error({ transactionalId: 'tx' })).toBe('COORDINATOR_NOT_AVAILABLE');
+    expect(await error({ transactionalId: 'tx' })).toBe('NOT_COORDINATOR');
   });
 });
 

@@ -79,7 +79,7 @@ describe('FindCoordinator', () => {
       { key: 'b', errorCode: 0, nodeId: 1 },
     ]);
     expect((await broker.send(FindCoordinator, version, { keyType: 0, coordinatorKeys: [] })).coordinators).toEqual([]);
-    const rejected = await broker.send(FindCoordinator, version, { keyType: 1, coordinatorKeys: ['x'] });
+    const rejected = await broker.send(FindCoordinator, version, { keyType: 9, coordinatorKeys: ['x'] });
     expect(rejected.coordinators).toMatchObject([{ key: 'x', errorCode: 42, nodeId: -1, host: '', port: -1 }]);
   });
 });

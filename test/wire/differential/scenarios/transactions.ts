@@ -22,7 +22,7 @@ const CONCURRENT = errorCode('CONCURRENT_TRANSACTIONS');
 async function producerOf(conversation: Conversation, base: string) {
   const client = await conversation.connect();
   const transactionalId = conversation.name(`txn-${base}`);
-  const { name } = await createTopic(conversation, client, `txn-${base}`, { numPartitions: 2 });
+  const { name } = await createTopic(conversation, client, `txn-${base}`, { partitions: 2 });
   const fresh = { transactionalId, transactionTimeoutMs: TIMEOUT_MS };
   const { producerId } = await until('a producer id', async () => {
     await client.send(FindCoordinator, 2, { key: transactionalId, keyType: 1 });
