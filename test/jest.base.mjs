@@ -16,7 +16,7 @@ export const base = {
   transformIgnorePatterns: ['/node_modules/(?!@trunkline/)'],
   transform: {
     '^.+\\.ts$': [
-      '@swc/jest',
+      '<rootDir>/test/jest/transform.mjs',
       {
         jsc: {
           target: 'es2022',

@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { constants, createContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
+import './code-cache.mjs';
 
 // V8's compilation cache keeps the modules of every finished spec file, and never has a hit because each file compiles
 // them again in its own context. With the cache, a worker grows to gigabytes and one full collection takes seconds.
