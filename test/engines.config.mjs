@@ -1,11 +1,11 @@
 import { base } from './jest.base.mjs';
 
-// `npm run test:engines`: real servers and real clients. Three files run at a time, because they mostly wait for their
+// `npm run test:engines`: real servers and real clients. Five files run at a time, because they mostly wait for their
 // servers. Tests that kill the nodes of a cluster are in test/clusters.config.mjs.
 export default {
   ...base,
   reporters: [...base.reporters, '<rootDir>/test/conformance/proof-reporter.mjs'],
-  maxWorkers: 3,
+  maxWorkers: 5,
   testSequencer: '<rootDir>/test/conformance/longest-first.mjs',
   testTimeout: 120_000,
   testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis'],

@@ -58,9 +58,9 @@ export function itSinceKafka4({ name: broker }: TestedBroker, name: string, body
  * Spec files that run in parallel each use their own port range: 96 ports in all, from `TRUNKLINE_TEST_PORT` (default
  * 30100).
  */
-const PORTS = 32;
+const PORTS = 16;
 const FIRST_PORT =
-  Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + ((Number(process.env['JEST_WORKER_ID'] ?? 1) - 1) % 3) * PORTS;
+  Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + ((Number(process.env['JEST_WORKER_ID'] ?? 1) - 1) % 6) * PORTS;
 const LAST_PORT = FIRST_PORT + PORTS - 2;
 
 /**
