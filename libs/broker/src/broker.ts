@@ -366,6 +366,7 @@ async function openComponents(
     flows,
     producerIds,
     groups,
+    cleaner,
   };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
