@@ -9,6 +9,7 @@ import { developerSuite } from './developer.mjs';
 import { kafkaSuite } from './kafka.mjs';
 import { librarySteadySuite, librarySuite } from './library.mjs';
 import { overheadSuite } from './overhead.mjs';
+import { produceFetchSuite } from './produce-fetch.mjs';
 import { queueSuite } from './queue.mjs';
 import { redisSuite } from './redis.mjs';
 import { releaseSuite } from './release.mjs';
@@ -25,6 +26,7 @@ export const suites = {
   library: librarySuite,
   'library-steady': librarySteadySuite,
   release: releaseSuite,
+  'produce-fetch': produceFetchSuite,
   queue: queueSuite,
   'timed-jobs': timedJobsSuite,
   overhead: overheadSuite,

@@ -1,8 +1,8 @@
 // The working tree against the released commit, on the queue and call loads of `library-steady`. Both versions run the
-// same programs, bundled the same way, and take turns going first.
+// same programs, bundled the same way.
 import { fileURLToPath } from 'node:url';
-import { RELEASED_COMMIT, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
-import { median, runRole, Role } from '../lib/measure.mjs';
+import { compareWithRelease } from '../lib/compare-with-release.mjs';
+import { runRole, Role } from '../lib/measure.mjs';
 import { startBroker } from '../lib/servers.mjs';
 
 const CALLS = { count: 5_000, warm: 20_000, inFlight: 1 };
@@ -33,31 +33,10 @@ async function measure(programs) {
   }
 }
 
-export async function releaseSuite(report, runs) {
-  const reason = whyUnavailable();
-  if (reason !== undefined) return console.log(`left out: ${reason}`);
-  const trees = [SourceTree.current(), SourceTree.released()];
-  const versions = [];
-  try {
-    for (const tree of trees) versions.push({ programs: await bundlePrograms(tree), results: [] });
-    for (let run = 0; run < runs; run++) {
-      for (const { programs, results } of run % 2 === 0 ? versions : versions.toReversed())
-        results.push(await measure(programs));
-    }
-  } finally {
-    for (const tree of trees) tree.close();
-  }
+export function releaseSuite(report, runs) {
   const rows = [
     ['call p50, 1 in flight', 'µs', 'p50', { atMost: 1.05 }],
     ['queue: add and work, concurrency 50', 'jobs/s', 'perSecond', { atLeast: 0.95 }],
   ];
-  for (const [name, unit, field, goal] of rows) {
-    const samples = versions.map(({ results }) => results.map((result) => result[field]));
-    const [ours, yardstick] = samples.map(median);
-    report.add({ name, mode: 'os', unit, ours, yardstickName: RELEASED_COMMIT, yardstick, goal });
-    const [current, released] = samples.map(
-      (values) => `${Math.round(Math.min(...values))} to ${Math.round(Math.max(...values))}`,
-    );
-    console.log(`  range: ${current}; ${RELEASED_COMMIT}: ${released}`);
-  }
+  return compareWithRelease(report, runs, { bundle: bundlePrograms, measure, rows });
 }
