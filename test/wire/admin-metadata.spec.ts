@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { HANDLERS } from '@trunkline/broker';
 import {
   ApiVersions,
+  DeleteTopics,
   DescribeCluster,
   DescribeTopicPartitions,
   type DescribeTopicPartitionsRequest,
@@ -67,6 +68,14 @@ describe('Metadata', () => {
     const lookUp = async () => codes((await broker.send(Metadata, version, request)).topics);
     expect(await lookUp()).toEqual([`new-${version} UNKNOWN_TOPIC_OR_PARTITION`, 'a NONE']);
     expect(await lookUp()).toEqual([`new-${version} NONE`, 'a NONE']);
+  });
+
+  it('reports an auto-created topic as unknown once on a connection that has deleted topics', async () => {
+    const client = broker.connect();
+    const lookUp = async () => codes((await client.send(Metadata, 6, { topics: [{ name: 'deleted' }] })).topics);
+    expect(await lookUp()).toEqual(['deleted NONE']);
+    await client.send(DeleteTopics, 1, { topicNames: ['deleted'], timeoutMs: 5_000 });
+    expect([await lookUp(), await lookUp()]).toEqual([['deleted UNKNOWN_TOPIC_OR_PARTITION'], ['deleted NONE']]);
   });
 
   it.each([4, 9, 13])('v%i returns an auto-created topic, ready for use, in the first response', async (version) => {

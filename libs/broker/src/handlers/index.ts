@@ -61,6 +61,7 @@ import { addOffsetsToTxn } from './transactions/25-add-offsets-to-txn.js';
 import { endTxn } from './transactions/26-end-txn.js';
 import { describeTransactions } from './transactions/65-describe-transactions.js';
 import { listTransactions } from './transactions/66-list-transactions.js';
+import { rememberingConnection } from './discovery/deleting-connections.js';
 import { forwarded } from './controller/forwarded.js';
 
 /**
@@ -84,7 +85,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     consumerGroupHeartbeat,
     consumerGroupDescribe,
     forwarded(createTopics),
-    forwarded(deleteTopics),
+    rememberingConnection(forwarded(deleteTopics)),
     deleteRecords,
     initProducerId,
     offsetForLeaderEpoch,

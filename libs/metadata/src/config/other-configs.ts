@@ -38,7 +38,19 @@ export const GROUP_CONFIG_DEFINITIONS = definitions([
   }),
 ]);
 
-const MATCH = /^client_(instance_id|id|software_name|software_version|source_address|source_port)=.+$/;
+const MATCH = /^client_(instance_id|id|software_name|software_version|source_address|source_port)=([^=]+)$/;
+
+/** The pattern is only parsed. The broker never runs it. */
+function isMatchPair(pair: string): boolean {
+  const pattern = MATCH.exec(pair)?.[2];
+  if (pattern === undefined) return false;
+  try {
+    // JavaScript lacks Java's leading flags, such as `(?i)`.
+    return new RegExp(pattern.replace(/^\(\?[a-zA-Z]+\)/, '')) instanceof RegExp;
+  } catch {
+    return false;
+  }
+}
 
 /**
  * The configs of the CLIENT_METRICS resource (KIP-714). They are stored and reported; the broker collects no metrics.
@@ -52,9 +64,7 @@ export const CLIENT_METRICS_CONFIG_DEFINITIONS = definitions([
   }),
   define('match', 'LIST', '', 'The clients to match, as label=pattern pairs.', {
     check: (value) =>
-      Array.isArray(value) && value.every((pair) => MATCH.test(pair))
-        ? undefined
-        : 'must contain pairs like client_id=a.*',
+      Array.isArray(value) && value.every(isMatchPair) ? undefined : 'must contain pairs like client_id=a.*',
   }),
   define('metrics', 'LIST', '', 'Prefixes of the metrics to collect; * selects all.', { check: distinctList }),
 ]);

@@ -40,7 +40,9 @@ export const FEATURES: readonly Scenario[] = [
       ['group.version', 0, SAFE_DOWNGRADE],
     ] as const) {
       const request = { featureUpdates: [{ feature, maxVersionLevel, upgradeType }], validateOnly: true };
-      await conversation.send(client, `${feature} ${maxVersionLevel} ${upgradeType}`, UpdateFeatures, version, request);
+      const { errorCode, results } = await client.send(UpdateFeatures, version, request);
+      const codes = results.map((result) => [result.feature, result.errorCode]);
+      conversation.record(`${feature} ${maxVersionLevel} ${upgradeType}`, { errorCode, codes });
     }
   }),
   ...scenarios('voters', {

@@ -27,13 +27,11 @@ export const updateFeatures = handler<typeof UpdateFeatures>({
     const voters = quorum?.status.voters.map(({ id }) => id) ?? [];
     const work = metadata.submit((controller) => controller.updateFeatures(updates, { validateOnly, voters }));
     await withTimeout(clock, timeoutMs, work);
-    return { throttleTimeMs: 0, ...adminError(undefined), results: resultsOf(featureUpdates, undefined, apiVersion) };
+    const success = adminError(undefined);
+    const results = apiVersion >= ONE_RESULT_FROM ? [] : updates.map(({ feature }) => ({ feature, ...success }));
+    return { throttleTimeMs: 0, ...success, results };
   },
-  failed: ({ featureUpdates }, error, { apiVersion }) => ({
-    throttleTimeMs: 0,
-    ...adminError(error),
-    results: resultsOf(featureUpdates, error, apiVersion),
-  }),
+  failed: (_request, error) => ({ throttleTimeMs: 0, ...adminError(error), results: [] }),
 });
 
 function updateOf(update: UpdateFeaturesRequest['featureUpdates'][number], apiVersion: number): FeatureUpdate {
@@ -43,13 +41,4 @@ function updateOf(update: UpdateFeaturesRequest['featureUpdates'][number], apiVe
   if (kind === undefined)
     throw new ApiError('INVALID_REQUEST', `Feature ${feature}: unknown upgrade type ${upgradeType}`);
   return { feature, level: maxVersionLevel, kind };
-}
-
-function resultsOf(
-  updates: UpdateFeaturesRequest['featureUpdates'],
-  error: ApiError | undefined,
-  apiVersion: number,
-): readonly { readonly feature: string; readonly errorCode: number; readonly errorMessage: string | null }[] {
-  if (apiVersion >= ONE_RESULT_FROM) return [];
-  return updates.map(({ feature }) => ({ feature, ...adminError(error) }));
 }

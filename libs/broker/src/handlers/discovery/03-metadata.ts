@@ -11,6 +11,7 @@ import { Metadata, type MetadataRequest, type ResponseOf, errorCode } from '@tru
 import type { BrokerComponents } from '../../components.js';
 import { handler } from '../../server/handler.js';
 import type { RequestContext } from '../../server/request-context.js';
+import { hasDeletedTopics } from './deleting-connections.js';
 import { LeaderView } from './leader-view.js';
 import { CLUSTER_OPERATIONS, TOPIC_OPERATIONS } from './operations.js';
 
@@ -41,9 +42,9 @@ const LISTENER_NOT_FOUND_FROM = 6;
  * Topics are returned in request order, each once. A topic that could not be created gets UNKNOWN_TOPIC_OR_PARTITION, or
  * INVALID_TOPIC_EXCEPTION if its name is the reason.
  *
- * An auto-created topic is created before the response. Up to v3 every lookup creates, and clients check that a topic is
- * gone with one, so that response still has UNKNOWN_TOPIC_OR_PARTITION, as in Kafka. From v4 the client has requested
- * the creation, and the response includes the topic: a kafkajs consumer fails on the error.
+ * An auto-created topic is created before the response. Kafka still reports it as unknown in that response, and some
+ * clients check a deletion that way. This broker does so up to v3, where every lookup creates, and on a connection that
+ * has deleted topics. Otherwise the response includes the topic, because a kafkajs consumer fails on the error.
  *
  * Authorization is not supported, and REBOOTSTRAP_REQUIRED is never returned.
  */
@@ -53,7 +54,8 @@ export const metadata = handler<typeof Metadata>({
     const wanted = wantedTopics(request, context.apiVersion);
     const missing = wanted === undefined ? [] : creatable(wanted, request, components);
     if (missing.length === 0) return response(wanted, request, components, context, NOTHING_CREATED);
-    const hidden = new Set(context.apiVersion < CHOOSES_CREATION_FROM ? missing : []);
+    const mayCheckDeletion = context.apiVersion < CHOOSES_CREATION_FROM || hasDeletedTopics(context);
+    const hidden = new Set(mayCheckDeletion ? missing : []);
     return create(missing, components).then((failures) =>
       response(wanted, request, components, context, { failures, hidden }),
     );
