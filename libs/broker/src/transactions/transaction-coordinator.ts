@@ -66,7 +66,7 @@ export class TransactionCoordinator {
   #outOfMemoryMs = -Infinity;
 
   private constructor(private readonly options: TransactionCoordinatorOptions) {
-    const { config, logger, clock, autoTopics } = options;
+    const { config, logger, clock } = options;
     this.memory = { bytesMax: options.stateBytesMax, idBytes: 0, partitionBytes: 0 };
     this.#warnings = new RateLimitedLog(logger, clock, 5);
     this.#config = {
@@ -86,7 +86,7 @@ export class TransactionCoordinator {
     this.#host = new ShardHost({
       ...options,
       topic: TRANSACTION_STATE_TOPIC,
-      createTopic: () => autoTopics.createTransactionStateTopic(),
+      createTopic: () => this.#createTopic(),
       createShard: (partition, leaderEpoch) => new HostedTransactionShard(partition, leaderEpoch, context),
     });
   }
@@ -175,6 +175,17 @@ export class TransactionCoordinator {
 
   close(): void {
     this.#host.close();
+  }
+
+  /** Clients retry FindCoordinator without showing its message, so the reason for a failure goes into the log. */
+  async #createTopic(): Promise<void> {
+    try {
+      await this.options.autoTopics.createTransactionStateTopic();
+    } catch (reason) {
+      const why = asError(reason).message;
+      this.#warnings.warn(`transactions are unavailable because ${TRANSACTION_STATE_TOPIC} cannot be created: ${why}`);
+      throw reason;
+    }
   }
 
   #shardOf(transactionalId: string): HostedTransactionShard {

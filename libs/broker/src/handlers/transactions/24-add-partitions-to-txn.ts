@@ -1,4 +1,4 @@
-import { type TransactionPartitions, transactionPartitions } from '@trunkline/coordinator';
+import { transactionPartitions } from '@trunkline/coordinator';
 import {
   AddPartitionsToTxn,
   type AddPartitionsToTxnRequest,
@@ -38,7 +38,7 @@ export const addPartitionsToTxn = handler({
   failed(request, error, { apiVersion }) {
     const code = errorCode(error.code);
     if (apiVersion >= BATCH_SINCE) return { throttleTimeMs: 0, errorCode: code, resultsByTransaction: [] };
-    return { throttleTimeMs: 0, resultsByTopicV3AndBelow: resultsOf(partitionsOf(single(request)), () => code) };
+    return { throttleTimeMs: 0, resultsByTopicV3AndBelow: resultsOf(single(request), () => code) };
   },
 });
 
@@ -58,36 +58,29 @@ async function add(
   apiVersion: number,
 ): Promise<TopicResults> {
   const { transactionalId, producerId, producerEpoch, verifyOnly } = transaction;
-  const partitions = partitionsOf(transaction);
   const exists = (topic: string, index: number): boolean =>
     metadata.image.topics.byName(topic)?.partitions[index] !== undefined;
   if (!transaction.topics.every(({ name, partitions: indexes }) => indexes.every((index) => exists(name, index)))) {
-    return resultsOf(partitions, (...at) =>
+    return resultsOf(transaction, (...at) =>
       errorCode(exists(...at) ? 'OPERATION_NOT_ATTEMPTED' : 'UNKNOWN_TOPIC_OR_PARTITION'),
     );
   }
   try {
+    const partitions = transactionPartitions(transaction.topics.map((one) => [one.name, one.partitions]));
     const request = { kind: 'add', producerId, producerEpoch, partitions, verifyOnly } as const;
     const { partitions: held } = await transactions.submit(transactionalId, request);
-    return resultsOf(partitions, (topic, index) =>
+    return resultsOf(transaction, (topic, index) =>
       held.get(topic)?.has(index) === true ? 0 : errorCode('TRANSACTION_ABORTABLE'),
     );
   } catch (reason) {
     const code = transactionErrorCode(partitionError(reason), apiVersion, FENCED_SINCE);
-    return resultsOf(partitions, () => code);
+    return resultsOf(transaction, () => code);
   }
 }
 
-function partitionsOf({ topics }: Transaction): TransactionPartitions {
-  return transactionPartitions(topics.map(({ name, partitions }) => [name, partitions]));
-}
-
-function resultsOf(partitions: TransactionPartitions, codeOf: (topic: string, index: number) => number): TopicResults {
-  return [...partitions].map(([name, indexes]) => ({
+function resultsOf({ topics }: Transaction, codeOf: (topic: string, index: number) => number): TopicResults {
+  return topics.map(({ name, partitions }) => ({
     name,
-    resultsByPartition: [...indexes].map((index) => ({
-      partitionIndex: index,
-      partitionErrorCode: codeOf(name, index),
-    })),
+    resultsByPartition: partitions.map((index) => ({ partitionIndex: index, partitionErrorCode: codeOf(name, index) })),
   }));
 }
