@@ -13,6 +13,8 @@ export const RUN_WITHOUT_CRASHES = [
   'each once, when nothing fails',
   'take high-priority jobs first',
   'a schedule',
+  'publish their sends on success',
+  'continue their attempts and backoff in the next process, and repeat nothing',
   'when a thousand are in flight',
   'do not exceed the credit of a slow caller',
 ];

@@ -16,8 +16,11 @@ export class EmbeddedFixture {
     this.#operator = this.bus('operator');
   }
 
-  static async start(): Promise<EmbeddedFixture> {
-    const broker = await EmbeddedBroker.start({ memory: true, set: { 'group.min.session.timeout.ms': '500' } });
+  static async start(settings: Readonly<Record<string, string>> = {}): Promise<EmbeddedFixture> {
+    const broker = await EmbeddedBroker.start({
+      memory: true,
+      set: { 'group.min.session.timeout.ms': '500', ...settings },
+    });
     const fixture = new EmbeddedFixture(broker);
     await fixture.#operator.start();
     return fixture;

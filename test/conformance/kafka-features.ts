@@ -1,4 +1,4 @@
-/** The features of the Kafka engine on any broker. Apache Kafka also has transactions. */
+/** The features of the Kafka engine on Trunkline's broker and on Apache Kafka. */
 export const KAFKA_FEATURES = {
   durable: true,
   orderedByKey: true,
@@ -7,7 +7,7 @@ export const KAFKA_FEATURES = {
   partitionedBroadcast: true,
   nativeDelay: false,
   dedupes: false,
-  transactions: false,
+  transactions: true,
   countsMembers: true,
   globalRates: false,
 } as const;

@@ -45,6 +45,27 @@ it('a topic with a short retention rolls its segments as often', async () => {
   expect([configs.get('retention.ms')?.value, configs.get('segment.ms')?.value]).toEqual(['3600000', '3600000']);
 });
 
+it('compacted topics are configured for prompt compaction, unless an operator has tuned them', async () => {
+  const compact = { 'cleanup.policy': 'compact' };
+  const existing = [
+    { name: 'older', configs: compact },
+    { name: 'tuned', configs: { ...compact, 'segment.ms': '5000000' } },
+  ];
+  (await fixture.admin.topics.create(existing)).check();
+  const names = ['new', 'older', 'tuned'];
+  const bus = fixture.bus();
+  bus.declare(names.map((name) => topic(name, json(), { compact: true })));
+  await bus.start();
+  const described = await fixture.admin.configs.describe(names.map((name) => ({ type: 'topic', name }) as const));
+  expect(
+    described.values().map((configs) => [configs.get('segment.ms')?.value, configs.get('segment.bytes')?.value]),
+  ).toEqual([
+    ['60000', '16777216'],
+    ['60000', '16777216'],
+    ['5000000', expect.not.stringMatching(/^16777216$/)],
+  ]);
+});
+
 it('existing topics whose settings lose messages are reported', async () => {
   const existing = [
     { name: 'brief', configs: { 'retention.ms': String(DAY_MS) } },

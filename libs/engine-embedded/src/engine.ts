@@ -56,7 +56,7 @@ export class EmbeddedEngine implements Engine {
     this.#openHost = handle;
     // Validates the options now rather than at start. The address is a placeholder, and is never connected to.
     const { features, messageBytesMax } = kafka({ ...options.client, brokers: ['127.0.0.1:1'] });
-    this.features = Object.freeze({ ...features, durable: (options.memory ?? false) === false });
+    this.features = Object.freeze({ ...features, transactions: true, durable: (options.memory ?? false) === false });
     this.messageBytesMax = messageBytesMax;
     this.emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
   }

@@ -15,15 +15,9 @@ export async function warnAboutExpiredOffsets(
 ): Promise<void> {
   if (partitions.length === 0) return;
   const { clock, logger } = cluster.ports;
-  const specs = ['earliest', 'latest', Math.max(0, Math.floor(clock.nowMs()) - OLD_MS)] as const;
-  const lookups = specs.map((spec) => offsetsFor(cluster, partitions, spec, { timeoutMs }));
-  const found = await Promise.all(lookups).catch(() => undefined);
-  if (found === undefined) return;
-  const old = partitions.filter((_, index) => {
-    const [start, end, recent] = found.map((offsets) => offsets[index]!);
-    if ([start, end, recent].some((each) => each!.error !== undefined)) return false;
-    return (recent!.offset < 0 ? end! : recent!).offset > start!.offset;
-  });
+  // The first record is looked up by time, because compaction may have removed the one at the log's start offset.
+  const first = await offsetsFor(cluster, partitions, 0, { timeoutMs }).catch(() => []);
+  const old = first.filter(({ offset, timestampMs }) => offset >= 0 && timestampMs < clock.nowMs() - OLD_MS);
   if (old.length === 0) return;
   const text =
     `group ${group} has no committed offset and reads messages that are more than a day old; ` +

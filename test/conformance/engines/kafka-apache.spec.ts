@@ -6,7 +6,7 @@ const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 30;
 
 describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'the bus', () =>
   describeEngine('kafka, on Apache Kafka', {
-    features: { ...KAFKA_FEATURES, transactions: true },
+    features: KAFKA_FEATURES,
     open: async () => {
       const server = await startApacheKafka({ port: PORT });
       return {

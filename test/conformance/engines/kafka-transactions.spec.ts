@@ -3,7 +3,6 @@ import { Bus, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import {
-  type ApacheKafka,
   type TestProcess,
   apacheKafkaVersion,
   describeUnless,
@@ -26,26 +25,29 @@ interface Order {
 const Ordered = topic('ordered', json<Order>(), { partitions: 4 });
 const Booked = topic('booked', json<Order>(), { partitions: 4 });
 
-it('start() rejects a transactional handler when the broker has no transactions', async () => {
-  const broker = await startTrunkline(PORT + 5);
-  const engine = kafka({ brokers: [broker.bootstrap] });
-  const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
-  bus.subscribe(Ordered, () => {}, { transactional: true });
-  const expected =
-    '[UNSUPPORTED] subscribe ordered: transactional: true needs transactions, which the kafka engine or its broker does not support';
-  await expect(bus.start()).rejects.toThrow(expected);
-  await bus.close();
-  await broker.close();
-});
+const SETTINGS = {
+  ...WITHOUT_VERIFICATION,
+  'group.initial.rebalance.delay.ms': '0',
+  'group.min.session.timeout.ms': '1000',
+};
 
-describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'transactional handlers on Apache Kafka', () => {
-  let server: ApacheKafka;
+interface Server {
+  readonly bootstrap: string;
+  close(): Promise<unknown>;
+}
+
+describe('transactional handlers on a Trunkline broker', () =>
+  describeTransactions(() => startTrunkline(PORT + 5, SETTINGS)));
+
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'transactional handlers on Apache Kafka', () =>
+  describeTransactions(() => startApacheKafka({ port: PORT, properties: SETTINGS })),
+);
+
+function describeTransactions(startServer: () => Promise<Server>): void {
+  let server: Server;
   const open: { close(): Promise<unknown> }[] = [];
   beforeAll(async () => {
-    server = await startApacheKafka({
-      port: PORT,
-      properties: { ...WITHOUT_VERIFICATION, 'group.initial.rebalance.delay.ms': '0' },
-    });
+    server = await startServer();
   }, WAIT_MS);
   afterEach(async () => {
     for (const each of open.splice(0).toReversed()) await each.close();
@@ -97,4 +99,4 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'transactional 
       expect(passed).toEqual(Array.from({ length: steps + 1 }, (_, step) => step));
     }
   }, 180_000);
-});
+}

@@ -15,6 +15,11 @@ import type { TransactionContext } from './context.js';
 
 /** The time to abort an open transaction. Otherwise the next producer with the same transactional ID aborts it. */
 const CLOSE_TIMEOUT_MS = 1_000;
+/**
+ * The connections to each broker. A broker holds a transaction's first write until the previous transaction is complete,
+ * and the requests after it on that connection wait too.
+ */
+const CONNECTIONS = 4;
 const BACKOFF = { initialMs: 20, maxMs: 1_000 };
 /** A rebalance or a new coordinator can fail a transaction or two. More failures in a row are reported. */
 const REPORT_FROM_FAILURES = 3;
@@ -124,7 +129,9 @@ export class PartitionProducer {
     const maxRequestBytes = requestLimitOf(settings);
     const limits = { maxRequestBytes, maxBufferBytes: Math.max(PRODUCER_DEFAULTS.maxBufferBytes, maxRequestBytes) };
     const transactionalId = `${group}/${nameOfPartition(this.partition)}`;
-    const producer = new Producer(cluster, { ...limits, requestTimeoutMs, deliveryTimeoutMs, transactionalId });
+    const connectionName = `produce-transactional-${this.partition.partition % CONNECTIONS}`;
+    const options = { ...limits, requestTimeoutMs, deliveryTimeoutMs, transactionalId, connectionName };
+    const producer = new Producer(cluster, options);
     return { producer, ready: producer.initTransactions() };
   }
 

@@ -4,10 +4,11 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient, embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
-import { Bus, type Message, Subscribe, TrunklineModule, Work, fixed, json, queue, topic } from '../index.js';
+import { Bus, type Message, Reject, Subscribe, TrunklineModule, Work, fixed, json, queue, topic } from '../index.js';
 import { type TestBus, createTestBus } from './index.js';
 
 const OrderPlaced = topic('orders.placed', json<number>());
+const OrderPaid = topic('orders.paid', json<number>(), { partitions: 1 });
 const SendEmail = queue('email.send', json<string>(), { retry: { attempts: 2, backoff: fixed(300) } });
 
 @Injectable()
@@ -17,6 +18,12 @@ class Shop {
   @Subscribe(OrderPlaced)
   async placed(id: number): Promise<void> {
     await this.bus.enqueue(SendEmail, `order ${id}`);
+  }
+
+  @Subscribe(OrderPaid, { transactional: true })
+  async paid(id: number, message: Message): Promise<void> {
+    await this.bus.enqueue(SendEmail, `receipt ${id}`, { cause: message });
+    if (id === 2) throw new Reject('refunded');
   }
 }
 
@@ -56,6 +63,14 @@ it('two services on one broker are idle once the last email is sent, including t
   await bus.idle({ timeoutMs: 20_000 });
   expect(apps[1]!.get(Mailer).sent.toSorted()).toEqual(orders.map((id) => `order ${id}`).toSorted());
   expect(await bus.deadLetters(SendEmail)).toEqual([]);
+});
+
+it('they are idle once the committed sends of a transactional handler are handled', async () => {
+  const { sent } = apps[1]!.get(Mailer);
+  sent.length = 0;
+  await Promise.all([1, 2, 3].map((id) => apps[0]!.get(Bus).publish(OrderPaid, id)));
+  await bus.idle({ timeoutMs: 20_000 });
+  expect(sent.toSorted()).toEqual(['receipt 1', 'receipt 3']);
 });
 
 it('exposes the native client of its engine', async () => {

@@ -41,6 +41,26 @@ export function describeBusTransactions(kit: Kit): void {
       expect(letters).toEqual([1]);
     });
 
+    it('forward a backlog exactly once, and in the order of each key', async () => {
+      const retry = { attempts: 100, backoff: fixed(10) };
+      const Bill = queue(kit.name('bill'), json<number>(), { partitions: 2, retry });
+      const Paid = topic(kit.name('paid'), json<number>(), { partitions: 2 });
+      const bills = Array.from({ length: 600 }, (_, index) => 1_000 + index);
+      const seen: number[] = [];
+      const bus = kit.bus('shop');
+      bus.subscribe(Paid, (bill) => void seen.push(bill), { broadcast: true });
+      await bus.start();
+      await Promise.all(bills.map((bill) => bus.enqueue(Bill, bill, { key: `account-${bill % 3}` })));
+      const pay = async (bill: number, message: Message): Promise<void> => {
+        await bus.publish(Paid, bill, { key: `account-${bill % 3}`, cause: message });
+        if (bill % 250 === 0 && message.attempt === 1) throw new Error('not yet');
+      };
+      await bus.work(Bill, pay, { transactional: true }).ready();
+      await until('the last of each key is paid', () => bills.slice(-3).every((bill) => seen.includes(bill)), FIRST_MS);
+      const byKey = (all: readonly number[]): number[] => all.toSorted((left, right) => (left % 3) - (right % 3));
+      expect(byKey(seen)).toEqual(byKey(bills));
+    });
+
     it('continue their attempts and backoff in the next process, and repeat nothing that was committed', async () => {
       const retry = { attempts: 3, backoff: fixed(PAUSE_MS) };
       const Bill = queue(kit.name('bill'), json<string>(), { partitions: 1, retry });
