@@ -10,7 +10,7 @@ import {
   stickyAssignor,
 } from '@trunkline/client';
 import { apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
-import { type TestedBroker, kafkaBrokers } from './brokers.js';
+import { type TestedBroker, kafkaBrokers, trunkline } from './brokers.js';
 import { GroupFixture, type RecordingMember } from './groups-fixture.js';
 
 const JAVA_STRATEGIES: readonly (readonly [string, Assignor])[] = [
@@ -56,7 +56,12 @@ class ForeignMember {
     createInterface({ input: this.#child.stdout! }).on('line', (line) => this.#sinks(line));
   }
 
+  /** `strategy` is the class of a classic assignor, or `consumer` for the consumer protocol. */
   static java(bootstrap: string, topic: string, group: string, strategy: string): ForeignMember {
+    const assignment =
+      strategy === 'consumer'
+        ? ['--group-protocol', strategy]
+        : ['--assignment-strategy', `org.apache.kafka.clients.consumer.${strategy}`];
     return new ForeignMember('java', [
       '-Xmx64m',
       '-XX:TieredStopAtLevel=1',
@@ -69,8 +74,7 @@ class ForeignMember {
       topic,
       '--group-id',
       group,
-      '--assignment-strategy',
-      `org.apache.kafka.clients.consumer.${strategy}`,
+      ...assignment,
     ]);
   }
 
@@ -160,6 +164,17 @@ function describeMixed(tested: TestedBroker): void {
         whyLeftOut('Apache Kafka', '4'),
         `shares partitions with a Java consumer using ${strategy}, whichever member leads`,
         () => rotateLeaders(assignor, (topic, group) => ForeignMember.java(fixture.bootstrap, topic, group, strategy)),
+      );
+
+    // The group is upgraded when the Java consumer joins, and downgraded when it leaves.
+    if (tested === trunkline)
+      itUnless(
+        whyLeftOut('Apache Kafka', '4'),
+        'shares partitions with a Java consumer using the consumer protocol',
+        () =>
+          rotateLeaders(cooperativeStickyAssignor, (topic, group) =>
+            ForeignMember.java(fixture.bootstrap, topic, group, 'consumer'),
+          ),
       );
 
     for (const assignor of [rangeAssignor, roundRobinAssignor, cooperativeStickyAssignor])

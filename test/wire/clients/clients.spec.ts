@@ -7,7 +7,12 @@ import { CLIENTS, type ClientProgram, ConsumerProcess, run } from './client-proc
 
 describe('real clients on the broker app', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-clients-'));
-  const settings = { 'num.partitions': '4', 'offsets.topic.num.partitions': '4', 'http.listener': 'off' };
+  const settings = {
+    'num.partitions': '4',
+    'offsets.topic.num.partitions': '4',
+    'http.listener': 'off',
+    'group.consumer.heartbeat.interval.ms': '200',
+  };
   let port: number;
   let broker: TestProcess;
   let address: string;
@@ -103,6 +108,25 @@ describe('real clients on the broker app', () => {
         expect(next.values.toSorted()).toEqual(expected('after', 60));
       });
     });
+
+  it('@platformatic/kafka with the consumer protocol takes over a group from kafkajs while both run', async () => {
+    const [kafkajs, platformatic] = CLIENTS as [ClientProgram, ClientProgram];
+    await produce(kafkajs, 'migrated', 4, 'warm');
+    const classic = consume(kafkajs, 'migrated', 'migrating');
+    await classic.read(4);
+    const program = [...platformatic.program, '--consumer-protocol'];
+    const modern = consume({ ...platformatic, program }, 'migrated', 'migrating');
+    await until(
+      'each has two partitions',
+      () => classic.assigned?.length === 2 && modern.assigned?.length === 2,
+      30_000,
+    );
+    await classic.stop();
+    await until('one has every partition', () => modern.assigned?.length === 4, 30_000);
+    await produce(kafkajs, 'migrated', 100, 'x');
+    await modern.read(100);
+    expect(modern.values.toSorted()).toEqual(expected('x', 100));
+  });
 
   describeUnless(whyLeftOut('kcat'), 'kcat', () => {
     const lines = (text: string): string[] => text.split('\n').filter((line) => line !== '');

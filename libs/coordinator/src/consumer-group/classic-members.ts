@@ -34,10 +34,14 @@ export function decideClassicJoin(decision: ConsumerDecision, request: JoinReque
   const subscription = readSubscription(protocols[0]!.metadata, decision.topics);
   if (subscription === undefined) return joinError('INCONSISTENT_GROUP_PROTOCOL', request.memberId);
   const memberId = request.memberId === '' ? newMemberId(request) : request.memberId;
+  const { topicNames, rackId, owned } = subscription;
   if (request.memberId === '' && instanceId === null && request.idRequired) {
+    if (owned.size > 0) timers.noteIssued(memberId);
     return joinError('MEMBER_ID_REQUIRED', memberId);
   }
-  const { topicNames, rackId, owned } = subscription;
+  // A removed member must learn that it has lost its partitions, or it could commit for them in its new generation.
+  const isRemoved = request.memberId !== '' && group.member(memberId) === undefined && !timers.takeIssued(memberId);
+  if (isRemoved && owned.size > 0) return joinError('UNKNOWN_MEMBER_ID', memberId);
   const identity = { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs };
   const classic = { sessionTimeoutMs, protocols };
   const member: MemberMetadata = { ...identity, topicNames, regex: '', assignor: null, classic };
@@ -47,7 +51,7 @@ export function decideClassicJoin(decision: ConsumerDecision, request: JoinReque
   if (!decision.fitsMemory()) return joinError('POLICY_VIOLATION', request.memberId);
   reconcile(draft, memberId, owned);
   const generation = decision.group.assignmentOf(memberId).epoch;
-  if (predecessorId === undefined || !downgrade(decision, predecessorId)) {
+  if (predecessorId === undefined || !downgrade(decision)) {
     decision.commit();
     decision.restartSession(memberId);
     timers.cancel(memberId, 'join');
@@ -80,7 +84,7 @@ function validateClassicJoin(decision: ConsumerDecision, request: JoinRequest, p
     const identityError = checkIdentity(group, memberId, instanceId);
     if (identityError !== 'NONE') return identityError;
   }
-  // The ids that MEMBER_ID_REQUIRED hands out are not stored, so a dynamic member may join with any unused id.
+  // The ids that MEMBER_ID_REQUIRED hands out are not stored, so a dynamic member may join with an unused id.
   if (known === undefined) return 'NONE';
   return known.classic === null || known.instanceId !== instanceId ? 'UNKNOWN_MEMBER_ID' : 'NONE';
 }

@@ -54,12 +54,19 @@ export class ConsumerDecision {
     updateTarget(draft, topics, config.assignors, this.context.now.wallMs);
   }
 
-  /** Whether the broker has memory for the changes so far. */
+  /**
+   * Whether the broker has memory for the changes so far. Members may take over the partitions of one that has left
+   * even at the limit, unless that more than doubles the group.
+   */
   fitsMemory(): boolean {
     const { group, stored } = this.draft;
     const growth = group.bytes - stored.bytes;
-    const isNew = this.host.typeOf(group.groupId) === undefined;
-    return growth <= 0 || this.host.environment.admits(group.groupId, growth, isNew);
+    if (growth <= 0) return true;
+    const isTakeover =
+      growth <= stored.bytes && this.draft.records.every(({ kind }) => kind.startsWith('consumer-target'));
+    return (
+      isTakeover || this.host.environment.admits(group.groupId, growth, this.host.typeOf(group.groupId) === undefined)
+    );
   }
 
   restartSession(memberId: string): void {

@@ -19,8 +19,8 @@ export function validateOffsetAccess(group: ConsumerGroup, claim: MemberClaim, a
   const member = group.member(memberId);
   if (member === undefined) return 'UNKNOWN_MEMBER_ID';
   const { epoch, assigned, revoking } = group.assignmentOf(memberId);
-  if (member.classic !== null) return generation === epoch ? 'NONE' : 'ILLEGAL_GENERATION';
-  if (kind === 'commit' && !access.hasMemberEpoch) return 'UNSUPPORTED_VERSION';
+  const isClassic = member.classic !== null;
+  if (kind === 'commit' && !isClassic && !access.hasMemberEpoch) return 'UNSUPPORTED_VERSION';
   if (generation === epoch) return 'NONE';
   const isStillOwner =
     kind !== 'fetch' &&
@@ -30,7 +30,7 @@ export function validateOffsetAccess(group: ConsumerGroup, claim: MemberClaim, a
       return sinceEpoch !== undefined && sinceEpoch <= generation;
     });
   if (isStillOwner) return 'NONE';
-  return kind === 'transactional-commit' ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH';
+  return isClassic || kind === 'transactional-commit' ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH';
 }
 
 /**

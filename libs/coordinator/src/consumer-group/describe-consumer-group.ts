@@ -2,7 +2,7 @@ import type { TopicCatalog } from '../group/group-environment.js';
 import type { AssignorName } from './consumer-group-config.js';
 import type { ConsumerGroup, ConsumerGroupState } from './consumer-group.js';
 import type { MemberMetadata } from './consumer-records.js';
-import { type AnyPartitions, type TopicPartitions, toList } from './partitions.js';
+import { type AnyPartitions, type TopicPartitions, toList, union } from './partitions.js';
 import { preferredAssignor } from './target-assignment.js';
 
 /** A group for ConsumerGroupDescribe. */
@@ -17,6 +17,7 @@ export interface DescribedConsumerGroup {
 export interface DescribedConsumer extends MemberMetadata {
   readonly memberId: string;
   readonly memberEpoch: number;
+  /** What it owns, including partitions that it is revoking. */
   readonly assignment: readonly NamedPartitions[];
   readonly target: readonly NamedPartitions[];
 }
@@ -42,9 +43,9 @@ export function describeConsumerGroup(
     assignmentEpoch: group.target.epoch,
     assignor: preferredAssignor(group, assignors),
     members: Array.from(group.members(), ([memberId, member]) => {
-      const { epoch, assigned } = group.assignmentOf(memberId);
+      const { epoch, assigned, revoking } = group.assignmentOf(memberId);
       const target = named(group.targetOf(memberId));
-      return { ...member, memberId, memberEpoch: epoch, assignment: named(assigned), target };
+      return { ...member, memberId, memberEpoch: epoch, assignment: named(union(assigned, revoking)), target };
     }),
   };
 }

@@ -7,6 +7,7 @@ import { CONSUMER_PROTOCOL_TYPE } from '../group/subscription.js';
 import { writeAssignment } from './classic-formats.js';
 import { type ConsumerDecision, recordDeletion } from './consumer-decision.js';
 import type { ConsumerGroup } from './consumer-group.js';
+import { union } from './partitions.js';
 
 /** The protocols that all classic members support, other than `exceptId`. Undefined if there is no such member. */
 export function commonProtocols(group: ConsumerGroup, exceptId?: string): readonly string[] | undefined {
@@ -22,10 +23,8 @@ export function commonProtocols(group: ConsumerGroup, exceptId?: string): readon
 /**
  * Converts the drafted group to a classic group if only classic members are left, and starts its rebalance. The draft
  * is then obsolete. Returns false if the group stays a consumer group.
- *
- * @param departedId The member whose departure or replacement leaves only classic members.
  */
-export function downgrade(decision: ConsumerDecision, departedId: string): boolean {
+export function downgrade(decision: ConsumerDecision): boolean {
   const { group, context, host, config, draft } = decision;
   if (!config.allowsDowngrade || group.size > context.config.groupSizeMax) return false;
   if (group.someMember(({ classic }) => classic === null)) return false;
@@ -44,8 +43,10 @@ export function downgrade(decision: ConsumerDecision, departedId: string): boole
     sinceMs: context.now.wallMs,
     members,
   };
-  // A classic group's record does not show a pending rebalance. It keeps a departed member until the next generation,
-  // so that a coordinator that takes over before then rebalances when that member's session expires.
+  // A classic group's record does not show a pending rebalance. So it gets a placeholder for the departed member: a
+  // coordinator that takes over before the next generation rebalances when the placeholder's session expires.
+  let departedId = 'departed';
+  while (group.member(departedId) !== undefined) departedId += '+';
   const departed = { ...members[0]!, memberId: departedId, instanceId: null, assignment: EMPTY_BYTES };
   context.record({ kind: 'group', groupId, value: { ...value, members: [...members, departed] } });
   recordDeletion(context, draft.stored);
@@ -65,10 +66,7 @@ function storedMembers({ group, topics }: ConsumerDecision, protocol: string): r
       const subscription = protocols.find(({ name }) => name === protocol)!.metadata;
       // The member may still own what it is revoking, which matters if the group is upgraded again before it rebalances.
       const { assigned, revoking } = group.assignmentOf(memberId);
-      const owned = new Map(assigned);
-      for (const [topicId, epochs] of revoking)
-        owned.set(topicId, new Map([...(assigned.get(topicId) ?? []), ...epochs]));
-      const assignment = writeAssignment(owned, protocols[0]!.metadata, topics);
+      const assignment = writeAssignment(union(assigned, revoking), protocols[0]!.metadata, topics);
       return {
         memberId,
         instanceId,

@@ -50,10 +50,11 @@ export function decideConsumerHeartbeat(decision: ConsumerDecision, request: Req
   const hasSubscriptionChanged = updateMember(decision, memberId, member);
   const before = decision.group.assignmentOf(memberId);
   decision.assign(updateMatches(decision, member, request) || hasSubscriptionChanged);
-  const isGrowing =
-    hasSubscriptionChanged || decision.group.member(memberId) !== decision.draft.stored.member(memberId);
-  if (isGrowing && !decision.fitsMemory()) {
-    return { error: 'POLICY_VIOLATION', message: 'The coordinator has no memory for more members or subscriptions' };
+  if (!decision.fitsMemory()) {
+    return {
+      error: 'POLICY_VIOLATION',
+      message: 'The coordinator has no memory for more members, topics or partitions',
+    };
   }
   reconcile(decision.draft, memberId, owned);
   const after = decision.group.assignmentOf(memberId);

@@ -5,11 +5,14 @@
  */
 export type TimerKind = 'session' | 'revoke' | 'join' | 'sync';
 
+const ISSUED_IDS_MAX = 16;
+
 /** The deadlines of a group's members, in monotonic time. A member is removed when any of its deadlines passes. */
 export class MemberTimers {
   readonly #deadlines = new Map<string, Map<TimerKind, number>>();
   /** Members that are known to have exited. Nothing extends their deadlines. */
   readonly #dead = new Set<string>();
+  readonly #issuedIds: string[] = [];
   #wakeMs = Infinity;
 
   /** No deadline is earlier than this. It may be too early, so that extending a session costs no search. */
@@ -29,6 +32,17 @@ export class MemberTimers {
 
   cancel(memberId: string, kind: TimerKind): void {
     this.#deadlines.get(memberId)?.delete(kind);
+  }
+
+  /** Remembers an id that a classic member got with MEMBER_ID_REQUIRED. Only the latest few are kept. */
+  noteIssued(memberId: string): void {
+    if (this.#issuedIds.push(memberId) > ISSUED_IDS_MAX) this.#issuedIds.shift();
+  }
+
+  /** Whether the id was issued and has not been used yet. */
+  takeIssued(memberId: string): boolean {
+    const at = this.#issuedIds.indexOf(memberId);
+    return at !== -1 && this.#issuedIds.splice(at, 1).length > 0;
   }
 
   markDead(memberId: string, nowMs: number): void {

@@ -38,7 +38,7 @@ export function removeMembers(decision: ConsumerDecision, memberIds: readonly st
   const { draft, context, topics } = decision;
   if (memberIds.length === 0) return;
   for (const memberId of memberIds) draft.removeMember(memberId);
-  if (downgrade(decision, memberIds[0]!)) return;
+  if (downgrade(decision)) return;
   startEpoch(draft, topics);
   // The retention of the group's offsets counts from this timestamp.
   if (draft.group.size === 0) draft.setTargetEpoch(draft.group.target.epoch, context.now.wallMs);

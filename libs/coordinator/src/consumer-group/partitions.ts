@@ -63,6 +63,10 @@ export function ownedSince(all: AnyPartitions, epoch: number): OwnedPartitions {
   return owned;
 }
 
+export function union(left: AnyPartitions, right: AnyPartitions): AnyPartitions {
+  return right.size === 0 ? left : fromList([...toList(left), ...toList(right)]);
+}
+
 /** Merges repeated topics and partitions. */
 export function fromList(topics: readonly TopicPartitions[]): Partitions {
   const all = new Map<Uuid, Set<number>>();

@@ -1,4 +1,5 @@
-// Runs @platformatic/kafka as a process, with the same arguments and output as kafkajs.mjs.
+// Runs @platformatic/kafka as a process, with the same arguments and output as kafkajs.mjs. A first argument of
+// --consumer-protocol selects the consumer group protocol (KIP-848).
 import {
   Consumer,
   MessagesStreamFallbackModes,
@@ -8,7 +9,8 @@ import {
   stringSerializers,
 } from '@platformatic/kafka';
 
-const [action, broker, topic, ...rest] = process.argv.slice(2);
+const usesConsumerProtocol = process.argv[2] === '--consumer-protocol';
+const [action, broker, topic, ...rest] = process.argv.slice(usesConsumerProtocol ? 3 : 2);
 const emit = (event) => process.stdout.write(`${JSON.stringify(event)}\n`);
 const common = { clientId: 'platformatic', bootstrapBrokers: [broker], retries: 20, retryDelay: 100 };
 
@@ -33,17 +35,18 @@ if (action === 'produce') {
     ...common,
     groupId: rest[0],
     deserializers: stringDeserializers,
-    sessionTimeout: 10_000,
-    heartbeatInterval: 500,
+    ...(usesConsumerProtocol ? { groupProtocol: 'consumer' } : { sessionTimeout: 10_000, heartbeatInterval: 500 }),
     rebalanceTimeout: 10_000,
     autocreateTopics: true,
   });
-  consumer.on('consumer:group:join', ({ assignments }) => {
+  const report = ({ assignments }) => {
     const mine = (assignments ?? [])
       .filter((assignment) => assignment.topic === topic)
       .flatMap(({ partitions }) => partitions);
     emit({ assigned: mine });
-  });
+  };
+  if (usesConsumerProtocol) consumer.on('consumer:heartbeat:end', () => report(consumer));
+  else consumer.on('consumer:group:join', report);
   const stream = await consumer.consume({
     topics: [topic],
     mode: MessagesStreamModes.COMMITTED,

@@ -64,7 +64,7 @@ export const CONSUMER_GROUPS: readonly Scenario[] = [
       for (const [label, fields] of Object.entries(INVALID))
         await member.send(label, { ...member.allFields, ...fields });
       await member.join({ topicPartitions: [{ topicId: group.topic.id, partitions: [0] }] });
-      const groupIds = [group.groupId, ''];
+      const groupIds = ['', group.groupId];
       await talk.send(group.client, 'describe', ConsumerGroupDescribe, 1, {
         groupIds,
         includeAuthorizedOperations: true,
@@ -190,6 +190,7 @@ export const CONSUMER_GROUPS: readonly Scenario[] = [
       await classic.sync([], { version: 5, protocolName: 'sticky' });
       await classic.sync();
       await group.commit('an old generation', classic.memberId, classic.generationId - 1, 0, 8);
+      await group.commit('an old generation, a lost partition', classic.memberId, classic.generationId - 1, 3, 8);
       await classic.heartbeat();
       await b.send();
       const other = await Member.of(talk, group.groupId, 'other');
