@@ -15,7 +15,8 @@ describeUnless(skipReason, 'kafka-transactions on the broker', () => {
   beforeAll(async () => {
     const config = { 'transaction.partition.verification.enable': 'false' };
     broker = await startDataBroker({ network: new NodeNetwork(), config });
-    tools = new KafkaTools(jars!, `127.0.0.1:${broker.broker.addresses[0]!.address.port}`);
+    const { port } = broker.broker.addresses[0]!.address as { port: number };
+    tools = new KafkaTools(jars!, `127.0.0.1:${port}`);
   });
   afterAll(async () => {
     await tools?.close();

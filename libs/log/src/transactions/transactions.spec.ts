@@ -161,7 +161,10 @@ describe('the index of aborted transactions', () => {
 
   it('rolls the log when it is full', async () => {
     await reopen(undefined, { indexBytesMax: 100 });
-    for (let count = 0; count < 10; count++) [write(1, 'aborted'), end(1, 'ABORT')];
+    for (let count = 0; count < 10; count++) {
+      write(1, 'aborted');
+      end(1, 'ABORT');
+    }
     expect(log.segmentCount).toBe(4);
     expect(await committed()).toEqual([]);
   });
@@ -180,6 +183,22 @@ describe('the index of aborted transactions', () => {
     });
     await expect(log.transactions.read(0 as Offset, log.endOffset, 1, true)).rejects.toThrow('outside the range');
     spy.mockRestore();
+  });
+
+  it('stays consistent with the batches while compaction removes aborted ones', async () => {
+    await history();
+    await log.checkpoint();
+    log.reconfigure({ ...log.config, compacts: true, segmentBytesMax: 700 });
+    const sizeBefore = log.sizeBytes;
+    const resources = { keyMapBytes: 1 << 20, ioBytes: 4096, random: { below: () => 1 }, pace: async () => {} };
+    const cleaning = { isDone: false };
+    const cleaned = log.compaction.clean(resources).finally(() => (cleaning.isDone = true));
+    while (!cleaning.isDone) expect(await committed()).toEqual(KEPT);
+    await cleaned;
+    expect(log.sizeBytes).toBeLessThan(sizeBefore);
+    expect(await committed()).toEqual(KEPT);
+    await reopen(undefined, log.config);
+    expect(await committed()).toEqual(KEPT);
   });
 
   it('follows a log to another directory', async () => {
@@ -219,7 +238,10 @@ describe('the first unstable offset', () => {
 
   it('is never too high when more transactions await the high watermark than are tracked', () => {
     const tracker = new TransactionTracker(64);
-    for (let at = 0; at < 10_000; at += 2) [tracker.wrote(1n, at), tracker.ended(1n, at + 1, true)];
+    for (let at = 0; at < 10_000; at += 2) {
+      tracker.wrote(1n, at);
+      tracker.ended(1n, at + 1, true);
+    }
     expect(tracker.unreplicated.length).toBeLessThanOrEqual(1024);
     expect(tracker.aborted.count).toBeLessThanOrEqual(64);
     expect(tracker.firstUnstableOffset(5001)).toBeLessThanOrEqual(5000);
