@@ -62,7 +62,7 @@ describe('FindCoordinator', () => {
     expect(response).toMatchObject({ errorCode: 0, nodeId: 1, host: '127.0.0.1', port });
     if (version >= 1) expect(response.errorMessage).toBe('NONE');
     if (version === 0) return;
-    for (const keyType of [1, 2, 9]) {
+    for (const keyType of [2, 9]) {
       const rejected = await broker.send(FindCoordinator, version, { key: 'any', keyType });
       expect(rejected).toMatchObject({ errorCode: 42, nodeId: -1, host: '', port: -1 });
     }

@@ -320,28 +320,13 @@ async function openComponents(
     clock,
     random,
   });
-  const activeController = new ActiveController({
-    nodeId,
-    metadata,
-    addressOf: links.brokerAddress,
-    voters: () => voters().map(({ id }) => id),
-    probe: links.probe,
-    clock,
-    logger,
-    sessionTimeoutMs: config.integer('broker.session.timeout.ms'),
-    heartbeatMs: config.integer('broker.heartbeat.interval.ms'),
-    isAlone: cluster.isAlone,
-  });
+  const activeController = createActiveController(options, metadata, links, voters);
   closeStack.add(async () => activeController.close());
   if (!cluster.isAlone) startPeriodicElections(config, metadata, options, closeStack);
   const forwarding = new EnvelopeForwarding(controllerChannel);
   const createTopics = createTopicsViaController(metadata, activeController, forwarding);
   const autoTopics = new TopicAutoCreation({ manager: metadata, statics: config.statics, clock, logger, createTopics });
-  const onAllLost = (why: string): void => {
-    logger.error(`${why}; shutting down`);
-    options.onEnded?.(new StartFault(why));
-    closeStack.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
-  };
+  const onAllLost = (why: string): void => shutDown(why, options, closeStack);
   const limits = resourceLimits(config, options.resources);
   const dataPath = await DataPath.open({ ...options, limits, metadata, peers, controllerChannel, found, onAllLost });
   closeStack.add(() => dataPath.close());
@@ -372,6 +357,32 @@ async function openComponents(
   await metadata.subscribe((delta) => events.apply(delta));
   here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...node, ...data };
   return { components: here.components, dataPath, links };
+}
+
+function createActiveController(
+  { config, clock, logger }: BrokerOptions,
+  metadata: MetadataManager,
+  links: ClusterLinks,
+  voters: () => readonly Voter[],
+): ActiveController {
+  return new ActiveController({
+    nodeId: config.nodeId,
+    metadata,
+    addressOf: links.brokerAddress,
+    voters: () => voters().map(({ id }) => id),
+    probe: links.probe,
+    clock,
+    logger,
+    sessionTimeoutMs: config.integer('broker.session.timeout.ms'),
+    heartbeatMs: config.integer('broker.heartbeat.interval.ms'),
+    isAlone: config.cluster.isAlone,
+  });
+}
+
+function shutDown(why: string, { logger, onEnded }: BrokerOptions, closeStack: CloseStack): void {
+  logger.error(`${why}; shutting down`);
+  onEnded?.(new StartFault(why));
+  closeStack.close().catch((error: unknown) => logger.error(`shutdown failed: ${String(error)}`));
 }
 
 async function openMetadata(
