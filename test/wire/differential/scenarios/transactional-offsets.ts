@@ -1,5 +1,6 @@
 import {
   AddOffsetsToTxn,
+  ConsumerGroupHeartbeat,
   DeleteGroups,
   DeleteTopics,
   EndTxn,
@@ -169,6 +170,27 @@ const ERRORS = scenarios('txn offset commit', {
     await producer.commit('member', 3, 2, { generationId, memberId, groupInstanceId: 'i' });
     await member.join();
     await producer.commit('before SyncGroup', 3, 3, { generationId: member.generationId, memberId });
+    await producer.complete(true);
+    await producer.fetch('committed');
+  },
+  'members of a consumer group': async (conversation) => {
+    const producer = await OffsetProducer.start(conversation, 'consumers');
+    const memberId = 'consumer';
+    const { memberEpoch } = await producer.client.send(ConsumerGroupHeartbeat, 1, {
+      groupId: producer.groupId,
+      memberId,
+      memberEpoch: 0,
+      rebalanceTimeoutMs: 30_000,
+      subscribedTopicNames: [producer.topic],
+      topicPartitions: [],
+    });
+    await producer.addGroup();
+    await producer.commit('unknown member', 3, 1, { generationId: memberEpoch, memberId: 'nobody' });
+    await producer.commit('future epoch', 3, 1, { generationId: memberEpoch + 5, memberId });
+    await producer.commit('no epoch', 3, 1, { memberId });
+    await producer.commit('no member', 3, 1);
+    await producer.commit('member', 3, 2, { generationId: memberEpoch, memberId });
+    await producer.fetch('pending');
     await producer.complete(true);
     await producer.fetch('committed');
   },
