@@ -58,7 +58,7 @@ async function settle(): Promise<void> {
 }
 
 async function advance(ms: number): Promise<void> {
-  await clock.advance(ms);
+  clock.advance(ms);
   await settle();
 }
 
