@@ -5,6 +5,7 @@ import { clusterCatchUpSuite } from './cluster-catch-up.mjs';
 import { clusterFailoverSuite } from './cluster-failover.mjs';
 import { clusterFlowSuite, clusterSharingSuite } from './cluster-flow.mjs';
 import { clusterGrowthSuite } from './cluster-growth.mjs';
+import { compactionSuite } from './compaction.mjs';
 import { developerSuite } from './developer.mjs';
 import { kafkaSuite } from './kafka.mjs';
 import { librarySteadySuite, librarySuite } from './library.mjs';
@@ -34,6 +35,7 @@ export const suites = {
   kafka: kafkaSuite,
   redis: redisSuite,
   transactions: transactionsSuite,
+  compaction: compactionSuite,
   tables: tablesSuite,
   start: startSuite,
   developer: developerSuite,

@@ -6,6 +6,7 @@ const PROGRAM = fileURLToPath(new URL('./programs/KafkaTools.java', import.meta.
 const TOOLS = {
   'kafka-cluster': 'org.apache.kafka.tools.ClusterTool',
   'kafka-configs': 'kafka.admin.ConfigCommand',
+  'kafka-console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   'kafka-features': 'org.apache.kafka.tools.FeatureCommand',
   'kafka-leader-election': 'org.apache.kafka.tools.LeaderElectionCommand',
   'kafka-metadata-quorum': 'org.apache.kafka.tools.MetadataQuorumCommand',

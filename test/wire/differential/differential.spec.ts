@@ -24,6 +24,7 @@ const SETTINGS = {
   'offsets.topic.num.partitions': '4',
   'group.initial.rebalance.delay.ms': '0',
   'group.consumer.assignment.interval.ms': '0',
+  'log.cleaner.backoff.ms': '100',
   'auto.create.topics.enable': 'true',
 };
 

@@ -1,5 +1,6 @@
 import type { Scenario } from '../scenario.js';
 import { ALTER_CONFIGS } from './alter-configs.js';
+import { COMPACTION } from './compaction.js';
 import { CONFIGS } from './configs.js';
 import { CONNECTION } from './connection.js';
 import { CONSUMER_GROUPS } from './consumer-groups.js';
@@ -29,6 +30,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...FETCH,
   ...FETCH_SESSIONS,
   ...OFFSETS,
+  ...COMPACTION,
   ...METADATA,
   ...TOPICS,
   ...CONFIGS,
