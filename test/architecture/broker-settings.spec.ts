@@ -19,7 +19,7 @@ const code = [...readSourceTree()]
 
 /** Whether the code names the setting, or a topic or group config for which it is the default or a bound. */
 function isRead(name: string): boolean {
-  const bounded = /^(group\.\w+)\.(?:min|max)(\.(?:session\.timeout|heartbeat\.interval)\.ms)$/.exec(name);
+  const bounded = /^(group\.\w+)\.(?:min|max)(\.(?!share\.sessions|size).+)$/.exec(name);
   if (bounded !== null) return isRead(`${bounded[1]}${bounded[2]}`);
   const topicSettings = [...TOPIC_CONFIG_DEFINITIONS.values(), ...GROUP_CONFIG_DEFINITIONS.values()]
     .filter(({ synonyms }) => synonyms.some((synonym) => synonym.name === name))

@@ -54,6 +54,7 @@ import { BrokerMetrics } from './server/metrics.js';
 import { Router } from './server/router.js';
 import { Scheduler } from './server/scheduler.js';
 import { Server } from './server/server.js';
+import { Shares } from './share/shares.js';
 import { StartFault, directoryError, listenerError } from './start-fault.js';
 import { openTransactions } from './transactions/open-transactions.js';
 
@@ -339,7 +340,9 @@ async function openComponents(
   const coordinating = { ...platform, metadata, autoTopics, replicas, peers, markers, producerIds };
   const transactional = await openTransactions({ ...coordinating, stateBytesMax: limits.transactionStateBytesMax });
   closeStack.add(async () => transactional.transactions.close());
-  const node = { peers, controllerChannel, activeController, forwarding, quorum, ...transactional };
+  const shares = await Shares.open({ ...coordinating, ...groupOptions, groups });
+  closeStack.add(async () => shares.close());
+  const node = { shares, peers, controllerChannel, activeController, forwarding, quorum, ...transactional };
   const data = {
     directoryId,
     directories,

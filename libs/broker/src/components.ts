@@ -18,6 +18,7 @@ import type { LateTransactions } from './replica/transactions/late-transactions.
 import type { MarkerWriter } from './replica/transactions/marker-writer.js';
 import type { BrokerMetrics } from './server/metrics.js';
 import type { Scheduler } from './server/scheduler.js';
+import type { Shares } from './share/shares.js';
 import type { TransactionCoordinator } from './transactions/transaction-coordinator.js';
 import type { TransactionVerifier } from './transactions/transaction-verifier.js';
 
@@ -73,6 +74,8 @@ export interface BrokerComponents {
   readonly producerIds: ProducerIds;
   /** The consumer groups that this node coordinates. */
   readonly groups: GroupCoordinator;
+  /** Share sessions, share partitions and the share coordinator. */
+  readonly shares: Shares;
   /** The transactions that this node coordinates. */
   readonly transactions: TransactionCoordinator;
   /** Confirms transactional writes with their coordinator. */

@@ -57,5 +57,6 @@ export function problemsOf(
   const late = components.lateTransactions.find();
   for (const transaction of late.slice(0, PARTITIONS_SHOWN_MAX)) add('degraded', describeLate(transaction));
   for (const message of components.transactions.problems()) add('degraded', message);
+  for (const message of components.shares.problems().slice(0, PARTITIONS_SHOWN_MAX)) add('degraded', message);
   return problems;
 }

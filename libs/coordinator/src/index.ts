@@ -13,6 +13,7 @@ export type { GroupPhase } from './group/live-group.js';
 export * from './group/requests.js';
 export * from './group/subscription.js';
 export * from './shard-runtime.js';
+export * from './share/exports.js';
 export * from './state-machine.js';
 export type { TransactionMemory } from './transaction/transaction-memory.js';
 export * from './transaction/transaction-record-codec.js';

@@ -11,6 +11,7 @@ export type { BrokerRegistration, LivenessContext } from './controller/nodes/bro
 export type { ConfigAlteration, ConfigChange, ConfigOperation } from './controller/config-decisions.js';
 export { CONFIG_VALUE_BYTES_MAX, definitionsOf } from './controller/config-decisions.js';
 export { withBrokerFacts } from './config/broker-facts.js';
+export { durationMsOf } from './config/duration.js';
 export { BROKER_CONFIG_DEFINITIONS } from './config/broker-configs.js';
 export {
   CONFIG_TYPE_CODES,
@@ -116,6 +117,7 @@ export type {
 } from './controller/topics/topic-control.js';
 export {
   OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
   TRANSACTION_STATE_TOPIC,
   TopicAutoCreation,
   type CreateTopics,

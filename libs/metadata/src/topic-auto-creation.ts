@@ -120,6 +120,42 @@ export class TopicAutoCreation {
     if (outcome?.error !== undefined && outcome.error.code !== 'TOPIC_ALREADY_EXISTS') throw outcome.error;
   }
 
+  /**
+   * Creates `__share_group_state` as {@link createTransactionStateTopic} does its topic. It is not compacted, because
+   * an update does not replace the earlier ones of its key. Its coordinator advances the log start instead.
+   */
+  async createShareStateTopic(): Promise<void> {
+    const { manager, statics } = this.options;
+    if (manager.image.topics.byName(SHARE_STATE_TOPIC) !== undefined) return;
+    const setOr = (name: string, fallback: number): number =>
+      statics.values.has(name) ? this.#number(name) : fallback;
+    const replicationFactor = setOr(
+      'share.coordinator.state.topic.replication.factor',
+      this.#number('offsets.topic.replication.factor'),
+    );
+    const minIsr = setOr('share.coordinator.state.topic.min.isr', replicationFactor < 3 ? 1 : 2);
+    const segmentBytes = Math.max(this.#number('share.coordinator.state.topic.segment.bytes'), SEGMENT_BYTES_MIN);
+    const requested: NewTopic = {
+      name: SHARE_STATE_TOPIC,
+      partitionCount: setOr(
+        'share.coordinator.state.topic.num.partitions',
+        this.#number('offsets.topic.num.partitions'),
+      ),
+      replicationFactor,
+      assignments: [],
+      configs: [
+        { name: 'cleanup.policy', value: 'delete' },
+        { name: 'compression.type', value: 'producer' },
+        { name: 'min.insync.replicas', value: String(minIsr) },
+        { name: 'retention.bytes', value: '-1' },
+        { name: 'retention.ms', value: '-1' },
+        { name: 'segment.bytes', value: String(segmentBytes) },
+      ],
+    };
+    const [outcome] = await this.#createTopics([requested]);
+    if (outcome?.error !== undefined && outcome.error.code !== 'TOPIC_ALREADY_EXISTS') throw outcome.error;
+  }
+
   async #createWithDefaults(names: readonly string[]): Promise<readonly Pick<CreateTopicOutcome, 'name' | 'error'>[]> {
     if (names.length === 0) return [];
     const requested = names.map((name) => this.#defaultTopic(name));
@@ -154,5 +190,7 @@ const WARN_EVERY_MS = 10_000;
 export const OFFSETS_TOPIC = '__consumer_offsets';
 /** The topic in which transaction coordinators store their state. */
 export const TRANSACTION_STATE_TOPIC = '__transaction_state';
+/** The topic in which share groups store their progress. */
+export const SHARE_STATE_TOPIC = '__share_group_state';
 /** The minimum of segment.bytes. */
 const SEGMENT_BYTES_MIN = 1024 * 1024;

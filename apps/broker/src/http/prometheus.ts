@@ -21,6 +21,7 @@ export class Prometheus {
     this.#quorum();
     this.#cleaner();
     this.#coordinator();
+    this.#shares();
   }
 
   text(): Promise<string> {
@@ -170,6 +171,33 @@ export class Prometheus {
     this.#gauges('kafka_server_replicafetchermanager', [
       ['maxlag', 'Largest lag of a follower on this broker, in records', (stats) => stats.followerLagMax],
     ]);
+  }
+
+  /** Metrics of the share partitions that this node leads. */
+  #shares(): void {
+    const prefix = 'trunkline_share';
+    const gauges = [
+      ['sessions', 'Share sessions', 'sessions'],
+      ['partitions', 'Share partitions in use', 'partitions'],
+      ['stalled_partitions', 'Share partitions whose state cannot be read or written', 'stalledPartitions'],
+      ['locked_records', 'Records that members hold', 'lockedRecords'],
+      ['state_bytes', 'Estimated heap of share sessions and share state', 'memoryBytes'],
+    ] as const;
+    const counters = [
+      ['acquired', 'Deliveries of records to share groups'],
+      ['accepted', 'Records accepted'],
+      ['released', 'Records released by a member or with its session'],
+      ['rejected', 'Records rejected'],
+      ['renewed', 'Renewals of record locks'],
+      ['expired', 'Record locks that expired'],
+      ['exhausted', 'Records archived at the delivery limit'],
+    ] as const;
+    for (const [name, help, field] of gauges) {
+      this.#gauge(`${prefix}_${name}`, help, () => this.#stats.shares?.[field] ?? 0);
+    }
+    for (const [name, help] of counters) {
+      this.#counter(`${prefix}_records_${name}_total`, help, () => this.#stats.shares?.records[name] ?? 0);
+    }
   }
 
   /** Metrics of the transactions that this node coordinates. */

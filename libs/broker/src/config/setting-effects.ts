@@ -25,9 +25,8 @@ export const ALIASES: ReadonlyMap<string, string> = new Map([
 const NO_EFFECT: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^(num\.(io|network)|background)\.threads$/, 'The broker runs on one event loop.'],
   [/^num\.recovery\.threads\.per\.data\.dir$/, 'Recovery concurrency is not configurable.'],
-  [/^group\.share\./, 'Share groups are not implemented.'],
   [/^group\.streams\./, 'Streams groups are not implemented.'],
-  [/^group\.consumer\.assignment\.interval\.ms$/, 'Assignments are computed without delay.'],
+  [/^group\.(consumer|share)\.assignment\.interval\.ms$/, 'Assignments are computed without delay.'],
   [/^log\.local\.retention\./, 'Tiered storage is not implemented.'],
   [/^compression\.\w+\.level$/, 'Compression levels are fixed.'],
   [/^offsets\.topic\.compression\.codec$/, 'Committed offsets are stored uncompressed.'],

@@ -24,6 +24,7 @@ export function groupConfigOf(config: BrokerConfig): GroupConfig {
     offsetsRetentionMs: integer('offsets.retention.minutes') * MINUTE_MS,
     offsetsRetentionCheckIntervalMs: integer('offsets.retention.check.interval.ms'),
     consumer: consumerGroupConfigOf(config),
+    shareGroupSizeMax: integer('group.share.max.size'),
   };
 }
 

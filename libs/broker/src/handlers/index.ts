@@ -62,6 +62,14 @@ import { endTxn } from './transactions/26-end-txn.js';
 import { describeTransactions } from './transactions/65-describe-transactions.js';
 import { listTransactions } from './transactions/66-list-transactions.js';
 import { rememberingConnection } from './discovery/deleting-connections.js';
+import { shareGroupHeartbeat } from './share/76-share-group-heartbeat.js';
+import { shareGroupDescribe } from './share/77-share-group-describe.js';
+import { shareFetch } from './share/78-share-fetch.js';
+import { shareAcknowledge } from './share/79-share-acknowledge.js';
+import { shareGroupStateHandlers } from './share/83-87-share-group-state.js';
+import { describeShareGroupOffsets } from './share/90-describe-share-group-offsets.js';
+import { alterShareGroupOffsets } from './share/91-alter-share-group-offsets.js';
+import { deleteShareGroupOffsets } from './share/92-delete-share-group-offsets.js';
 import { forwarded } from './controller/forwarded.js';
 
 /**
@@ -127,6 +135,14 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     forwarded(rejectedOnSingleNode(addRaftVoter)),
     forwarded(rejectedOnSingleNode(removeRaftVoter)),
     updateRaftVoter,
+    shareGroupHeartbeat,
+    shareGroupDescribe,
+    shareFetch,
+    shareAcknowledge,
+    ...shareGroupStateHandlers,
+    describeShareGroupOffsets,
+    alterShareGroupOffsets,
+    deleteShareGroupOffsets,
   ]),
 );
 

@@ -2,6 +2,7 @@ import type { LogCleanerStats } from '@trunkline/log';
 import { topicConfigText } from '@trunkline/metadata';
 import type { BrokerComponents } from '../components.js';
 import type { TransactionStats } from '../transactions/transaction-stats.js';
+import type { ShareStats } from '../share/shares.js';
 import { type PartitionStats, partitionStats } from './partition-stats.js';
 
 /** The state of the metadata quorum, as this node sees it. */
@@ -28,6 +29,7 @@ export interface BrokerStats {
   readonly lateTransactions?: number;
   /** The largest distance of a led partition's last stable offset from its high watermark, in records. */
   readonly lastStableOffsetLagMax?: number;
+  readonly shares?: ShareStats;
   readonly isActiveController: boolean;
   readonly activeBrokers: number;
   readonly fencedBrokers: number;
@@ -51,6 +53,7 @@ export function collectStats(components: BrokerComponents): BrokerStats {
     partitions: partitionStats(image.topics, config.nodeId, minIsrOf),
     ...replicaStats(components),
     ...transactionStats(components),
+    shares: components.shares.stats(),
     isActiveController: metadata.role.isActive,
     activeBrokers: brokers.length - fencedBrokers,
     fencedBrokers,

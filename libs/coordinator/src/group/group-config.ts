@@ -28,6 +28,8 @@ export interface GroupConfig {
   readonly offsetsPerGroupMax: number;
   /** Groups that use the consumer protocol (KIP-848). Default: Kafka's settings. */
   readonly consumer?: ConsumerGroupConfig;
+  /** group.share.max.size. Default: 200. */
+  readonly shareGroupSizeMax?: number;
 }
 
 const MINUTE_MS = 60_000;

@@ -12,6 +12,8 @@ import {
   Writer,
 } from '@trunkline/protocol';
 import { decodeConsumerRecord, encodeConsumerRecord } from '../consumer-group/consumer-record-codec.js';
+import { decodeShareGroupRecord, encodeShareGroupRecord } from '../share/membership/share-group-codec.js';
+import { isShareGroupRecord } from '../share/membership/share-group-records.js';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 import type { GroupRecord, OffsetRecord, StoredGroup, StoredOffset } from './group-records.js';
 
@@ -31,7 +33,7 @@ export const groupRecordCodec: RecordCodec<GroupRecord> = { encode, decode };
 function encode(record: GroupRecord): ShardRecord {
   if (record.kind === 'offset') return encodeOffset(record);
   if (record.kind === 'group') return encodeGroup(record);
-  return encodeConsumerRecord(record);
+  return isShareGroupRecord(record) ? encodeShareGroupRecord(record) : encodeConsumerRecord(record);
 }
 
 const writer = new Writer();
@@ -101,7 +103,7 @@ function decode({ key, value, producer, isCopy }: ShardRecord): GroupRecord | un
     return { kind: 'group', groupId: group, value: value && storedGroup(value) };
   }
   if (kind !== OffsetCommitKey.key && kind !== LegacyOffsetCommitKey.key)
-    return decodeConsumerRecord(kind, reader, value);
+    return decodeConsumerRecord(kind, reader, value) ?? decodeShareGroupRecord(kind, reader, value);
   const { group, topic, partition } = OffsetCommitKey.read(reader, 0);
   const origin = { ...(producer && { producer }), ...(isCopy === true && { source: 'snapshot' as const }) };
   return { kind: 'offset', groupId: group, topic, partition, value: value && storedOffset(value), ...origin };

@@ -1,5 +1,6 @@
 import type { Uuid } from '@trunkline/kernel';
 import type { ConsumerRecord } from '../consumer-group/consumer-records.js';
+import type { ShareGroupRecord } from '../share/membership/share-group-records.js';
 import type { ShardProducer } from '../state-machine.js';
 
 /** A member as stored in `__consumer_offsets`. */
@@ -65,4 +66,4 @@ export type ClassicRecord =
   { readonly kind: 'group'; readonly groupId: string; readonly value: StoredGroup | null } | OffsetRecord;
 
 /** A record in the log of a group shard. A null value is a tombstone. */
-export type GroupRecord = ClassicRecord | ConsumerRecord;
+export type GroupRecord = ClassicRecord | ConsumerRecord | ShareGroupRecord;

@@ -1,5 +1,6 @@
 import { DeadlineHeap } from '@trunkline/kernel';
 import { ConsumerGroups } from '../consumer-group/consumer-groups.js';
+import { ShareGroups } from '../share/membership/share-groups.js';
 import type { Now, ShardMarker, ShardTransaction, StateMachine, Step } from '../state-machine.js';
 import { decideCommit } from './commit.js';
 import { type DescribedGroup, type ListedGroup, describeGroup, listGroup } from './describe.js';
@@ -34,6 +35,8 @@ type InputOf<Kind extends GroupInput['kind']> = Extract<GroupInput, { readonly k
 export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   /** The groups that use the consumer protocol (KIP-848). */
   readonly consumerGroups: ConsumerGroups;
+  /** The members and assignments of share groups (KIP-932). */
+  readonly shareGroups: ShareGroups;
   readonly #types: readonly GroupType[];
   readonly #stored = new StoredGroups();
   readonly #live = new Map<string, LiveGroup>();
@@ -62,7 +65,8 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
       },
     };
     this.consumerGroups = new ConsumerGroups(host);
-    this.#types = [this.consumerGroups];
+    this.shareGroups = new ShareGroups(host);
+    this.#types = [this.consumerGroups, this.shareGroups];
   }
 
   keyOf(input: GroupInput): string {

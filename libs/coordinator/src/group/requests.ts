@@ -1,5 +1,6 @@
 import type { Uuid } from '@trunkline/kernel';
 import type { ConsumerHeartbeatInput } from '../consumer-group/consumer-requests.js';
+import type { ShareGroupInput } from '../share/membership/share-requests.js';
 import type { Reply, ShardTransaction } from '../state-machine.js';
 
 /** The error codes of group requests, by their Kafka names. */
@@ -150,6 +151,7 @@ export interface DeleteOffsetsAnswer {
 /** The inputs of the group state machine: requests, timer events and topic deletions. */
 export type GroupInput =
   | ConsumerHeartbeatInput
+  | ShareGroupInput
   | { readonly kind: 'join'; readonly request: JoinRequest; readonly reply: Reply<JoinAnswer> }
   | { readonly kind: 'sync'; readonly request: SyncRequest; readonly reply: Reply<SyncAnswer> }
   | { readonly kind: 'heartbeat'; readonly request: MemberClaim; readonly reply: Reply<GroupError> }

@@ -1,3 +1,4 @@
+import { BROKER_SHARE_CONFIGS } from './broker-share-configs.js';
 import { atLeast, between, listFrom, oneOfAnyCase, distinctList } from './checks.js';
 import { define, type ConfigDefinition } from './definition.js';
 
@@ -191,6 +192,7 @@ export const BROKER_GROUP_CONFIGS: readonly ConfigDefinition[] = [
   ...GROUPS,
   ...TRANSACTIONS,
   ...NEW_GROUPS,
+  ...BROKER_SHARE_CONFIGS,
   ...THREADS,
 ];
 

@@ -1,5 +1,6 @@
 import { atLeast, oneOf, distinctList } from './checks.js';
 import { define, definitions, type ConfigDefinition } from './definition.js';
+import { durationMsOf } from './duration.js';
 
 /** The configs of the GROUP resource (KIP-848, KIP-932, KIP-1071). They can be set before the group exists. */
 export const GROUP_CONFIG_DEFINITIONS = definitions([
@@ -7,7 +8,9 @@ export const GROUP_CONFIG_DEFINITIONS = definitions([
   ...timeouts('share'),
   define('share.auto.offset.reset', 'STRING', 'latest', 'The offset at which a new share group starts.', {
     check: (value) =>
-      /^(latest|earliest|by_duration:P(?=.).*)$/.test(String(value))
+      value === 'latest' ||
+      value === 'earliest' ||
+      durationMsOf(/^by_duration:(.*)$/.exec(String(value))?.[1] ?? '') !== undefined
         ? undefined
         : 'must be latest, earliest or by_duration:PnDTnHnMn.nS',
   }),

@@ -21,6 +21,13 @@ export function checkGroupConfigs(read: ReadIntegerConfig, broker: ReadIntegerCo
       return `${kind}.heartbeat.interval.ms must be less than ${kind}.session.timeout.ms`;
     }
   }
+  for (const name of ['record.lock.duration.ms', 'delivery.count.limit', 'partition.max.record.locks']) {
+    const value = read(`share.${name}`);
+    if (value === broker(`group.share.${name}`)) continue; // The bounds do not apply to the broker's own default.
+    const [min, max] = [broker(`group.share.min.${name}`), broker(`group.share.max.${name}`)];
+    if (value < min) return `share.${name} must be at least group.share.min.${name} (${min})`;
+    if (value > max) return `share.${name} must be at most group.share.max.${name} (${max})`;
+  }
   return undefined;
 }
 

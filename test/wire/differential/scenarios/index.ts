@@ -16,6 +16,7 @@ import { PARTITION_TRANSACTIONS } from './partition-transactions.js';
 import { PRODUCE } from './produce.js';
 import { PRODUCE_BATCHES } from './produce-batches.js';
 import { PRODUCERS } from './producers.js';
+import { SHARE_GROUPS } from './share-groups.js';
 import { TOPICS } from './topics.js';
 import { TRANSACTIONAL_OFFSETS } from './transactional-offsets.js';
 import { TRANSACTIONS } from './transactions.js';
@@ -41,5 +42,6 @@ export const SCENARIOS: readonly Scenario[] = [
   ...CONSUMER_GROUPS,
   ...TRANSACTIONAL_OFFSETS,
   ...TRANSACTIONS,
+  ...SHARE_GROUPS,
   ...FEATURES,
 ];

@@ -14,11 +14,13 @@ const KEY_TYPES = { group: 0, transaction: 1, share: 2 } as const;
 
 /** From this version on, a request may name several keys (KIP-699). */
 const BATCH_SINCE = 4;
+/** From this version on, a key may be a share partition (KIP-932). */
+const SHARE_SINCE = 6;
 
 type Coordinator = NonNullable<FindCoordinatorResponse['coordinators']>[number];
 
 /**
- * FindCoordinator (10), v0 to v6: returns the address of a group's or transaction's coordinator on the client's listener.
+ * FindCoordinator (10), v0 to v6: returns the address of a group, transaction or share coordinator on the client's listener.
  *
  * The first request creates the internal topic and waits for it. Kafka returns COORDINATOR_NOT_AVAILABLE until then,
  * which a client that does not retry never gets past. An empty group id has a coordinator too. Up to v3 there is one
@@ -29,6 +31,9 @@ type Coordinator = NonNullable<FindCoordinatorResponse['coordinators']>[number];
 export const findCoordinator = handler({
   api: FindCoordinator,
   async handle(request, components, { apiVersion, listenerName }) {
+    if (request.keyType === KEY_TYPES.share && apiVersion < SHARE_SINCE) {
+      throw new ApiError('INVALID_REQUEST', `share coordinators need version ${SHARE_SINCE}`);
+    }
     if (apiVersion < BATCH_SINCE) return single(await find(request.key, request.keyType, components, listenerName));
     const coordinators: Coordinator[] = [];
     for (const key of request.coordinatorKeys) {
@@ -68,7 +73,7 @@ function locate(
 ): Promise<ShardEndpoint> {
   if (keyType === KEY_TYPES.group) return components.groups.find(key, listenerName);
   if (keyType === KEY_TYPES.transaction) return components.transactions.find(key, listenerName);
-  if (keyType === KEY_TYPES.share) throw new ApiError('INVALID_REQUEST', 'this broker does not support share groups');
+  if (keyType === KEY_TYPES.share) return components.shares.coordinator.find(key, listenerName);
   throw new ApiError('INVALID_REQUEST', `unknown coordinator type ${keyType}`);
 }
 

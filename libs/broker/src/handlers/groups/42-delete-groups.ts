@@ -26,8 +26,11 @@ export const deleteGroups = handler({
   }),
 });
 
-async function remove(groupId: string, { groups }: BrokerComponents): Promise<number> {
+async function remove(groupId: string, { groups, shares }: BrokerComponents): Promise<number> {
   try {
+    if (groups.shardOf(groupId).machine.typeOf(groupId) === 'share') {
+      return errorCode(await shares.groupState.deleteGroup(groupId));
+    }
     const error = await groups
       .shardOf(groupId)
       .submit<GroupError>((reply) => ({ kind: 'delete-group', request: { groupId }, reply }));

@@ -1,0 +1,51 @@
+import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import { AlterShareGroupOffsets } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { LARGE_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';
+import { requireShareGroups } from '../../share/share-group-settings.js';
+import { requireGroupId } from '../groups/group-request.js';
+import { errorFields } from './error-fields.js';
+
+/**
+ * AlterShareGroupOffsets (91), v0: sets the start offsets of a share group that has no members, and discards the
+ * delivery state of those partitions. A group that does not exist is created.
+ */
+export const alterShareGroupOffsets = handler({
+  api: AlterShareGroupOffsets,
+  elementHeapBytes: LARGE_ELEMENT_HEAP_BYTES,
+  async handle({ groupId, topics }, { metadata: { image }, shares }) {
+    requireShareGroups(image);
+    requireGroupId(groupId);
+    const wanted = new Map<Uuid, { readonly topicName: string; readonly offsets: Map<number, number> }>();
+    for (const { topicName, partitions } of topics) {
+      const topic = image.topics.byName(topicName);
+      if (topic === undefined) continue;
+      const offsets = wanted.get(topic.id)?.offsets ?? new Map<number, number>();
+      wanted.set(topic.id, { topicName, offsets });
+      for (const { partitionIndex, startOffset } of partitions) {
+        if (topic.partitions[partitionIndex] !== undefined) offsets.set(partitionIndex, Number(startOffset));
+      }
+    }
+    const outcomes = await shares.groupState.reset(
+      groupId,
+      Array.from(wanted, ([topicId, { topicName, offsets }]) => ({
+        topicId,
+        topicName,
+        partitions: [...offsets.keys()],
+      })),
+      ({ topicId, partition }) => wanted.get(topicId)!.offsets.get(partition)!,
+    );
+    const errors = new Map(outcomes.map(({ topicId, partition, error }) => [`${topicId}:${partition}`, error]));
+    const unknown = new ApiError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic or partition does not exist');
+    const responses = topics.map(({ topicName, partitions }) => {
+      const topicId = image.topics.byName(topicName)?.id ?? ZERO_UUID;
+      const results = partitions.map(({ partitionIndex }) => {
+        const id = `${topicId}:${partitionIndex}`;
+        return { partitionIndex, ...errorFields(errors.has(id) ? errors.get(id) : unknown) };
+      });
+      return { topicName, topicId, partitions: results };
+    });
+    return { throttleTimeMs: 0, errorCode: 0, responses };
+  },
+  failed: (_request, error) => ({ throttleTimeMs: 0, ...errorFields(error), responses: [] }),
+});

@@ -1,0 +1,44 @@
+import { ApiError, type Uuid } from '@trunkline/kernel';
+import { ListOffsets, errorName } from '@trunkline/protocol';
+import type { BrokerComponents } from '../components.js';
+import { partitionError } from '../handlers/partition-error.js';
+
+const LATEST = -1n;
+const TIMEOUT_MS = 5_000;
+
+/** The high watermarks of some partitions of a topic, from their leaders, or the error of each. */
+export async function endOffsetsOf(
+  { metadata, replicas, peers, config }: BrokerComponents,
+  topicId: Uuid,
+  indexes: readonly number[],
+): Promise<ReadonlyMap<number, number | ApiError>> {
+  const topic = metadata.image.topics.byId(topicId);
+  const ends = new Map<number, number | ApiError>();
+  const noLeader = new ApiError(
+    'LEADER_NOT_AVAILABLE',
+    'the end offset is unknown, because the partition has no leader',
+  );
+  for (const index of indexes) ends.set(index, noLeader);
+  if (topic === undefined) return ends;
+  const leaders = new Set(indexes.map((index) => topic.partitions[index]?.leader));
+  const lookups = Array.from(leaders, async (leader) => {
+    if (leader === undefined || leader < 0) return;
+    const led = [...ends.keys()].filter((index) => topic.partitions[index]?.leader === leader);
+    if (leader === config.nodeId) {
+      for (const index of led) ends.set(index, replicas.partitionById(topicId, index)?.highWatermark ?? noLeader);
+      return;
+    }
+    const partitions = led.map((partitionIndex) => ({ partitionIndex, timestamp: LATEST }));
+    const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: topic.name, partitions }] };
+    try {
+      const response = await peers.ask(leader, ListOffsets, request, { lane: 'share-lag', timeoutMs: TIMEOUT_MS });
+      for (const { partitionIndex, errorCode, offset } of response.topics[0]?.partitions ?? []) {
+        ends.set(partitionIndex, errorCode === 0 ? Number(offset) : new ApiError(errorName(errorCode)));
+      }
+    } catch (reason) {
+      for (const index of led) ends.set(index, partitionError(reason));
+    }
+  });
+  await Promise.all(lookups);
+  return ends;
+}

@@ -1,0 +1,232 @@
+import { ApiError, type Uuid } from '@trunkline/kernel';
+import type { Now, Reply, StateMachine, Step } from '../state-machine.js';
+import {
+  type SharePartitionKey,
+  type ShareStateRecord,
+  type StoredShareState,
+  coordinatorKeyOf,
+} from './share-state-records.js';
+import { type ShareProgress, areValidBatches, mergeBatches } from './state-batches.js';
+
+/** One operation on the state of a share partition. Each corresponds to one of Kafka's state RPCs. */
+export type ShareStateOperation =
+  | { readonly kind: 'initialize'; readonly stateEpoch: number; readonly startOffset: number }
+  | { readonly kind: 'read'; readonly leaderEpoch: number }
+  | ({ readonly kind: 'write'; readonly stateEpoch: number; readonly leaderEpoch: number } & ShareProgress)
+  | { readonly kind: 'delete' }
+  | { readonly kind: 'summarize' };
+
+/** The state as `read` and `summarize` return it. The other operations return {@link NO_SHARE_STATE}. */
+export interface ShareStateView extends ShareProgress {
+  readonly stateEpoch: number;
+  readonly leaderEpoch: number;
+}
+
+export const NO_SHARE_STATE: ShareStateView = Object.freeze({
+  stateEpoch: 0,
+  leaderEpoch: 0,
+  startOffset: -1,
+  deliveryCompleteCount: -1,
+  stateBatches: [],
+});
+
+export interface ShareStateInput {
+  readonly key: SharePartitionKey;
+  readonly operation: ShareStateOperation;
+  readonly reply: Reply<ShareStateView | ApiError>;
+}
+
+/** What a shard needs to know about its broker. */
+export interface ShareStateEnvironment {
+  /** The number of partitions of a topic, or undefined if it does not exist. */
+  partitionCount(topicId: Uuid): number | undefined;
+  /** The share of the memory limit that the state of all shards takes, where 1 is the limit. */
+  memoryUsage(): number;
+}
+
+type OperationOf<Kind> = Extract<ShareStateOperation, { readonly kind: Kind }>;
+interface Outcome {
+  readonly record?: ShareStateRecord;
+  readonly result?: ShareStateView;
+}
+
+/** How often the state of topics that were deleted while the shard was not loaded is removed. */
+const SWEEP_INTERVAL_MS = 300_000;
+/** New share partitions are rejected at this share of the memory limit, which leaves the rest for existing ones. */
+const NEW_STATE_USAGE_MAX = 0.75;
+/** Keeps a snapshot below the size limit of a batch. */
+const STATE_BATCHES_MAX = 40_000;
+/** Estimates of heap. */
+const STATE_BYTES = 500;
+const BATCH_BYTES = 80;
+
+/** The share coordinator's state machine for one partition of `__share_group_state`. */
+export class ShareStateShard implements StateMachine<ShareStateInput, ShareStateRecord> {
+  readonly #states = new Map<string, { readonly key: SharePartitionKey; readonly value: StoredShareState }>();
+  #sizeBytes = 0;
+  #sweepMs = Infinity;
+
+  constructor(private readonly environment: ShareStateEnvironment) {}
+
+  get entries(): number {
+    return this.#states.size;
+  }
+
+  /** The estimated heap of the state. */
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  keyOf({ key }: ShareStateInput): string {
+    return coordinatorKeyOf(key);
+  }
+
+  /** Every input is decided on committed state. A leader has one write in flight per key, so nothing waits for that. */
+  modeOf(): 'exclusive' {
+    return 'exclusive';
+  }
+
+  replay(record: ShareStateRecord): void {
+    const id = coordinatorKeyOf(record.key);
+    const before = this.#states.get(id)?.value;
+    const value = record.kind === 'snapshot' ? record.value : updated(before, record.value);
+    this.#sizeBytes += sizeOf(id, value) - sizeOf(id, before);
+    if (value === null) this.#states.delete(id);
+    else this.#states.set(id, { key: record.key, value });
+  }
+
+  decide({ key, operation, reply }: ShareStateInput, now: Now): Step<ShareStateRecord> {
+    try {
+      const { record, result = NO_SHARE_STATE } = this.#decide(key, operation, now);
+      return { records: record === undefined ? [] : [record], replies: [() => reply(result)] };
+    } catch (reason) {
+      if (!(reason instanceof ApiError)) throw reason;
+      return { records: [], replies: [() => reply(reason)] };
+    }
+  }
+
+  loaded(now: Now): void {
+    this.#sweepMs = now.monotonicMs + SWEEP_INTERVAL_MS;
+  }
+
+  waited(): void {}
+
+  nextDueMs(): number | undefined {
+    return this.#states.size === 0 ? undefined : this.#sweepMs;
+  }
+
+  due(now: Now): readonly ShareStateInput[] {
+    if (now.monotonicMs < this.#sweepMs) return [];
+    this.#sweepMs = now.monotonicMs + SWEEP_INTERVAL_MS;
+    return this.keysOfDeletedTopics().map((key) => ({ key, operation: { kind: 'delete' }, reply: () => {} }));
+  }
+
+  *snapshot(): Generator<ShareStateRecord> {
+    for (const { key, value } of this.#states.values()) yield { kind: 'snapshot', key, value };
+  }
+
+  keysOfDeletedTopics(): readonly SharePartitionKey[] {
+    const keys = Array.from(this.#states.values(), ({ key }) => key);
+    return keys.filter(({ topicId }) => this.environment.partitionCount(topicId) === undefined);
+  }
+
+  #decide(key: SharePartitionKey, operation: ShareStateOperation, now: Now): Outcome {
+    if (key.groupId === '' || key.partition < 0) {
+      throw new ApiError('INVALID_REQUEST', 'a share partition needs a group id and a non-negative partition');
+    }
+    const stored = this.#states.get(coordinatorKeyOf(key))?.value;
+    if (operation.kind === 'delete') return stored ? { record: { kind: 'snapshot', key, value: null } } : {};
+    if (key.partition >= (this.environment.partitionCount(key.topicId) ?? 0)) {
+      throw new ApiError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${key.topicId} has no partition ${key.partition}`);
+    }
+    if (operation.kind === 'initialize') return this.#initialize(key, stored, operation, now);
+    if (operation.kind === 'summarize') return stored ? { result: stored } : {};
+    if (stored === undefined) {
+      throw new ApiError('INVALID_REQUEST', 'the share group has no state for this partition; join the group first');
+    }
+    if (operation.leaderEpoch !== -1 && operation.leaderEpoch < stored.leaderEpoch) {
+      throw new ApiError('FENCED_LEADER_EPOCH', `the partition has a leader in epoch ${stored.leaderEpoch}`);
+    }
+    if (operation.kind === 'write') return this.#write(key, stored, operation);
+    if (operation.leaderEpoch <= stored.leaderEpoch) return { result: stored };
+    const value = { ...stored, leaderEpoch: operation.leaderEpoch };
+    return { record: { kind: 'update', key, value: { ...value, stateBatches: [] } }, result: value };
+  }
+
+  #initialize(
+    key: SharePartitionKey,
+    stored: StoredShareState | undefined,
+    { stateEpoch, startOffset }: OperationOf<'initialize'>,
+    now: Now,
+  ): Outcome {
+    if (stored !== undefined && stateEpoch < stored.stateEpoch) throw fencedState(stored);
+    // A repeated request must not undo the progress that was made since the first.
+    if (stored?.stateEpoch === stateEpoch) return {};
+    if (startOffset < -1 || !Number.isSafeInteger(startOffset)) {
+      throw new ApiError('INVALID_REQUEST', `${startOffset} is not a valid start offset`);
+    }
+    if (stored === undefined && this.environment.memoryUsage() >= NEW_STATE_USAGE_MAX) throw outOfMemory();
+    const value: StoredShareState = {
+      snapshotEpoch: (stored?.snapshotEpoch ?? -1) + 1,
+      stateEpoch,
+      leaderEpoch: stored?.leaderEpoch ?? 0,
+      startOffset,
+      deliveryCompleteCount: startOffset === -1 ? -1 : 0,
+      stateBatches: [],
+      createdMs: now.wallMs,
+      writtenMs: now.wallMs,
+    };
+    return { record: { kind: 'snapshot', key, value } };
+  }
+
+  #write(key: SharePartitionKey, stored: StoredShareState, write: OperationOf<'write'>): Outcome {
+    if (write.stateEpoch !== -1 && write.stateEpoch !== stored.stateEpoch) throw fencedState(stored);
+    const { startOffset, deliveryCompleteCount, stateBatches } = write;
+    if (!areValidBatches(stateBatches) || !Number.isSafeInteger(startOffset)) {
+      throw new ApiError('INVALID_REQUEST', 'state batches must be valid, in offset order and without overlaps');
+    }
+    const leaderEpoch = Math.max(write.leaderEpoch, stored.leaderEpoch);
+    if (stateBatches.length === 0 && startOffset <= stored.startOffset && leaderEpoch === stored.leaderEpoch) return {};
+    const { snapshotEpoch } = stored;
+    const value = { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches };
+    const mayOverflow = stored.stateBatches.length + 2 * stateBatches.length > STATE_BATCHES_MAX;
+    if (stateBatches.length > 0 && (mayOverflow || this.environment.memoryUsage() >= 1)) {
+      // A write that does not grow the state is always accepted, so that consumers can work the state down.
+      const count = mergeBatches(stored.stateBatches, stateBatches, Math.max(startOffset, stored.startOffset)).length;
+      const allowed = this.environment.memoryUsage() >= 1 ? stored.stateBatches.length : STATE_BATCHES_MAX;
+      if (count > allowed) throw outOfMemory();
+    }
+    return { record: { kind: 'update', key, value } };
+  }
+}
+
+/** An update without a snapshot is ignored: the log starts between two snapshots of its key. */
+function updated(
+  stored: StoredShareState | undefined,
+  update: Extract<ShareStateRecord, { kind: 'update' }>['value'],
+): StoredShareState | null {
+  if (stored === undefined) return null;
+  const startOffset = Math.max(stored.startOffset, update.startOffset);
+  return {
+    ...stored,
+    leaderEpoch: Math.max(stored.leaderEpoch, update.leaderEpoch),
+    startOffset,
+    deliveryCompleteCount: (update.startOffset === startOffset ? update : stored).deliveryCompleteCount,
+    stateBatches: mergeBatches(stored.stateBatches, update.stateBatches, startOffset),
+  };
+}
+
+function sizeOf(id: string, state: StoredShareState | null | undefined): number {
+  return state ? STATE_BYTES + 4 * id.length + BATCH_BYTES * state.stateBatches.length : 0;
+}
+
+function fencedState({ stateEpoch }: StoredShareState): ApiError {
+  return new ApiError('FENCED_STATE_EPOCH', `the state of the share partition is in epoch ${stateEpoch}`);
+}
+
+function outOfMemory(): ApiError {
+  return new ApiError(
+    'POLICY_VIOLATION',
+    'the memory for share group state is used up; delete unused share groups, or raise trunkline.group.state.max.bytes',
+  );
+}
