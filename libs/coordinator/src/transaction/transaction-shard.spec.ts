@@ -64,12 +64,14 @@ async function advance(ms: number): Promise<void> {
 
 /** Resolves with `id/epoch` or the error, and supplies producer ids as the broker does. */
 async function send(request: TransactionRequest, transactionalId = 'tx'): Promise<string> {
-  const result = await runtime.submit<TransactionResult>((reply) => ({
-    kind: 'request',
-    transactionalId,
-    request,
-    reply,
-  }));
+  const result = await runtime
+    .submit<TransactionResult>((reply) => ({
+      kind: 'request',
+      transactionalId,
+      request,
+      reply,
+    }))
+    .catch(({ code }: ApiError) => ({ kind: 'error', code }) as const);
   if (result.kind === 'ok') return `${result.producerId}/${result.producerEpoch}`;
   if (result.kind === 'error') return result.code;
   return send({ ...request, unusedProducerId: nextId++ } as TransactionRequest, transactionalId);
@@ -226,7 +228,7 @@ describe('completion', () => {
     const ended = end('7/0', true);
     await settle();
     log.fail(new ApiError('NOT_LEADER_OR_FOLLOWER'));
-    await expect(ended).rejects.toMatchObject({ code: 'NOT_COORDINATOR' });
+    expect(await ended).toBe('NOT_COORDINATOR');
     await settle();
     expect([shown(), prepared]).toEqual(['Ongoing 7/0 [0]', []]);
   });
