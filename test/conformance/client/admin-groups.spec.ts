@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Admin } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import { itUnless, until } from '@trunkline/testing';
 import { describeAdmin } from './admin-fixture.js';
 import { codeOf } from './client-fixture.js';
 import { kafkaBrokers, kafkaBrokersWith } from './brokers.js';
@@ -308,7 +308,8 @@ for (const broker of kafkaBrokersWith('shareGroups'))
       expect(set.get(key)?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
     });
 
-    it('reports an unknown streams group as not found', async () => {
+    const noStreams = broker.name === 'Trunkline' ? 'our broker has no streams groups' : undefined;
+    itUnless(noStreams, 'reports an unknown streams group as not found', async () => {
       const described = await admin.groups.describeStreams(['admin-no-such-group']);
       expect(described.get('admin-no-such-group')?.error?.code).toBe('GROUP_ID_NOT_FOUND');
     });

@@ -13,6 +13,14 @@ import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 const GROUP_RESOURCE = 32;
 const SET = 0;
 
+/** Settings of our broker that shorten the waits for locks and assignments. */
+export const SHORT_WAITS = {
+  'group.share.min.record.lock.duration.ms': '1000',
+  'group.share.min.heartbeat.interval.ms': '200',
+  'group.share.heartbeat.interval.ms': '200',
+  'offsets.topic.num.partitions': '2',
+};
+
 /** A client for a running broker, with its own topics and share consumers. */
 export class ShareFixture extends ClientFixture {
   readonly #consumers: { readonly consumer: ShareConsumer; readonly client: KafkaClient | undefined }[] = [];
