@@ -31,8 +31,9 @@ describeEngine('Kafka Connect', 'connect', (test) => {
       'exactly.once.support': 'required',
       'transaction.boundary': 'interval',
       'transaction.boundary.interval.ms': '1000',
-      // The lines have no key. This spreads them over all partitions, and so over all brokers.
-      'producer.override.partitioner.class': 'org.apache.kafka.clients.producer.RoundRobinPartitioner',
+      // Records without a key change partition after each batch, so small batches reach every broker. A round-robin
+      // partitioner would also scatter the connector's offsets, and a restarted task could then read an old one.
+      'producer.override.batch.size': '256',
     });
     await putConnector(fixture, host, 'sink', { 'connector.class': 'FileStreamSink', file: sink, topics: 'lines' });
     await processed();
@@ -71,7 +72,7 @@ async function startWorker(fixture: JobFixture) {
     'config.storage.replication.factor': replicas,
     'offset.storage.replication.factor': replicas,
     'status.storage.replication.factor': replicas,
-    // The tasks of a dead worker move after 10 s instead of five minutes.
+    // The tasks of a dead worker move when its session expires, not five minutes later.
     'scheduled.rebalance.max.delay.ms': 0,
     'consumer.session.timeout.ms': 10_000,
   };
