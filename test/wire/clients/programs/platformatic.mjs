@@ -35,7 +35,9 @@ if (action === 'produce') {
     ...common,
     groupId: rest[0],
     deserializers: stringDeserializers,
-    ...(usesConsumerProtocol ? { groupProtocol: 'consumer' } : { sessionTimeout: 10_000, heartbeatInterval: 500 }),
+    ...(usesConsumerProtocol && { groupProtocol: 'consumer' }),
+    sessionTimeout: 10_000,
+    heartbeatInterval: 500,
     rebalanceTimeout: 10_000,
     autocreateTopics: true,
   });
