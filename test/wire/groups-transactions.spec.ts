@@ -171,12 +171,13 @@ describe('TxnOffsetCommit', () => {
 
   it('completes on a new leader after the log start has passed the transaction’s first record', async () => {
     const nodes = (cluster = await startTestCluster({
-      nodes: 3,
+      nodes: 4,
+      configOf: (id): Record<string, string> => (id === 1 ? { 'process.roles': 'controller' } : {}),
       config: { ...ONE_SHARD, 'offsets.topic.replication.factor': '3', 'offsets.topic.segment.bytes': '1048576' },
     }));
     const topic = { name: 't', numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] };
     await nodes.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 5_000 });
-    const { nodeId: first } = await nodes.send(1, FindCoordinator, 2, { key: 'g' });
+    const { nodeId: first } = await nodes.send(2, FindCoordinator, 2, { key: 'g' });
     const nodeOf = (id: number): Node => ({
       broker: nodes.node(id).broker,
       send: (...args) => nodes.send(id, ...args),
@@ -189,7 +190,7 @@ describe('TxnOffsetCommit', () => {
     const filler = { partitionIndex: 2, committedOffset: 1n, committedMetadata: 'x'.repeat(4_096) };
     const topics = [{ name: 't', partitions: Array.from({ length: 1_050 }, () => filler) }];
     await leader.send(OffsetCommit, 8, { groupId: 'g', topics });
-    const others = [1, 2, 3].filter((id) => id !== first);
+    const others = [2, 3, 4].filter((id) => id !== first);
     const replicaOn = (id: number) => nodes.node(id).broker.components.replicas.partition(OFFSETS, 0)!;
     await until('the followers have the new start', () => others.every((id) => replicaOn(id).log.startOffset > 1_000));
 
