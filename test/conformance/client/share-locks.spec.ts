@@ -1,33 +1,34 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { KafkaError, type ShareRecord } from '@trunkline/client';
 import { until } from '@trunkline/testing';
-import { type TestedBroker, kafkaBrokersWith } from './brokers.js';
-import { ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
+import { type TestedBroker, kafkaBrokersWith, trunkline } from './brokers.js';
+import { SHORT_WAITS, ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
 
 const EXPLICIT = { acknowledgementMode: 'explicit' } as const;
 /** The default duration of an acquisition lock. */
 const LOCK_MS = 30_000;
-/** The shortest lock duration that a broker with default settings allows. */
-const SHORT_LOCK = { 'share.record.lock.duration.ms': '15000' };
 
 for (const tested of kafkaBrokersWith('shareGroups')) describeLocks(tested);
 
 function describeLocks(tested: TestedBroker): void {
+  // Apache Kafka runs with default settings, which allow no shorter lock.
+  const shortLockMs = tested === trunkline ? 3_000 : 15_000;
+  const shortLock = { 'share.record.lock.duration.ms': `${shortLockMs}` };
   describe(`share group acquisition locks on ${tested.name}`, () => {
     let fixture: ShareFixture;
     beforeAll(async () => {
-      fixture = await ShareFixture.start(tested);
+      fixture = await ShareFixture.start(tested, SHORT_WAITS);
     });
     afterAll(() => fixture?.close());
 
     it('redelivers a record to another member when its lock expires, and rejects the late acknowledgement', async () => {
       const topic = await fixture.topic();
-      const groupId = await fixture.group(SHORT_LOCK);
+      const groupId = await fixture.group(shortLock);
       await fixture.produce(topic, ['slow']);
       const slow = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const other = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(slow, 1);
-      expect(slow.acquisitionLockTimeoutMs).toBe(15_000);
+      expect(slow.acquisitionLockTimeoutMs).toBe(shortLockMs);
       const [again] = await take(other, 1, 25_000);
       expect([again?.offset, again?.deliveryCount]).toEqual([0, 2]);
       slow.acknowledge(record!);
@@ -39,15 +40,15 @@ function describeLocks(tested: TestedBroker): void {
 
     it('restarts the lock on renewal', async () => {
       const topic = await fixture.topic();
-      const groupId = await fixture.group(SHORT_LOCK);
+      const groupId = await fixture.group(shortLock);
       await fixture.produce(topic, ['long work']);
       const worker = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const other = fixture.consumer([topic], { groupId, ...EXPLICIT });
       const [record] = await take(worker, 1);
-      await take(other, 1, 9_000);
+      await take(other, 1, 0.5 * shortLockMs);
       worker.acknowledge(record!, 'renew');
       expect(summarize(await worker.commit())).toEqual(['renew 0-0 ok']);
-      expect(await take(other, 1, 10_000)).toEqual([]);
+      expect(await take(other, 1, 0.6 * shortLockMs)).toEqual([]);
       worker.acknowledge(record!);
       expect(summarize(await worker.commit())).toEqual(['accept 0-0 ok']);
     });

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { AcknowledgeResult } from '@trunkline/client';
 import { until } from '@trunkline/testing';
 import { type TestedBroker, kafkaBrokersWith } from './brokers.js';
-import { ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
+import { SHORT_WAITS, ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
 
 const EXPLICIT = { acknowledgementMode: 'explicit' } as const;
 
@@ -12,7 +12,7 @@ function describeShare(tested: TestedBroker): void {
   describe(`a share consumer with ${tested.name}`, () => {
     let fixture: ShareFixture;
     beforeAll(async () => {
-      fixture = await ShareFixture.start(tested);
+      fixture = await ShareFixture.start(tested, SHORT_WAITS);
     });
     afterAll(() => fixture?.close());
 

@@ -25,6 +25,7 @@ import { PartitionShardLog } from '../groups/partition-shard-log.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import { type HostedShard, type ShardEndpoint, ShardHost } from '../shard-host.js';
+import { afterMetadataChange } from './after-metadata-change.js';
 import { requireShareGroups } from './share-group-settings.js';
 import type { LocalShareCoordinator } from './share-state-client.js';
 
@@ -63,9 +64,11 @@ export class ShareCoordinator implements LocalShareCoordinator {
 
   async open(): Promise<void> {
     await this.#host.open();
-    await this.options.metadata.subscribe(({ deletedTopics }) => {
-      if (deletedTopics.length > 0) this.#deleteStateOfDeletedTopics();
-    });
+    await afterMetadataChange(
+      this.options.metadata,
+      ({ deletedTopics }) => deletedTopics.length > 0,
+      () => this.#deleteStateOfDeletedTopics(),
+    );
   }
 
   /** The estimated heap of the state in all loaded shards. */

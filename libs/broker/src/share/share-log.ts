@@ -34,7 +34,7 @@ export function readForGroup(
   const read = readCommitted
     ? partition.readCommitted(from as Offset, bytesMax, true)
     : partition.read(from as Offset, partition.highWatermark, bytesMax, true);
-  return read instanceof Promise ? read.then((done) => classify(done, from)) : classify(read, from);
+  return read instanceof Promise ? read.then((result) => classify(result, from)) : classify(read, from);
 }
 
 function classify(read: LogRead & { readonly aborted?: readonly AbortedTransaction[] }, from: number): ShareRead {

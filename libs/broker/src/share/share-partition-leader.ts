@@ -171,7 +171,7 @@ export class SharePartitionLeader implements PartitionWatcher {
         this.#isReading = false;
       })
       .then(
-        (done) => this.#lock(done, request),
+        (result) => this.#lock(result, request),
         (reason: unknown) => {
           this.#wake();
           if (from < this.partition.log.startOffset) return NOTHING; // Retention ran during the read.
@@ -185,11 +185,10 @@ export class SharePartitionLeader implements PartitionWatcher {
    *
    * @throws {ApiError} If they are rejected. None of them is applied then.
    */
-  acknowledge(memberId: string, ranges: readonly Acknowledgement[]): Promise<ApiError | undefined> | undefined {
+  acknowledge(memberId: string, ranges: readonly Acknowledgement[]): Promise<ApiError | undefined> {
     if (!this.checkLeadership()) throw this.#closed.signal.reason;
     if (this.#loaded === undefined) throw new ApiError('INVALID_RECORD_STATE', 'the member holds no locks');
-    const renewals = ranges.filter(({ type }) => type === ACKNOWLEDGE_TYPE.renew).length;
-    if (renewals > 0 && !this.#settings.allowsRenewal) {
+    if (!this.#settings.allowsRenewal && ranges.some(({ type }) => type === ACKNOWLEDGE_TYPE.renew)) {
       throw new ApiError('INVALID_RECORD_STATE', 'the group has share.renew.acknowledge.enable=false');
     }
     if (ranges.length > RANGES_WITHOUT_MEMORY_MAX) this.services.memory.require(0);
@@ -200,7 +199,8 @@ export class SharePartitionLeader implements PartitionWatcher {
     } finally {
       this.#changed();
     }
-    return renewals === ranges.length ? undefined : writer.flush();
+    // A renewal stores nothing, but its write shows whether a newer leader has given the records to another member.
+    return writer.flush();
   }
 
   close(reason: ApiError): void {
@@ -237,7 +237,10 @@ export class SharePartitionLeader implements PartitionWatcher {
   #lock(read: ShareRead, request: AcquireRequest): Acquired {
     const { state } = this;
     if (state === undefined || read.sizeBytes === 0) return NOTHING;
-    for (const [first, last] of read.holes) state.skip(first, last);
+    for (const [first, last] of read.holes) {
+      // Holes far ahead would only fragment the state. They are found again.
+      if (first < Math.max(state.startOffset + state.config.recordLocksMax, state.endOffset)) state.skip(first, last);
+    }
     const records = read.batches.reduce((sum, { batch }) => sum + batch.recordCount, 0);
     if (records > 0) this.#bytesPerRecord = read.sizeBytes / records;
     const fits = request.atLeastOne || read.sizeBytes <= request.bytesMax;

@@ -1,9 +1,10 @@
 import { type DeliveryCounters, newDeliveryCounters } from '@trunkline/coordinator';
 import { type ApiError, printable } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, type MetadataDelta } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
 import type { Peers } from '../peers/peers.js';
 import { RateLimitedLog } from '../server/rate-limited-log.js';
+import { afterMetadataChange } from './after-metadata-change.js';
 import { ShareCoordinator, type ShareCoordinatorOptions } from './share-coordinator.js';
 import { shareGroupSettingsOf } from './share-group-settings.js';
 import { ShareGroupState } from './share-group-state.js';
@@ -73,7 +74,11 @@ export class Shares {
   static async open(options: SharesOptions): Promise<Shares> {
     const shares = new Shares(options);
     await shares.coordinator.open();
-    await options.metadata.subscribe((delta) => shares.#reconfigure(delta));
+    await afterMetadataChange(
+      options.metadata,
+      ({ changedConfigs }) => changedConfigs.some(({ type }) => type !== CONFIG_RESOURCE_TYPES.topic),
+      () => shares.partitions.all().forEach((leader) => leader.reconfigure()),
+    );
     return shares;
   }
 
@@ -123,11 +128,6 @@ export class Shares {
 
   #isStalled({ stalled }: SharePartitionLeader): boolean {
     return stalled !== undefined && this.options.clock.monotonicMs() - stalled.sinceMs >= STALLED_AFTER_MS;
-  }
-
-  #reconfigure({ changedConfigs }: MetadataDelta): void {
-    if (changedConfigs.every(({ type }) => type === CONFIG_RESOURCE_TYPES.topic)) return;
-    for (const leader of this.partitions.all()) leader.reconfigure();
   }
 
   #onStateError(leader: SharePartitionLeader, error: ApiError): void {

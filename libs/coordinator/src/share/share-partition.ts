@@ -4,6 +4,7 @@ import { type DeliveryRun, DeliveryRuns } from './delivery-runs.js';
 import {
   DELIVERY_STATE,
   type DeliveryState,
+  INT32_MAX,
   type ShareProgress,
   type StateBatch,
   isFinished,
@@ -210,7 +211,11 @@ export class SharePartition {
       });
     }
     this.#hasChanges = false;
-    return { startOffset: this.startOffset, deliveryCompleteCount: this.#finishedCount, stateBatches };
+    return {
+      startOffset: this.startOffset,
+      deliveryCompleteCount: Math.min(this.#finishedCount, INT32_MAX),
+      stateBatches,
+    };
   }
 
   #requireLocks(memberId: string, first: number, last: number): void {

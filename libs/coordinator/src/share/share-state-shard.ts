@@ -6,7 +6,7 @@ import {
   type StoredShareState,
   coordinatorKeyOf,
 } from './share-state-records.js';
-import { type ShareProgress, areValidBatches, mergeBatches } from './state-batches.js';
+import { type ShareProgress, INT32_MAX, areValidBatches, isFinished, mergeBatches } from './state-batches.js';
 
 /** One operation on the state of a share partition. Each corresponds to one of Kafka's state RPCs. */
 export type ShareStateOperation =
@@ -207,12 +207,16 @@ function updated(
 ): StoredShareState | null {
   if (stored === undefined) return null;
   const startOffset = Math.max(stored.startOffset, update.startOffset);
+  const stateBatches = mergeBatches(stored.stateBatches, update.stateBatches, startOffset);
+  // The count in the update is not used, because it is too low if the write was overtaken by a later one.
+  const finished = stateBatches.filter(({ deliveryState }) => isFinished(deliveryState));
+  const finishedCount = finished.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0);
   return {
     ...stored,
     leaderEpoch: Math.max(stored.leaderEpoch, update.leaderEpoch),
     startOffset,
-    deliveryCompleteCount: (update.startOffset === startOffset ? update : stored).deliveryCompleteCount,
-    stateBatches: mergeBatches(stored.stateBatches, update.stateBatches, startOffset),
+    deliveryCompleteCount: Math.min(finishedCount, INT32_MAX),
+    stateBatches,
   };
 }
 

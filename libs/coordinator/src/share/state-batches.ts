@@ -20,6 +20,9 @@ export interface ShareProgress {
   readonly stateBatches: readonly StateBatch[];
 }
 
+/** The limit of `deliveryCompleteCount`, which a large compacted gap can reach. */
+export const INT32_MAX = 2_147_483_647;
+
 /** Whether a record in this state is never delivered again. */
 export function isFinished(state: number): boolean {
   return state >= DELIVERY_STATE.acknowledged;

@@ -67,7 +67,7 @@ export const shareFetch = handler({
 /** Validates the request, and returns its session with the request's changes applied. */
 function sessionOf(request: ShareFetchRequest, components: BrokerComponents, context: RequestContext): ShareSession {
   const { groupId, memberId } = requireMember(request, components);
-  const { shareSessionEpoch: epoch, topics, shareAcquireMode = ACQUIRE_MODES.batchOptimized } = request;
+  const { shareSessionEpoch: epoch, topics, shareAcquireMode } = request;
   const { sessions } = components.shares;
   if (shareAcquireMode !== ACQUIRE_MODES.batchOptimized && shareAcquireMode !== ACQUIRE_MODES.recordLimit) {
     throw new ApiError('INVALID_REQUEST', `unknown acquire mode ${shareAcquireMode}`);
@@ -112,6 +112,7 @@ function partitionsOf(
   for (const { entry, error, acquired } of fetched) {
     const { topicId, index, reportedError } = entry;
     entry.reportedError = error?.code ?? 'NONE';
+    for (const { byteLength } of acquired?.chunks ?? []) components.metrics.bytesOut += byteLength;
     if (acquired === undefined && error === undefined && reportedError === 'NONE') continue;
     results.set(`${topicId}:${index}`, { topicId, index, error, acquired });
   }

@@ -70,8 +70,7 @@ export async function acknowledge(
       const leader = shares.partitions.find({ groupId, topicId: outcome.topicId, partition: outcome.index });
       if (leader === undefined)
         throw new ApiError('INVALID_RECORD_STATE', 'the member holds no locks in the partition');
-      const write = leader.acknowledge(memberId, ranges);
-      if (write !== undefined) writes.push(write.then((error) => (outcome.error = error)));
+      writes.push(leader.acknowledge(memberId, ranges).then((error) => (outcome.error = error)));
     } catch (reason) {
       outcome.error = partitionError(reason);
     }
