@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { Bus, type Message, Reject, type SubscribeOptions, bytes, fixed, json, topic } from '@trunkline/bus';
 import { KafkaClient, KafkaError, Producer } from '@trunkline/client';
@@ -185,11 +186,12 @@ export function describeTransactionBatches(bootstrap: () => string): void {
   );
 
   it.each([
-    ['was always too large', 4, [20, 20]],
-    ['has become too large', 5_000, [20, 20]],
+    ['was always too large', 4, 2],
+    // A buffered send fails after its handler has returned. That run does not count against the retry policy.
+    ['has become too large', 5_000, 3],
   ])(
     'dead-letters only the message whose send %s',
-    async (_, firstSize, oversizedRuns) => {
+    async (_, firstSize, runs) => {
       await start(1);
       pipeline.sizeOf = (id) => (id === 0 ? firstSize : id === 20 ? 4_000 : 4);
       await pipeline.forward();
@@ -198,8 +200,7 @@ export function describeTransactionBatches(bootstrap: () => string): void {
       await pipeline.send(without(40, 0));
       await pipeline.expectVisible(without(40, 20));
       expect(pipeline.runs.filter((id) => id !== 20)).toEqual(without(40, 20));
-      // A buffered send fails after its handler has returned. That run does not count as an attempt.
-      expect(pipeline.runs.filter((id) => id === 20)).toEqual(firstSize === 4 ? oversizedRuns : [...oversizedRuns, 20]);
+      expect(pipeline.runs.filter((id) => id === 20)).toHaveLength(runs);
       expect(await pipeline.deadLetters()).toEqual([[20, expect.any(Number), 'MESSAGE_TOO_LARGE']]);
     },
     WAIT_MS,
@@ -209,14 +210,14 @@ export function describeTransactionBatches(bootstrap: () => string): void {
     'commits the handled messages on shutdown, so the next member repeats none and keeps batching',
     async () => {
       await start(900);
-      let closed: Promise<void> | undefined;
-      const first = await pipeline.forward((id) => {
-        if (id === 100) closed = until('the handler exists', () => first).then(() => first.handler.close(WAIT_MS));
-        return id === 100
-          ? until('it closes', () => first?.handler.health().state === 'closed').then(() => {})
-          : undefined;
-      });
-      await until('it is closing', () => closed !== undefined, WAIT_MS);
+      let finish: (() => void) | undefined;
+      const { handler } = await pipeline.forward((id) =>
+        id === 100 ? new Promise((resolve) => (finish = resolve)) : undefined,
+      );
+      await until('a handler is waiting', () => finish !== undefined, WAIT_MS);
+      const closed = handler.close(WAIT_MS);
+      await setImmediate();
+      finish?.();
       await closed;
       expect(pipeline.runs).toEqual(range(101));
       const commits = spyOnCommits();
@@ -252,6 +253,24 @@ export function describeTransactionBatches(bootstrap: () => string): void {
       const history = [];
       for await (const { payload } of pipeline.watcher.history(pipeline.Input)) history.push(payload);
       expect(history).toEqual([0, 2]);
+    },
+    WAIT_MS,
+  );
+
+  it.each(['after a crash of the previous owner', 'with the idempotent option'])(
+    'commits each message before the next starts %s',
+    async (when) => {
+      await start(10);
+      const isCrashed = when.startsWith('after');
+      const crashed = { topic: pipeline.Input.name, partition: 0, offset: 0, metadata: 'trunkline holder=other' };
+      if (isCrashed)
+        (await pipeline.watcher.native(KafkaClient).admin().groups.alterOffsets(pipeline.group, [crashed])).check();
+      const commits = spyOnCommits();
+      const committedBefore: number[] = [];
+      const record = (): void => void committedBefore.push(commits.mock.calls.length);
+      await pipeline.forward(record, isCrashed ? {} : { idempotent: { ttlMs: WAIT_MS } });
+      await pipeline.expectVisible(range(10));
+      expect(committedBefore).toEqual(range(10));
     },
     WAIT_MS,
   );
