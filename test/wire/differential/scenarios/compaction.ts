@@ -57,17 +57,30 @@ async function recordsOf(client: RawClient, topic: Topic) {
   }
 }
 
-/** Rolls the segment, turns compaction on, and records the log once `removed` is gone. */
-async function compact(conversation: Conversation, client: RawClient, topic: Topic, removed: string): Promise<void> {
+/** Rolls the segment, turns compaction on, and waits until `removed` is gone. */
+async function enableCompaction(
+  conversation: Conversation,
+  client: RawClient,
+  topic: Topic,
+  removed: string,
+): Promise<void> {
   await fill(client, topic, [keyed('active=1', 2 * SEGMENT_MS)]);
   const configs = [{ name: 'cleanup.policy', configOperation: 0, value: 'compact' }];
   const resources = [{ resourceType: 2, resourceName: topic.name, configs }];
   await conversation.send(client, 'compact', IncrementalAlterConfigs, 1, { resources, validateOnly: false });
+  await untilRemoved(client, topic, removed);
+}
+
+async function untilRemoved(client: RawClient, topic: Topic, removed: string): Promise<void> {
   const isCleaned = async () => {
     const records = await recordsOf(client, topic);
     return records.at(-1)?.text === 'active=1' && records.every(({ text }) => text !== removed);
   };
   await until(`${removed} is removed`, isCleaned, TIMEOUT_MS);
+}
+
+async function compact(conversation: Conversation, client: RawClient, topic: Topic, removed: string): Promise<void> {
+  await enableCompaction(conversation, client, topic, removed);
   conversation.record('records', await recordsOf(client, topic));
 }
 
@@ -90,9 +103,16 @@ const EQUAL = scenarios('compaction', {
     }
   },
   'an expired tombstone': async (conversation) => {
-    const { client, topic } = await setUp(conversation, 'compact-expired', { 'delete.retention.ms': '0' });
+    const { client, topic } = await setUp(conversation, 'compact-expired', {
+      'delete.retention.ms': '0',
+      'min.cleanable.dirty.ratio': '0',
+    });
     await fill(client, topic, [keyed('a=1 b=1', 0), keyed('a= c=1', 10)]);
-    await compact(conversation, client, topic, 'a=');
+    await enableCompaction(conversation, client, topic, 'a=1');
+    // Kafka removes an expired tombstone only when new records make the log dirty again.
+    await fill(client, topic, [keyed('active=1', 4 * SEGMENT_MS)]);
+    await untilRemoved(client, topic, 'a=');
+    conversation.record('records', await recordsOf(client, topic));
   },
   'aborted and committed transactions': async (conversation) => {
     const { client, topic } = await setUp(conversation, 'compact-transactions');
