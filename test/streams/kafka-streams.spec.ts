@@ -54,6 +54,8 @@ function startJob(fixture: JobFixture) {
     'commit.interval.ms': 300,
     // A static member replaces its predecessor without waiting for a session timeout.
     'group.instance.id': 'instance-1',
+    // The transactional id is lost with the state directory, so the interrupted transaction ends only by timing out.
+    'transaction.timeout.ms': 5_000,
     'topic.segment.ms': 100,
     'topic.min.cleanable.dirty.ratio': 0.01,
   };

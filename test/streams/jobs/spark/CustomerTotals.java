@@ -23,6 +23,9 @@ public final class CustomerTotals {
         .format("kafka")
         .option("kafka.bootstrap.servers", bootstrap)
         .option("kafka.isolation.level", "read_committed")
+        // Spark's offset lookup waits this long for a dead leader before it asks the new one. The default is 60 s.
+        .option("kafka.default.api.timeout.ms", "10000")
+        .option("kafka.request.timeout.ms", "10000")
         .option("subscribe", "orders")
         .option("startingOffsets", "earliest")
         .load()
