@@ -215,14 +215,14 @@ function describeConsumerProtocol(tested: TestedBroker): void {
   });
 }
 
-describe('the consumer protocol on a broker that does not support it', () => {
-  it('fails with UNSUPPORTED_BROKER', async () => {
+describe('the consumer protocol on a broker that has switched it off', () => {
+  it('fails with UNSUPPORTED_VERSION', async () => {
     const fixture = await GroupFixture.start({
       ...trunkline,
       start: () => trunkline.start({ 'group.coordinator.rebalance.protocols': 'classic' }),
     });
     const probe = fixture.member({ groupId: fixture.name('old'), topics: ['nothing'], protocol: 'consumer' });
-    await expect(probe.member.ready).rejects.toMatchObject({ code: 'UNSUPPORTED_BROKER' });
+    await expect(probe.member.ready).rejects.toMatchObject({ code: 'UNSUPPORTED_VERSION' });
     await fixture.close();
   });
 });

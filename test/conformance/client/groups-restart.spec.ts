@@ -51,7 +51,8 @@ function describeRestarts(tested: TestedBroker, protocols: readonly ('classic' |
       expect(await probe.member.committed([{ topic, partition: 0 }])).toMatchObject([{ offset: 5 }]);
     });
 
-    it.each(protocols)(
+    // This waits for the client's own timeout, so one broker is enough for the consumer protocol.
+    it.each(protocols.filter((protocol) => protocol === 'classic' || tested.name !== 'Trunkline'))(
       'makes a member of a %s group lose and regain its partitions if it outlasts the session timeout',
       async (protocol) => {
         const topic = await fixture.topic(2);

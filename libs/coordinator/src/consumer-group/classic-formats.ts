@@ -9,6 +9,7 @@ import {
 } from '@trunkline/protocol';
 import type { TopicCatalog } from '../group/group-environment.js';
 import { type AnyPartitions, NO_PARTITIONS, type Partitions, addPartition, toList } from './partitions.js';
+import { ID_LENGTH_MAX } from './validate-heartbeat.js';
 
 // Classic members name topics inside opaque bytes, and consumer groups identify them by id. This file translates.
 
@@ -30,6 +31,8 @@ export function readSubscription(bytes: Uint8Array, topics: TopicCatalog): Class
       return reader.int16() < 0 ? undefined : ConsumerProtocolSubscription.read(reader, 0);
     });
   if (subscription === undefined) return undefined;
+  if ([...subscription.topics, subscription.rackId ?? ''].some(({ length }) => length > ID_LENGTH_MAX))
+    return undefined;
   return {
     topicNames: [...new Set(subscription.topics)].toSorted(),
     rackId: subscription.rackId || null,

@@ -66,7 +66,7 @@ function validateClassicJoin(decision: ConsumerDecision, request: JoinRequest, p
   const { memberId, instanceId, protocols } = request;
   const error = validateJoin(context, request);
   if (error !== 'NONE') return error;
-  const ids = [memberId, instanceId ?? '', ...protocols.map(({ name }) => name)];
+  const ids = [memberId, request.clientId, instanceId ?? '', ...protocols.map(({ name }) => name)];
   if (ids.some((id) => id.length > ID_LENGTH_MAX)) return 'INVALID_REQUEST';
   const known = group.member(memberId);
   if (known === undefined && predecessorId === undefined && group.size >= config.sizeMax) {

@@ -125,6 +125,7 @@ describe('reconciliation', () => {
     group.consumer = { ...group.consumer, sizeMax: 1 };
     group.restart();
     expect(group.heartbeat('x'.repeat(40_000), 0)).toBe('INVALID_REQUEST');
+    expect(group.heartbeat('a', 0, { clientId: '\ufffd'.repeat(20_000) })).toBe('INVALID_REQUEST');
     group.heartbeat('a', 0);
     expect(group.heartbeat('b', 0)).toBe('GROUP_MAX_SIZE_REACHED');
     expect(join(group, '')).toBe('GROUP_MAX_SIZE_REACHED');

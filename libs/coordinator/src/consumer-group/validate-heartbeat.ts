@@ -2,7 +2,7 @@ import { printable } from '@trunkline/kernel';
 import { STATIC_LEAVE_EPOCH } from './consumer-records.js';
 import type { ConsumerHeartbeatFailure, ConsumerHeartbeatRequest } from './consumer-requests.js';
 
-/** In UTF-16 units. A record's key holds at most 32,767 bytes of each id, and a unit takes up to three. */
+/** In UTF-16 units. A record holds at most 32,767 bytes of each string, and a unit takes up to three. */
 export const ID_LENGTH_MAX = 10_000;
 
 /** Validates the fields of a ConsumerGroupHeartbeat that do not depend on the group. */
@@ -38,6 +38,7 @@ function invalidForEpoch(request: ConsumerHeartbeatRequest): string | undefined 
   const { memberEpoch, rebalanceTimeoutMs } = request;
   if (memberEpoch < STATIC_LEAVE_EPOCH) return `Member epoch ${memberEpoch} is invalid`;
   if (request.topicNames?.some((name) => name.length > ID_LENGTH_MAX) === true) return 'A topic name is too long';
+  if (request.clientId.length > ID_LENGTH_MAX) return 'The client id is too long';
   if (rebalanceTimeoutMs < -1) return 'The rebalance timeout must not be negative';
   if (memberEpoch === STATIC_LEAVE_EPOCH && request.instanceId === null) {
     return 'A member that leaves with epoch -2 must have an instance id';

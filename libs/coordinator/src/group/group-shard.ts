@@ -1,4 +1,4 @@
-import { DeadlineHeap } from '@trunkline/kernel';
+import { DeadlineHeap, invariant } from '@trunkline/kernel';
 import { ConsumerGroups } from '../consumer-group/consumer-groups.js';
 import { ShareGroups } from '../share/membership/share-groups.js';
 import type { Now, ShardMarker, ShardTransaction, StateMachine, Step } from '../state-machine.js';
@@ -241,7 +241,9 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
       case 'expire':
         return decideExpire(context, groupId, group);
       case 'tick':
-        if (group !== undefined) decideTick(context, group);
+        return group && decideTick(context, group);
+      default:
+        return invariant(false, `a group type handles every ${input.kind} input`);
     }
   }
 
