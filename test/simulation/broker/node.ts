@@ -36,7 +36,10 @@ export interface NodeEnvironment {
 
 /** One broker on a simulated disk. It can be shut down, killed or powered off at any moment. */
 export class SimNode {
+  readonly name = 'broker';
   readonly disk: SimDisk;
+  /** Called before each disk operation. */
+  onDiskOperation: ((act: string, path: string) => void) | undefined;
   /** Failed invariants inside the broker, and requests that never got a response. */
   readonly defects: string[] = [];
   #lifetime = new Lifetime();
@@ -49,6 +52,7 @@ export class SimNode {
   ) {
     const { random } = sim;
     const pace = (act: string, path: string): Promise<void> => {
+      this.onDiskOperation?.(act, path);
       const slow = random.chance(DISK_US.slowPercent);
       return sim.pause(random.below(slow ? DISK_US.slow : DISK_US.usual), `${act} ${path}`, this.#lifetime);
     };
@@ -57,6 +61,10 @@ export class SimNode {
 
   get lifetime(): Lifetime {
     return this.#lifetime;
+  }
+
+  get broker(): Broker | undefined {
+    return this.#broker;
   }
 
   /** Whether the broker is serving. */

@@ -1,4 +1,5 @@
 import { Lifetime } from '../simulator.js';
+import { hasTransactions } from '../transactions/environment.js';
 import type { ClusterNode, ClusterEnvironment } from './node.js';
 
 const DOWN_MS_MAX = 4_000;
@@ -14,6 +15,7 @@ const FAULTY_PATHS: readonly RegExp[] = [
   /__consumer_offsets/,
   /data\/t\d+-\d\/.*\.log$/,
 ];
+const FAULTY_TRANSACTION_PATHS: readonly RegExp[] = [/__transaction_state/, /data\/table-/, /\.txnindex/];
 
 /** Injects faults into a cluster. Faults are combined only as far as the durability guarantees allow. */
 export class FaultInjector {
@@ -49,6 +51,14 @@ export class FaultInjector {
     else if (roll < 92) this.#slowDisk(node);
     else if (roll < 95) this.#failDisk(node);
     else this.#resetConnections(node);
+  }
+
+  /** Cuts a node's power or, if durability does not allow that, kills it. Returns false if it allows neither. */
+  interrupt(node: ClusterNode): boolean {
+    const { lifetime } = node;
+    this.#crash(node);
+    this.#stopAbruptly(node, () => node.kill());
+    return !lifetime.alive;
   }
 
   /** Ends all faults. Afterwards every node is running or about to start. */
@@ -212,7 +222,8 @@ export class FaultInjector {
     const { sim } = this.env;
     if (!node.shouldRun || !this.#areReplicasComplete) return;
     const act = sim.random.chance(50) ? 'sync' : 'write';
-    const path = FAULTY_PATHS[sim.random.below(FAULTY_PATHS.length)]!;
+    const paths = [...FAULTY_PATHS, ...(hasTransactions(sim.seed) ? FAULTY_TRANSACTION_PATHS : [])];
+    const path = paths[sim.random.below(paths.length)]!;
     sim.trace(`a ${act} of ${path} fails at ${node.name}`);
     node.hasDiskFault = true;
     this.#nodeWithDataLoss = node;

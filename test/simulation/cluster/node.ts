@@ -60,6 +60,8 @@ export class ClusterNode {
   readonly name: string;
   readonly violations: string[] = [];
   disk: SimDisk;
+  /** Called before each disk operation. */
+  onDiskOperation: ((act: string, path: string) => void) | undefined;
   /** Whether disk operations are slow. */
   isSlow = false;
   /** Whether a disk fault was injected. The node may then stop serving until it is restarted. */
@@ -238,7 +240,8 @@ export class ClusterNode {
     const { sim } = this.env;
     const { random } = sim;
     this.#disks += 1;
-    const pace = (act: string): Promise<void> => {
+    const pace = (act: string, path: string): Promise<void> => {
+      this.onDiskOperation?.(act, path);
       const maxUs = random.chance(DISK_US.sometimesPercent) ? DISK_US.sometimes : DISK_US.usual;
       return sim.pause(random.below(this.isSlow ? DISK_US.slow : maxUs), act, this.#lifetime);
     };

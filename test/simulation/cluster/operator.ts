@@ -1,6 +1,6 @@
 import type { SimHost } from '../system/host.js';
 import { VoterChanges } from './voters.js';
-import type { ClusterTopic } from './clients.js';
+import type { TopicShape } from '../transactions/environment.js';
 
 const TEMPORARY_TOPIC = 'temporary';
 const OFFSETS = { name: '__consumer_offsets', partitions: 2 };
@@ -30,7 +30,7 @@ export class Operator {
   }
 
   /** Starts one admin operation. Its outcome is not checked, because the request may be lost or rejected. */
-  act(topics: readonly ClusterTopic[]): void {
+  act(topics: readonly TopicShape[]): void {
     if (this.#isBusy) return;
     const { random } = this.host.sim;
     this.#isBusy = true;
@@ -44,7 +44,7 @@ export class Operator {
       .finally(() => (this.#isBusy = false));
   }
 
-  async #reassign(topics: readonly ClusterTopic[]): Promise<void> {
+  async #reassign(topics: readonly TopicShape[]): Promise<void> {
     const { random } = this.host.sim;
     const topic = random.chance(20) ? OFFSETS : topics[random.below(topics.length)]!;
     const partition = random.below(topic.partitions);

@@ -4,6 +4,9 @@ import { History } from '../../e2e/cluster/history.js';
 import { SimHost } from '../system/host.js';
 import { committedOffsets } from '../system/raw-requests.js';
 import { SimTimeoutError, Lifetime, Simulator } from '../simulator.js';
+import { TRANSACTIONS_CONFIG, hasTransactions } from '../transactions/environment.js';
+import { runIntoSegmentSwap } from '../transactions/segment-swap.js';
+import { TransactionWorkload } from '../transactions/transaction-workload.js';
 import { checkClosedSegmentDamage } from './closed-segment-fault.js';
 import { GroupLedger, Member } from './group.js';
 import { ClusterNode, type ClusterEnvironment, bootstrapOf } from './node.js';
@@ -36,6 +39,7 @@ const START_MS_MAX = 30_000;
 const RECOVERY_MS_MAX = 45_000;
 /** One seed in this many ends with a flipped bit in a closed segment. */
 const SEEDS_PER_DAMAGE = 5;
+const TRANSACTION_STATE = { name: '__transaction_state', partitions: 2 };
 const TOPICS_MAX = 4;
 const WRITERS_MAX = 3;
 const MEMBERS_MAX = 3;
@@ -65,6 +69,7 @@ class ClusterSimulation {
   readonly #stopped: { readonly violations: string[] }[] = [];
   #ledger: GroupLedger | undefined;
   #operator: Operator | undefined;
+  #transactions: TransactionWorkload | undefined;
   #creating = 0;
   #nextHostId = 0;
   #lastPartitionBase = 0;
@@ -81,7 +86,10 @@ class ClusterSimulation {
     const [count, voters, firstBroker] = TOPOLOGIES[random.below(TOPOLOGIES.length)]!;
     const ids = Array.from({ length: count }, (_, at) => at + 1);
     const brokers = ids.filter((id) => id >= firstBroker);
-    const config = { flush: ['os', 'group-commit', 'group-commit', 'interval'][random.below(4)]! };
+    const config = {
+      flush: ['os', 'group-commit', 'group-commit', 'interval'][random.below(4)]!,
+      ...(hasTransactions(options.seed) && TRANSACTIONS_CONFIG),
+    };
     this.#sim = sim;
     this.#env = { sim, network, ids, voters, brokers, config };
     this.#nodes = ids.map((id) => new ClusterNode(this.#env, id));
@@ -101,9 +109,13 @@ class ClusterSimulation {
     }
     this.#isPassing();
     for (const { host } of [...this.#writers, ...this.#readers, ...this.#members]) if (host.alive) host.crash(true);
+    this.#transactions?.end();
     for (const node of this.#nodes) node.kill();
     const { hash, steps: events, nowMs: virtualMs, lines, injected } = this.#sim;
-    const acknowledged = this.#writers.reduce((sum, writer) => sum + writer.acknowledged, 0);
+    const acknowledged = this.#writers.reduce(
+      (sum, writer) => sum + writer.acknowledged,
+      this.#transactions?.acknowledgedCount ?? 0,
+    );
     return { violations: this.#violations, hash, events, virtualMs, acknowledged, injected, lines: () => lines };
   }
 
@@ -113,6 +125,7 @@ class ClusterSimulation {
     this.#violations.push(
       ...all.flatMap(({ violations }) => violations.splice(0)),
       ...(this.#ledger?.violations.splice(0) ?? []),
+      ...(this.#transactions?.takeViolations() ?? []),
     );
     return this.#violations.length === 0;
   }
@@ -130,9 +143,26 @@ class ClusterSimulation {
     this.#addWriter();
     this.#addReader();
     this.#addMember();
+    if (!hasTransactions(this.options.seed)) return;
+    const host = (kind: string): SimHost => this.#host(kind);
+    this.#transactions = new TransactionWorkload({ sim: this.#sim, machines: this.#nodes, host });
+    await this.#sim.settle('the workload setup', this.#transactions.setUp(), START_MS_MAX);
+  }
+
+  async #stepTransactions(workload: TransactionWorkload): Promise<void> {
+    const { random } = this.#sim;
+    const roll = random.below(100);
+    if (roll < 60) workload.act();
+    else if (roll < 63) this.#operator?.act([...workload.topics, TRANSACTION_STATE]);
+    else if (roll < 65) {
+      const node = await runIntoSegmentSwap(this.#sim, this.#nodes);
+      if (node && this.#faultInjector.interrupt(node)) this.#sim.recordFault('crash in a segment swap', node.name);
+    }
+    await this.#sim.run(random.below(80));
   }
 
   async #step(): Promise<void> {
+    if (this.#transactions !== undefined) await this.#stepTransactions(this.#transactions);
     const { random } = this.#sim;
     const roll = random.below(1000);
     if (roll < 420) this.#write();
@@ -223,12 +253,14 @@ class ClusterSimulation {
   async #awaitRecovery(): Promise<void> {
     this.#sim.trace('faults stop');
     this.#faultInjector.clear();
+    this.#transactions?.beginRecovery();
     // A node in a graceful shutdown still looks healthy, and would close in the middle of the final checks.
     const stopping = (): string[] =>
       this.#nodes.filter((node) => !node.shouldRun).map(({ name }) => `${name} is still shutting down`);
     await this.#until('the end of the faults', stopping, RECOVERY_MS_MAX);
     await this.#until('the end of the faults', () => this.#writers.flatMap(({ inFlight, host }) => (inFlight > 0 ? [`${host.name} has ${inFlight} sends in flight`] : [])), RECOVERY_MS_MAX); // prettier-ignore
     await this.#until('the end of the faults', () => (this.#isHealthy() ? [] : [...this.#healthProblems(), 'a voter may still be missing']), RECOVERY_MS_MAX); // prettier-ignore
+    if (this.#transactions !== undefined) await this.#checkTransactions(this.#transactions);
     const last = this.#topics.map((topic) => new Reader(this.#host('last'), topic, this.#history));
     this.#readers.push(...last);
     this.#addMember();
@@ -237,6 +269,13 @@ class ClusterSimulation {
     await this.#checkCommits();
     const names = new Set(last.map(({ host }) => host.name));
     this.#violations.push(...findAnomalies(this.#history, names).map(({ kind, partition, text }) => `${kind} in ${partition}: ${text}`)); // prettier-ignore
+  }
+
+  async #checkTransactions(workload: TransactionWorkload): Promise<void> {
+    await this.#until('the end of the faults', () => [...this.#healthProblems(), ...workload.pendingWork()], RECOVERY_MS_MAX); // prettier-ignore
+    workload.poll();
+    if (this.#isPassing()) await workload.check();
+    workload.end();
   }
 
   async #damageClosedSegment(): Promise<void> {
@@ -355,7 +394,8 @@ class ClusterSimulation {
   }
 
   #hosts(): readonly string[] {
-    return [...this.#writers, ...this.#readers, ...this.#members].map(({ host }) => host.name);
+    const hosts = [...this.#writers, ...this.#readers, ...this.#members].map(({ host }) => host);
+    return [...hosts, ...(this.#transactions?.hosts ?? [])].map(({ name }) => name);
   }
 
   #host(kind: string): SimHost {

@@ -1,6 +1,6 @@
 // `npm run test:sim [-- SIMULATION...]` runs seeds of the named simulations, or of all. SEED=7 runs one seed; otherwise
-// RUNS=100 seeds are run, starting at FIRST=1. STEPS sets the length of a run, TRACE=1 prints its events, and WORKERS=2
-// sets the number of threads.
+// RUNS=100 seeds are run, starting at FIRST=1 and STRIDE=1 apart. STEPS sets the length of a run, TRACE=1 prints its
+// events, and WORKERS=2 sets the number of threads.
 import { bundle } from './bundle.mjs';
 import { selectSimulations } from './simulation-names.mjs';
 import { runAll } from './worker-pool.mjs';
@@ -8,12 +8,13 @@ import { Totals } from './totals.mjs';
 
 /** This many seeds of each simulation run twice, to check that runs are deterministic. */
 const DETERMINISM_SEEDS = 3;
-const { SEED, RUNS = '100', FIRST = '1', STEPS, TRACE, WORKERS = '2' } = process.env;
+const { SEED, RUNS = '100', FIRST = '1', STRIDE = '1', STEPS, TRACE, WORKERS = '2' } = process.env;
 const first = Number(SEED ?? FIRST);
 const runs = SEED === undefined ? Number(RUNS) : 1;
+const stride = Number(STRIDE);
 const steps = STEPS === undefined ? undefined : Number(STEPS);
-if (![first, runs, steps ?? 1, Number(WORKERS)].every((given) => Number.isInteger(given) && given > 0)) {
-  console.error('SEED, RUNS, FIRST, STEPS and WORKERS must be positive integers');
+if (![first, runs, stride, steps ?? 1, Number(WORKERS)].every((given) => Number.isInteger(given) && given > 0)) {
+  console.error('SEED, RUNS, FIRST, STRIDE, STEPS and WORKERS must be positive integers');
   process.exit(2);
 }
 
@@ -24,9 +25,9 @@ const differing = [];
 
 function* jobs() {
   for (const simulation of simulations) {
-    for (let seed = first; seed < first + runs; seed++) yield { simulation, seed, steps, trace: TRACE !== undefined };
-    for (let seed = first; seed < first + Math.min(runs, DETERMINISM_SEEDS); seed++)
-      yield { simulation, seed, steps, isRepeat: true };
+    const seeds = Array.from({ length: runs }, (_, index) => first + index * stride);
+    for (const seed of seeds) yield { simulation, seed, steps, trace: TRACE !== undefined };
+    for (const seed of seeds.slice(0, DETERMINISM_SEEDS)) yield { simulation, seed, steps, isRepeat: true };
   }
 }
 
@@ -43,7 +44,7 @@ function compare({ simulation, seed }, { hash }) {
 const { path, remove } = await bundle();
 try {
   await runAll(path, Number(WORKERS), jobs(), (job, result, tookMs) => {
-    if (job.seed < first + DETERMINISM_SEEDS) compare(job, result);
+    if (job.seed < first + DETERMINISM_SEEDS * stride) compare(job, result);
     if (job.isRepeat) return;
     if (job.trace) console.log([...result.lines, ...result.violations].join('\n'));
     const failure = totals.add(job, result, tookMs);

@@ -1,6 +1,6 @@
 import { Bus, TrunklineError } from '@trunkline/bus';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { BOOTSTRAP, type SimHost } from './host.js';
+import type { SimHost } from './host.js';
 
 /** The number of partitions of every channel that a bus creates. */
 export const BUS_PARTITIONS = 2;
@@ -85,11 +85,11 @@ export class BusProcess {
   }
 
   #createBus(): Bus {
-    const { ports, sim, name } = this.host;
+    const { ports, sim, name, bootstrap } = this.host;
     const { network, random } = ports;
     const engine = new KafkaEngine(
       {
-        brokers: [BOOTSTRAP],
+        brokers: bootstrap.split(','),
         clientId: name,
         partitions: BUS_PARTITIONS,
         connectTimeoutMs: 800,

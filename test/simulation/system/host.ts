@@ -24,7 +24,7 @@ export class SimHost {
     readonly sim: Simulator,
     readonly network: SimNetwork,
     readonly name: string,
-    private readonly bootstrap = BOOTSTRAP,
+    readonly bootstrap = BOOTSTRAP,
   ) {
     const random = new SimRandom(sim.random.below(2 ** 31));
     const clock = sim.clockOf(this.lifetime);

@@ -1,11 +1,14 @@
 import { SimNetwork } from '@trunkline/testing';
 import { SimClient, SimNode } from '../broker/node.js';
 import { SimTimeoutError, Lifetime, Simulator } from '../simulator.js';
+import { TRANSACTIONS_CONFIG, hasTransactions } from '../transactions/environment.js';
+import { runIntoSegmentSwap } from '../transactions/segment-swap.js';
+import { TransactionWorkload } from '../transactions/transaction-workload.js';
 import { BlockingJobWorkload } from './blocking-job-workload.js';
 import { checkClosedSegmentDamage } from './closed-segment-fault.js';
 import { OFFSET_EXPIRY_CONFIG, TopicChangeWorkload } from './topic-change-workload.js';
 import { BusWorkload } from './bus-workload.js';
-import { BOOTSTRAP, BROKER } from './host.js';
+import { BOOTSTRAP, BROKER, SimHost } from './host.js';
 import { FaultInjector } from './fault-injector.js';
 import { TopicWorkload } from './topic-workload.js';
 import type { SystemEnvironment, Workload } from './workload.js';
@@ -47,10 +50,15 @@ export async function simulateSystem(options: SystemOptions): Promise<SystemResu
   return new SystemSimulation(options).run();
 }
 
-/** Two kinds of workload run alone, because they move the wall clock or stall a group. The seed number selects them. */
+/** Three kinds of workload run alone, because they move the wall clock, stall a group or need other settings. */
 function createWorkloads(env: SystemEnvironment): readonly Workload[] {
   const { random, seed } = env.sim;
   if (seed % 5 === 0) return [new TopicChangeWorkload(env)];
+  if (hasTransactions(seed)) {
+    let nextHostId = 0;
+    const host = (kind: string): SimHost => new SimHost(env.sim, env.network, `${kind}${nextHostId++}`);
+    return [new TransactionWorkload({ sim: env.sim, machines: [env.node], host })];
+  }
   if (seed % 11 === 7) return [new BlockingJobWorkload(env)];
   const topics = random.below(3);
   return [
@@ -77,7 +85,8 @@ class SystemSimulation {
     };
     this.#sim = sim;
     this.#network = new SimNetwork({ random: sim.random, after });
-    const environment = { network: () => this.#network.of(BROKER), config: CONFIG };
+    const config = { ...CONFIG, ...(hasTransactions(options.seed) && TRANSACTIONS_CONFIG) };
+    const environment = { network: () => this.#network.of(BROKER), config };
     this.#node = new SimNode(sim, environment);
     const env = { sim, network: this.#network, node: this.#node };
     this.#env = env;
@@ -139,7 +148,14 @@ class SystemSimulation {
     else if (roll < 690) await this.#sim.run(random.below(3_000));
     else if (roll < 710 && workload.injectFault)
       await this.#sim.settle('a fault', workload.injectFault(), CHECK_MS_MAX);
+    else if (roll >= 990 && hasTransactions(this.options.seed)) await this.#interruptSegmentSwap();
     else await this.#sim.run(random.below(40));
+  }
+
+  async #interruptSegmentSwap(): Promise<void> {
+    if ((await runIntoSegmentSwap(this.#sim, [this.#node])) === undefined) return;
+    this.#sim.recordFault('crash in a segment swap', BROKER);
+    await this.#faultInjector.restart(this.#sim.random.chance(70) ? 'crash' : 'kill');
   }
 
   /**
