@@ -1,12 +1,13 @@
 // The time and memory to compact one partition of 1 GB with 1 million keys, beside Apache Kafka. Both brokers get the
 // same batches and use their default cleaner settings. COMPACTION_MB sets another size, with 1,000 keys per MB.
+import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { crc32c } from '@trunkline/platform';
 import { Fetch, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
 import { BatchBuilder, batchesIn } from '@trunkline/records';
 import { createTopic, request } from '../lib/kafka-wire.mjs';
 import { median, nowMs, residentMb } from '../lib/measure.mjs';
-import { hasApacheKafka, startApacheKafka, startBroker } from '../lib/servers.mjs';
+import { hasApacheKafka, startApacheKafka, startBroker, tempDirectory } from '../lib/servers.mjs';
 
 const SIZE_MB = Number(process.env.COMPACTION_MB ?? 1000);
 const KEYS = 1000 * SIZE_MB;
@@ -21,8 +22,8 @@ export async function compactionSuite(report, runs) {
   if (!Number.isInteger(SIZE_MB) || SIZE_MB < 1) throw new Error('COMPACTION_MB must be a positive integer');
   const [ours, theirs] = [[], []];
   for (let count = 0; count < runs; count++) {
-    ours.push(await measure(await startBroker('os')));
-    if (hasApacheKafka()) theirs.push(await measure(await startApacheKafka()));
+    ours.push(await measureOurs());
+    if (hasApacheKafka()) theirs.push(await measureKafka());
   }
   if (theirs.length > 0 && theirs[0].records !== ours[0].records) {
     throw new Error(`${ours[0].records} records remain, but ${theirs[0].records} on Apache Kafka`);
@@ -39,7 +40,7 @@ export async function compactionSuite(report, runs) {
     goal: { atMost: 2 },
   });
   report.add({
-    name: 'peak memory while compacting, above the newly started broker',
+    name: 'extra memory while compacting',
     unit: 'MB',
     ours: of(ours, 'extraMb'),
     yardstickName: 'limit',
@@ -55,29 +56,52 @@ export async function compactionSuite(report, runs) {
   });
 }
 
-async function measure({ port, pid, stop }) {
+/** The broker restarts before it compacts, so that memory left over from the writes neither counts nor hides growth. */
+async function measureOurs() {
+  const dir = tempDirectory('compaction');
+  const start = () => startBroker('os', { 'log.dirs': dir });
   try {
-    const startedMb = residentMb(pid);
-    await alter(port, BROKER_RESOURCE, '', 'log.cleaner.backoff.ms', '50');
-    await createTopic(port, TOPIC, { configs: { 'segment.ms': String(SEGMENT_MS) } });
-    const superseded = await fill(port);
-    await fetchBatches(port, superseded, 1);
-    await alter(port, TOPIC_RESOURCE, TOPIC, 'cleanup.policy', 'compact');
-    const startMs = nowMs();
-    let [peakMb, slowestMs] = [0, 0];
-    // Both cleaners replace segments oldest first, so they have finished when the last superseded record is gone.
-    for (let isPresent = true; isPresent; await delay(20)) {
-      if (nowMs() - startMs > TIMEOUT_MS) throw new Error(`${TOPIC} was not compacted within ${TIMEOUT_MS} ms`);
-      const sentMs = nowMs();
-      const [batch] = await fetchBatches(port, superseded, 1);
-      isPresent = batch === undefined || (batch.baseOffset === superseded && batch.recordCount > 0);
-      slowestMs = Math.max(slowestMs, nowMs() - sentMs);
-      peakMb = Math.max(peakMb, residentMb(pid));
-    }
-    return { ms: nowMs() - startMs, extraMb: peakMb - startedMb, slowestMs, records: await countRecords(port) };
+    const superseded = await using(await start(), prepare);
+    return await using(await start(), (server) => measure(server, superseded));
   } finally {
-    await stop();
+    rmSync(dir, { recursive: true, force: true });
   }
+}
+
+async function measureKafka() {
+  return using(await startApacheKafka(), async (server) => measure(server, await prepare(server)));
+}
+
+async function using(server, work) {
+  try {
+    return await work(server);
+  } finally {
+    await server.stop();
+  }
+}
+
+async function prepare({ port }) {
+  await alter(port, BROKER_RESOURCE, '', 'log.cleaner.backoff.ms', '50');
+  await createTopic(port, TOPIC, { configs: { 'segment.ms': String(SEGMENT_MS) } });
+  return fill(port);
+}
+
+async function measure({ port, pid }, superseded) {
+  await fetchBatches(port, superseded, 1);
+  const startedMb = residentMb(pid);
+  await alter(port, TOPIC_RESOURCE, TOPIC, 'cleanup.policy', 'compact');
+  const startMs = nowMs();
+  let [peakMb, slowestMs] = [0, 0];
+  // Both cleaners replace segments oldest first, so they have finished when the last superseded record is gone.
+  for (let isPresent = true; isPresent; await delay(20)) {
+    if (nowMs() - startMs > TIMEOUT_MS) throw new Error(`${TOPIC} was not compacted within ${TIMEOUT_MS} ms`);
+    const sentMs = nowMs();
+    const [batch] = await fetchBatches(port, superseded, 1);
+    isPresent = batch === undefined || (batch.baseOffset === superseded && batch.recordCount > 0);
+    slowestMs = Math.max(slowestMs, nowMs() - sentMs);
+    peakMb = Math.max(peakMb, residentMb(pid));
+  }
+  return { ms: nowMs() - startMs, extraMb: peakMb - startedMb, slowestMs, records: await countRecords(port) };
 }
 
 /** Writes every key once, then updates random keys. Returns the offset of the last record that compaction removes. */
