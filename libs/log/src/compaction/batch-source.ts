@@ -6,7 +6,10 @@ import type { AbortedTransaction } from '../transactions/log-transactions.js';
 /** How long a cleaning runs before it lets the event loop serve clients. A disk in memory would never make it wait. */
 const SLICE_MS = 10;
 
-/** Receives a verified batch. Returning false ends the scan. */
+/** Smaller buffers may belong to Node's shared pool. */
+const RELEASED_BYTES_MIN = 128 * 1024;
+
+/** Receives a verified batch, which is valid only during the call. Returning false ends the scan. */
 export type BatchVisitor = (batch: RecordBatch, isAborted: boolean) => boolean;
 
 /** Reads a log for a cleaning: verified as for any reader, throttled, and in time slices. */
@@ -40,6 +43,7 @@ export class BatchSource {
         // One read of compressed batches can hold any amount of work.
         if (batch.isCompressed && clock.monotonicMs() >= this.#sliceEndMs) await this.#yield();
       }
+      release(read.chunks[0]!);
       await afterRead?.();
       await this.resources.pace(read.sizeBytes, this.signal);
       if (clock.monotonicMs() >= this.#sliceEndMs) await this.#yield();
@@ -57,6 +61,14 @@ export class BatchSource {
     this.assertValid();
     this.#sliceEndMs = clock.monotonicMs() + SLICE_MS;
   }
+}
+
+/**
+ * Frees the buffer of a read from a file. A cleaning creates so little other garbage that the collector would let tens
+ * of megabytes of them accumulate. Node 20 has no `transfer`, and waits for the collector.
+ */
+function release({ buffer }: { readonly buffer: { byteLength: number; transfer?(length: number): unknown } }): void {
+  if (buffer.byteLength >= RELEASED_BYTES_MIN) buffer.transfer?.(0);
 }
 
 /** The aborted transactions of a range of offsets, for batches that are looked up in ascending order. */
