@@ -222,7 +222,7 @@ export class FaultInjector {
     const { sim } = this.env;
     if (!node.shouldRun || !this.#areReplicasComplete) return;
     const act = sim.random.chance(50) ? 'sync' : 'write';
-    const paths = [...FAULTY_PATHS, ...(hasTransactions(sim.seed) ? FAULTY_TRANSACTION_PATHS : [])];
+    const paths = [...FAULTY_PATHS, ...(hasTransactions('cluster', sim.seed) ? FAULTY_TRANSACTION_PATHS : [])];
     const path = paths[sim.random.below(paths.length)]!;
     sim.trace(`a ${act} of ${path} fails at ${node.name}`);
     node.hasDiskFault = true;

@@ -88,7 +88,7 @@ class ClusterSimulation {
     const brokers = ids.filter((id) => id >= firstBroker);
     const config = {
       flush: ['os', 'group-commit', 'group-commit', 'interval'][random.below(4)]!,
-      ...(hasTransactions(options.seed) && TRANSACTIONS_CONFIG),
+      ...(hasTransactions('cluster', options.seed) && TRANSACTIONS_CONFIG),
     };
     this.#sim = sim;
     this.#env = { sim, network, ids, voters, brokers, config };
@@ -143,7 +143,7 @@ class ClusterSimulation {
     this.#addWriter();
     this.#addReader();
     this.#addMember();
-    if (!hasTransactions(this.options.seed)) return;
+    if (!hasTransactions('cluster', this.options.seed)) return;
     const host = (kind: string): SimHost => this.#host(kind);
     this.#transactions = new TransactionWorkload({ sim: this.#sim, machines: this.#nodes, host });
     await this.#sim.settle('the workload setup', this.#transactions.setUp(), START_MS_MAX);
@@ -158,7 +158,7 @@ class ClusterSimulation {
       const node = await runIntoSegmentSwap(this.#sim, this.#nodes);
       if (node && this.#faultInjector.interrupt(node)) this.#sim.recordFault('crash in a segment swap', node.name);
     }
-    await this.#sim.run(random.below(80));
+    await this.#sim.run(random.below(50));
   }
 
   async #step(): Promise<void> {

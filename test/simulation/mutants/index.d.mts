@@ -12,6 +12,8 @@ export interface Mutant {
   readonly source: string;
   /** The name of the simulation, or the path of the spec, that must detect the bug. */
   readonly foundBy: string;
+  /** The distance between the seeds that are tried, starting at 1. Default: 1. */
+  readonly stride?: number;
   readonly changes: readonly Change[];
 }
 

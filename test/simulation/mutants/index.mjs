@@ -4,5 +4,6 @@ import { QUORUM } from './quorum.mjs';
 import { RECOVERY } from './recovery.mjs';
 import { REPLICATION } from './replication.mjs';
 import { STORAGE } from './storage.mjs';
+import { TRANSACTIONS } from './transactions.mjs';
 
-export const MUTANTS = [...STORAGE, ...REPLICATION, ...QUORUM, ...CLIENTS, ...RECOVERY];
+export const MUTANTS = [...STORAGE, ...REPLICATION, ...QUORUM, ...CLIENTS, ...RECOVERY, ...TRANSACTIONS];

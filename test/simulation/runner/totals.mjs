@@ -1,12 +1,27 @@
+const TRANSACTION_EVENTS = [
+  'commit with transaction version 1',
+  'commit with transaction version 2',
+  'abort',
+  'transaction timeout',
+  'fenced producer',
+  'assignment with the classic protocol',
+  'assignment with the consumer protocol',
+  'message of a transactional handler',
+  'cleaning',
+  'expired tombstone',
+  'crash in a segment swap',
+];
+
 /** Faults that depend on the state of a run, so that a change to the product could silently stop them from occurring. */
 const REQUIRED_FAULTS = {
-  cluster: ['flipped bit in an active segment', 'flipped bit in a closed segment'],
+  cluster: ['flipped bit in an active segment', 'flipped bit in a closed segment', ...TRANSACTION_EVENTS],
   system: [
     'partitions added',
     'topic re-created',
     'offsets expired',
     'blocked event loop',
     'flipped bit in a closed segment',
+    ...TRANSACTION_EVENTS,
   ],
 };
 const SEEDS_FOR_ALL_FAULTS = 100;

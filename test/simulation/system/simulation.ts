@@ -54,7 +54,7 @@ export async function simulateSystem(options: SystemOptions): Promise<SystemResu
 function createWorkloads(env: SystemEnvironment): readonly Workload[] {
   const { random, seed } = env.sim;
   if (seed % 5 === 0) return [new TopicChangeWorkload(env)];
-  if (hasTransactions(seed)) {
+  if (hasTransactions('system', seed)) {
     let nextHostId = 0;
     const host = (kind: string): SimHost => new SimHost(env.sim, env.network, `${kind}${nextHostId++}`);
     return [new TransactionWorkload({ sim: env.sim, machines: [env.node], host })];
@@ -85,7 +85,7 @@ class SystemSimulation {
     };
     this.#sim = sim;
     this.#network = new SimNetwork({ random: sim.random, after });
-    const config = { ...CONFIG, ...(hasTransactions(options.seed) && TRANSACTIONS_CONFIG) };
+    const config = { ...CONFIG, ...(hasTransactions('system', options.seed) && TRANSACTIONS_CONFIG) };
     const environment = { network: () => this.#network.of(BROKER), config };
     this.#node = new SimNode(sim, environment);
     const env = { sim, network: this.#network, node: this.#node };
@@ -148,7 +148,7 @@ class SystemSimulation {
     else if (roll < 690) await this.#sim.run(random.below(3_000));
     else if (roll < 710 && workload.injectFault)
       await this.#sim.settle('a fault', workload.injectFault(), CHECK_MS_MAX);
-    else if (roll >= 990 && hasTransactions(this.options.seed)) await this.#interruptSegmentSwap();
+    else if (roll >= 990 && hasTransactions('system', this.options.seed)) await this.#interruptSegmentSwap();
     else await this.#sim.run(random.below(40));
   }
 

@@ -6,15 +6,24 @@ import type { SimHost } from '../system/host.js';
 /** Short intervals, so that a run reaches transaction timeouts, cleanings and KIP-848 session timeouts. */
 export const TRANSACTIONS_CONFIG = {
   'transaction.abort.timed.out.transaction.cleanup.interval.ms': '300',
-  'log.cleaner.backoff.ms': '250',
+  'log.cleaner.backoff.ms': '400',
   'group.consumer.min.session.timeout.ms': '1000',
   'group.consumer.session.timeout.ms': '3000',
   'group.consumer.min.heartbeat.interval.ms': '100',
   'group.consumer.heartbeat.interval.ms': '300',
 };
 
-/** Whether a seed of the `system` or `cluster` simulation runs transactions and compaction. */
-export const hasTransactions = (seed: number): boolean => seed % 5 === 1;
+/** One seed in this many runs transactions and compaction, which cost several times as much as the other workloads. */
+const STRIDES = { system: 5, cluster: 10 };
+
+export function hasTransactions(simulation: keyof typeof STRIDES, seed: number): boolean {
+  return seed % STRIDES[simulation] === 1;
+}
+
+/** Takes turns through `variants` by seed number, so that a few seeds cover all of them. */
+export function variantOf<T>({ seed }: Simulator, variants: readonly T[]): T {
+  return variants[Math.floor(seed / STRIDES.cluster) % variants.length]!;
+}
 
 /** A machine that runs a broker. */
 export interface BrokerMachine {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { CommittedReader } from './committed-reader.js';
-import { type Scenario, type ScenarioContext, indexesOf } from './environment.js';
+import { type Scenario, type ScenarioContext, indexesOf, variantOf } from './environment.js';
 import { GroupProgress, checkOneOutputEach, positionsIn } from './exactly-once.js';
 import { TransactionLedger } from './ledger.js';
 import { INPUT, OUTPUT, PROCESSORS_GROUP, Processor } from './processor.js';
@@ -26,7 +26,7 @@ export class PipelineScenario implements Scenario {
   constructor(private readonly context: ScenarioContext) {
     this.#ledger = new TransactionLedger(context.state.violations);
     this.#progress = new GroupProgress(context.machines, PROCESSORS_GROUP, INPUT);
-    this.#consumerProtocolPercent = [0, 50, 100, 100][context.sim.random.below(4)]!;
+    this.#consumerProtocolPercent = variantOf(context.sim, [50, 100, 0, 100]);
   }
 
   start(): void {

@@ -13,6 +13,7 @@ import { Transactor } from './transactor.js';
 export const INPUT: TopicShape = { name: 'input', partitions: 2 };
 export const OUTPUT: TopicShape = { name: 'output', partitions: 2 };
 export const PROCESSORS_GROUP = 'processors';
+const ZOMBIE_PERCENT = 4;
 
 /**
  * A consume-transform-produce process. It writes each input's position to every output partition, and commits the input's
@@ -24,6 +25,7 @@ export class Processor {
   readonly #transactor: Transactor;
   /** By owned partition, a token that changes with every assignment. */
   readonly #ownerships = new Map<number, object>();
+  #hasLeft = false;
 
   constructor(
     readonly host: SimHost,
@@ -53,10 +55,11 @@ export class Processor {
   async #run(): Promise<void> {
     await this.#transactor.init();
     await this.#subscribe();
-    while (this.host.alive) {
+    while (this.host.alive && !this.#hasLeft) {
       const records = await this.#consumer.poll(500);
       if (records.length > 0) await this.#process(records);
     }
+    this.host.crash(true);
   }
 
   async #subscribe(): Promise<void> {
@@ -94,15 +97,14 @@ export class Processor {
       await this.#sendOutputs(transaction, records);
       if (!records.every(isOwned)) return false;
       const member = this.#consumer.groupMetadata!;
-      // A long pause here makes a zombie: its partitions move while it holds the old generation.
-      const { random } = this.host.sim;
-      if (!this.state.isRecovering && random.chance(15)) await this.host.pause(random.below(1_000));
+      await this.#sometimesLeave();
       const ends = new Map(records.map(({ partition, offset }) => [partition, offset + 1]));
       const offsets = [...ends].map(([partition, offset]) => ({ topic: INPUT.name, partition, offset }));
       await this.#transactor.producer.sendOffsetsToTransaction(offsets, member);
+      await this.#sometimesLeave();
       return true;
     });
-    if (isCommitted) return;
+    if (isCommitted || this.#hasLeft) return;
     const starts = new Map(
       records
         .filter(isOwned)
@@ -110,6 +112,17 @@ export class Processor {
         .map(({ partition, offset }) => [partition, offset]),
     );
     for (const [partition, offset] of starts) this.#consumer.seek(INPUT.name, partition, offset);
+  }
+
+  /** Makes a zombie, which continues its transaction after its partitions have moved to another member. */
+  async #sometimesLeave(): Promise<void> {
+    const { host, state } = this;
+    const { random } = host.sim;
+    if (state.isRecovering || this.#hasLeft || !random.chance(ZOMBIE_PERCENT)) return;
+    this.#hasLeft = true;
+    host.sim.recordFault('member that leaves during a transaction', host.name);
+    await this.#consumer.close(1_000);
+    await host.pause(random.below(1_500));
   }
 
   async #sendOutputs(transaction: Transaction, records: readonly FetchedRecord[]): Promise<void> {

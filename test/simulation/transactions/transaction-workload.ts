@@ -1,8 +1,16 @@
 import type { Broker } from '@trunkline/broker';
+import type { Admin } from '@trunkline/client';
 import type { SimHost } from '../system/host.js';
 import type { Workload } from '../system/workload.js';
 import { BusScenario } from './bus-scenario.js';
-import { type BrokerEnvironment, type RunState, type Scenario, type TopicShape, indexesOf } from './environment.js';
+import {
+  type BrokerEnvironment,
+  type RunState,
+  type Scenario,
+  type TopicShape,
+  indexesOf,
+  variantOf,
+} from './environment.js';
 import { PipelineScenario } from './pipeline-scenario.js';
 import { highWatermarkOf, storedLogs } from './stored-log.js';
 import { TableScenario } from './table-scenario.js';
@@ -18,7 +26,8 @@ export class TransactionWorkload implements Workload {
   readonly #state: RunState = { violations: [], isRecovering: false, acknowledged: 0 };
   readonly #scenarios: readonly Scenario[];
   readonly #hosts: SimHost[] = [];
-  readonly #operator: SimHost;
+  /** Its client is never closed, because the steps of `close` depend on garbage collection. */
+  readonly #admin: Admin;
   /** The last counters of every broker process. */
   readonly #counters = new Map<Broker, Readonly<Record<string, number>>>();
 
@@ -28,9 +37,9 @@ export class TransactionWorkload implements Workload {
       return this.#hosts.at(-1)!;
     };
     const context = { ...env, host, state: this.#state };
-    const exactlyOnce = env.sim.random.chance(70) ? new PipelineScenario(context) : new BusScenario(context);
+    const exactlyOnce = new (variantOf(env.sim, [PipelineScenario, PipelineScenario, BusScenario]))(context);
     this.#scenarios = [exactlyOnce, new TableScenario(context)];
-    this.#operator = host('feature-operator');
+    this.#admin = host('feature-operator').client().admin();
   }
 
   get hosts(): readonly SimHost[] {
@@ -49,13 +58,11 @@ export class TransactionWorkload implements Workload {
     const topics = this.#scenarios
       .flatMap((scenario) => scenario.topics)
       .map(({ name, partitions, configs }) => ({ name, partitions, configs: { ...SMALL_SEGMENTS, ...configs } }));
-    const client = this.#operator.client();
-    const outcomes = await client.admin().topics.create(topics);
+    const outcomes = await this.#admin.topics.create(topics);
     for (const { name } of topics) {
       const error = outcomes.get(name)?.error;
       if (error !== undefined && !error.is('TOPIC_ALREADY_EXISTS')) throw error; // A retry finds its own topic.
     }
-    await client.close();
     await this.#changeTransactionVersion();
     for (const scenario of this.#scenarios) scenario.start();
   }
@@ -108,14 +115,9 @@ export class TransactionWorkload implements Workload {
   /** Producers keep the version that they started with, so after a change both run side by side. */
   async #changeTransactionVersion(): Promise<void> {
     const level = this.env.sim.random.chance(50) ? 1 : 2;
-    const client = this.#operator.client();
     const update = { feature: 'transaction.version', level, kind: level === 1 ? 'safe_downgrade' : 'upgrade' } as const;
     // The request may be lost. The counts of commits show which versions were in use.
-    await client
-      .admin()
-      .cluster.updateFeatures([update])
-      .catch(() => {});
-    await client.close();
+    await this.#admin.cluster.updateFeatures([update]).catch(() => {});
   }
 
   /** Includes followers and internal topics. */
