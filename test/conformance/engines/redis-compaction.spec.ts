@@ -92,8 +92,9 @@ describeUnless(whyLeftOut('redis-server'), 'a compacted topic on Redis', () => {
     const engine = await open('audited');
     const group = { kind: 'group', group: 'audit' } as const;
     await (await collect(engine, 'audited', group)).subscription.close(0);
-    await write(engine, 'audited', updates(5, 1));
-    await compact('audited', 5);
+    const writer = await open('audited', { compactionLagMs: 0 });
+    await write(writer, 'audited', updates(5, 1));
+    await writer.close(); // It runs a last step.
     const { values } = await collect(engine, 'audited', group);
     await until('the group has no lag', async () => (await engine.lag('audited', 'audit')) === 0);
     expect(values).toEqual(['0', '1', '2', '3', '4']);

@@ -212,14 +212,14 @@ export function describeTransactionBatches(bootstrap: () => string): void {
       await start(900);
       let finish: (() => void) | undefined;
       const { handler } = await pipeline.forward((id) =>
-        id === 100 ? new Promise((resolve) => (finish = resolve)) : undefined,
+        id === 150 ? new Promise((resolve) => (finish = resolve)) : undefined,
       );
       await until('a handler is waiting', () => finish !== undefined, WAIT_MS);
       const closed = handler.close(WAIT_MS);
       await setImmediate();
       finish?.();
       await closed;
-      expect(pipeline.runs).toEqual(range(101));
+      expect(pipeline.runs).toEqual(range(151));
       const commits = spyOnCommits();
       await pipeline.forward();
       await pipeline.expectVisible(range(900));
