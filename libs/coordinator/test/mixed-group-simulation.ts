@@ -267,7 +267,10 @@ export class MixedGroupSimulation {
     const { coordinator, clients } = this;
     const before = coordinator.shard;
     action();
-    if (coordinator.shard !== before) for (const client of clients) client.disconnect();
+    if (coordinator.shard !== before) {
+      for (const client of clients) client.disconnect();
+      coordinator.advance(0);
+    }
     const members = coordinator.memberIds;
     const type = members.length === 0 ? undefined : coordinator.shard.typeOf('g');
     if (type !== undefined && this.#type !== undefined && type !== this.#type) this.migrations += 1;

@@ -40,7 +40,7 @@ export function decideClassicJoin(decision: ConsumerDecision, request: JoinReque
     return joinError('MEMBER_ID_REQUIRED', memberId);
   }
   // A removed member must learn that it has lost its partitions, or it could commit for them in its new generation.
-  const isRemoved = request.memberId !== '' && group.member(memberId) === undefined && !timers.takeIssued(memberId);
+  const isRemoved = request.memberId !== '' && group.assignmentOf(memberId).epoch === 0 && !timers.takeIssued(memberId);
   if (isRemoved && owned.size > 0) return joinError('UNKNOWN_MEMBER_ID', memberId);
   const identity = { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs };
   const classic = { sessionTimeoutMs, protocols };

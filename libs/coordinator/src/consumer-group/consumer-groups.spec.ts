@@ -134,6 +134,15 @@ describe('reconciliation', () => {
 });
 
 describe('timeouts', () => {
+  it('finish a removal that a crash cut short', () => {
+    const group = revoking();
+    group.crashAfter = 2;
+    group.heartbeat('a', -1);
+    expect(group.memberIds).toEqual(['a', 'b']);
+    group.advance(0);
+    expect(group.memberIds).toEqual(['b']);
+  });
+
   it('remove a silent member', () => {
     const group = revoking();
     group.advance(SESSION_MS - 1);

@@ -118,7 +118,10 @@ export class ConsumerGroups implements GroupType {
         if (member.classic === null && group.assignmentOf(memberId).state === 'unrevoked') {
           timers.set(memberId, 'revoke', monotonicMs + member.rebalanceTimeoutMs);
         }
-        if (this.host.isDead({ memberId, clientHost: member.clientHost })) timers.markDead(memberId, monotonicMs);
+        // A member with epoch 0 is the remainder of a join or removal that a crash cut short.
+        const isPartial = group.assignmentOf(memberId).epoch === 0;
+        if (isPartial || this.host.isDead({ memberId, clientHost: member.clientHost }))
+          timers.markDead(memberId, monotonicMs);
       }
       this.#schedule(groupId, timers);
     }
