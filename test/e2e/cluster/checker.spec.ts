@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { findAnomalies } from './checker.js';
+import { type KeyedWrite, findCompactionAnomalies, removedWrites } from './compaction-history.js';
 import { History, type Outcome, type Seen } from './history.js';
+import { type Transaction, findTransactionAnomalies } from './transaction-history.js';
 
 /** A history of one partition: the sends of one process, and what the final reader saw. */
 function historyOf(
@@ -129,5 +131,85 @@ describe('the history checker', () => {
     const history = historyOf([['acknowledged', 0]], [[0, 0]]);
     Object.assign(history.send(0, 1), { outcome: 'acknowledged', offset: 0 });
     expect(findAnomalies(history, new Set(['end']))).toMatchObject([{ kind: 'unseen', partition: 1 }]);
+  });
+});
+
+describe('the transaction checker', () => {
+  const transactions: Transaction[] = [
+    { source: 0, inputs: [0, 1], outcome: 'committed' },
+    { source: 0, inputs: [2], outcome: 'aborted' },
+    { source: 0, inputs: [2], outcome: 'unknown' },
+    { source: 0, inputs: [2], outcome: 'unknown' },
+    { source: 0, inputs: [3], outcome: 'unknown' },
+  ];
+  /** Each text lists one reader's outputs as `transaction/input`. */
+  const kindsOf = (texts: string[], committed: number, lastStableOffset = 9): string[] => {
+    const readings = texts.map((text, index) => ({
+      reader: `reader ${index}`,
+      outputs: [...text.matchAll(/(\d)\/(\d)/g)].map(([, id, input]) => ({
+        transaction: Number(id),
+        input: Number(input),
+      })),
+      marks: { lastStableOffset: index === 0 ? 9 : lastStableOffset, highWatermark: 9 },
+    }));
+    return findTransactionAnomalies({ transactions, readings, committedOffsets: [committed] }).map(({ kind }) => kind);
+  };
+
+  it.each<[string, string[], number, string[]]>([
+    ['an unknown commit that failed', ['0/0 0/1', '0/0 0/1'], 2, []],
+    ['an unknown commit that succeeded', ['0/0 0/1 2/2', '0/0 0/1 2/2'], 3, []],
+    ['an aborted output', ['0/0 0/1', '0/0 0/1 1/2'], 2, ['aborted-read']],
+    ['an output of no transaction', ['0/0 0/1 7/2'], 2, ['invented']],
+    ['a commit that nobody saw', ['', ''], 0, ['lost-commit']],
+    ['half a transaction', ['0/0'], 2, ['partial-transaction']],
+    ['a transaction in one destination only', ['0/0 0/1 2/2', '0/0 0/1'], 3, ['partial-transaction']],
+    ['an input that was committed twice', ['0/0 0/1 2/2 3/2'], 3, ['duplicate']],
+    ['an output that was stored twice', ['0/0 0/1 0/1'], 2, ['duplicate']],
+    ['offsets without outputs', ['0/0 0/1'], 3, ['torn-offsets']],
+    ['outputs without offsets', ['0/0 0/1 2/2'], 2, ['torn-offsets']],
+    ['a skipped input', ['0/0 0/1 4/3'], 4, ['torn-offsets']],
+  ])('classifies %s', (_name, texts, committed, kinds) => {
+    expect(kindsOf(texts, committed)).toEqual(kinds);
+  });
+
+  it('reports a stuck last stable offset, and not the outputs that it hides', () => {
+    expect(kindsOf(['0/0 0/1', ''], 2, 0)).toEqual(['stuck-lso']);
+  });
+});
+
+describe('the compaction checker', () => {
+  /** Parses records such as `a=1@0`. A tombstone has no value, and an unacknowledged write has no offset. */
+  const parse = (text: string): KeyedWrite[] =>
+    [...text.matchAll(/(\w)=(\d?)(?:@(\d))?/g)].map(([, key, value, offset]) => {
+      return {
+        key: key!,
+        value: value === '' ? null : value!,
+        offset: offset === undefined ? undefined : Number(offset),
+      };
+    });
+  const historyOf = (writes: string, ...replicas: string[]) => ({
+    writes: parse(writes),
+    replicas: replicas.map((text, index) => ({
+      name: `node ${index}`,
+      records: parse(text).map((record) => ({ ...record, offset: record.offset! })),
+    })),
+  });
+
+  it.each<[string, string, string[], string[]]>([
+    ['replicas at different stages of cleaning', 'a=1@0 a=2@1', ['a=1@0 a=2@1', 'a=2@1'], []],
+    ['a kept and an expired tombstone', 'a=1@0 a=@1', ['a=@1', ''], []],
+    ['an unacknowledged write, stored or not', 'a=1@0 a=2', ['a=1@0', 'a=2@1'], []],
+    ['an unacknowledged tombstone that has expired', 'a=1@0 a=', [''], []],
+    ['a key that one replica lacks', 'a=1@0 b=2@1', ['a=1@0 b=2@1', 'b=2@1'], ['lost-latest']],
+    ['an older value', 'a=1@0 a=2@1', ['a=1@0'], ['lost-latest']],
+    ['a lost value after a tombstone', 'a=@0 a=2@1', ['a=@0', ''], ['lost-latest', 'lost-latest']],
+    ['a value that outlived its tombstone', 'a=1@0 a=@1', ['a=1@0'], ['resurrected']],
+    ['a value at another offset', 'a=1@0 a=2@1', ['a=1@1'], ['invented']],
+  ])('classifies %s', (_name, writes, replicas, kinds) => {
+    expect(findCompactionAnomalies(historyOf(writes, ...replicas)).map(({ kind }) => kind)).toEqual(kinds);
+  });
+
+  it('counts a write as removed only if no replica has it', () => {
+    expect(removedWrites(historyOf('a=1@0 a=2@1 a=3@2 a=4', 'a=2@1 a=3@2', 'a=3@2'))).toBe(1);
   });
 });

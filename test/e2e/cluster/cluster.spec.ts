@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { itUnless, until } from '@trunkline/testing';
 import type { Send } from './history.js';
+import { LOG_WORKLOAD_SETTINGS } from './log-workloads.js';
 import type { FaultName } from './nemesis.js';
 import { type Nodes, startApacheKafkaNodes, startTrunklineNodes } from './nodes.js';
 import { type Recorder, type Target, newClient } from './recorder.js';
@@ -30,7 +31,7 @@ const start = (port = PORT, settings: Readonly<Record<string, string>> = {}): Pr
     : startTrunklineNodes({ port, proxied: true, volumes: noVolumes === undefined, settings });
 
 async function oneRun(index: number, options: RunOptions): Promise<RunResult> {
-  const nodes = await start(PORT + (index % CONCURRENT_RUNS) * PORTS_PER_RUN);
+  const nodes = await start(PORT + (index % CONCURRENT_RUNS) * PORTS_PER_RUN, LOG_WORKLOAD_SETTINGS);
   try {
     const result = await run(nodes, options);
     console.log(`${nodes.name}, ${summarize(options, result)}`);
@@ -61,6 +62,12 @@ describe('a three-node cluster under faults', () => {
     expect(result.jobs.anomalies.slice(0, 10)).toEqual([]);
     expect(result.missedByGroup).toBe(0);
     expect(result.errors).toEqual([]);
+    const { anomalies, errors, committed, aborted, removed } = result.logs!;
+    expect(anomalies.slice(0, 10)).toEqual([]);
+    expect(errors).toEqual([]);
+    expect(committed).toBeGreaterThan(0);
+    expect(aborted).toBeGreaterThan(1); // One is left to time out.
+    expect(removed).toBeGreaterThan(0);
   }, SECONDS * 2_000 + 300_000); // prettier-ignore
 
   it('detects the loss that acks=1 allows, when the leader is killed while its followers are paused', async () => {

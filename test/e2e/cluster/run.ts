@@ -4,9 +4,11 @@ import { seededRandom } from './random.js';
 import { History } from './history.js';
 import { type JobAnomaly, type JobHistory, repeatedJobs, findJobAnomalies, unfinished } from './job-history.js';
 import { RecordedJobs } from './jobs.js';
+import { LogWorkloads, type LogWorkloadsResult, summarizeLogWorkloads } from './log-workloads.js';
 import { type FaultName, Nemesis, sleep } from './nemesis.js';
 import type { Nodes } from './nodes.js';
 import { Recorder, type Target, newClient, readAll } from './recorder.js';
+import { createTopic } from './topics.js';
 
 export interface RunOptions {
   readonly seed: number;
@@ -26,6 +28,8 @@ export interface RunResult {
   readonly sends: number;
   readonly acknowledged: number;
   readonly jobs: JobsResult;
+  /** Transactions and compaction. Undefined in a run that may lose records. */
+  readonly logs?: LogWorkloadsResult | undefined;
   readonly injected: ReadonlyMap<FaultName, number>;
   readonly errors: readonly string[];
 }
@@ -49,14 +53,18 @@ const FINISH_TIMEOUT_MS = 60_000;
 /** Records client operations while faults are injected. After recovery it reads everything and checks the history. */
 export async function run(nodes: Nodes, options: RunOptions): Promise<RunResult> {
   const target: Target = { bootstrap: nodes.bootstrap, topic: TOPIC, partitions: PARTITIONS };
-  await createTopic(target, options.topicConfigs ?? {});
+  const admin = newClient(nodes.bootstrap, 'recorder-admin');
+  await createTopic(admin, TOPIC, PARTITIONS, options.topicConfigs).finally(() => admin.close());
   const history = new History();
   const recorder = new Recorder(target, history);
   for (let index = 0; index < WRITERS; index++) recorder.write(options.acks ?? -1);
   recorder.readAssigned('alone');
   for (const name of ['member-1', 'member-2']) recorder.readInGroup(name, 'recorded-group');
   const cleanups: (() => Promise<void>)[] = [() => recorder.stop()];
+  const logWorkloads = mayLose(options) ? undefined : new LogWorkloads(nodes, options.seed);
+  if (logWorkloads !== undefined) cleanups.push(() => logWorkloads.close());
   try {
+    await logWorkloads?.start();
     const jobs = await until(
       'the queue workload has started',
       () => RecordedJobs.start(nodes.bootstrap),
@@ -64,14 +72,16 @@ export async function run(nodes: Nodes, options: RunOptions): Promise<RunResult>
     );
     cleanups.push(() => jobs.close());
     const injected = await injectFaults(nodes, recorder, options);
-    await waitUntilInSync(target, nodes);
-    await jobs.stopEnqueuing();
+    const [logs] = await Promise.all([
+      logWorkloads?.check(),
+      waitUntilInSync(target, nodes).then(() => jobs.stopEnqueuing()),
+    ]);
     // The checker reports any job that is still unfinished after this.
     await until('all jobs are done', () => unfinished(jobs.history).length === 0, FINISH_TIMEOUT_MS).catch(() => {});
     const missed = await waitForGroup(history, mayLose(options) ? 0 : FINISH_TIMEOUT_MS);
     await Promise.all(cleanups.splice(0).map((end) => end()));
     await readAll(target, history, 'end');
-    return resultOf(recorder, jobs.history, missed, injected);
+    return { ...resultOf(recorder, jobs.history, missed, injected), logs };
   } finally {
     await Promise.all(cleanups.map((end) => end())); // Stop the workloads even if the run failed.
   }
@@ -119,25 +129,6 @@ async function injectFaults(
   return nemesis.injected;
 }
 
-async function createTopic(
-  { bootstrap, topic, partitions }: Target,
-  configs: Readonly<Record<string, string>>,
-): Promise<void> {
-  const client = newClient(bootstrap, 'recorder-admin');
-  const topicSpec = {
-    name: topic,
-    partitions,
-    replicationFactor: 3,
-    configs: { 'min.insync.replicas': '2', ...configs },
-  };
-  // A cluster that has just started may not have three live brokers yet.
-  await until('the topic is created', async () => {
-    const created = await client.admin().topics.create([topicSpec]).then((outcome) => outcome.get(topic));
-    return created?.ok === true || created?.error?.code === 'TOPIC_ALREADY_EXISTS';
-  }, 60_000); // prettier-ignore
-  await client.close();
-}
-
 async function waitForWrites(recorder: Recorder, nodes: Nodes): Promise<void> {
   const before = recorder.acknowledged;
   await until('writes make progress', () => recorder.acknowledged > before + PARTITIONS, PROGRESS_TIMEOUT_MS).catch(
@@ -183,7 +174,7 @@ const SUMMARY_GROUPS = {
 /** A one-line summary of a run's faults and results. */
 export function summarize(
   { seed }: RunOptions,
-  { sends, acknowledged, jobs, injected, anomalies, missedByGroup: missed }: RunResult,
+  { sends, acknowledged, jobs, logs, injected, anomalies, missedByGroup: missed }: RunResult,
 ): string {
   const kinds: readonly string[] = [...anomalies, ...jobs.anomalies].map(({ kind }) => kind);
   const counts = Object.entries(SUMMARY_GROUPS).map(([name, some]) => {
@@ -194,5 +185,6 @@ export function summarize(
     `${jobs.accepted} jobs accepted, ${jobs.repeatedJobs} repeated, ${jobs.deadLettered} dead-lettered`,
     [...injected].map(([fault, count]) => `${fault} ${count}`).join(', '),
     `${kinds.length} anomalies: ${counts.join(', ')}; ${missed} missed by the group`,
+    ...(logs === undefined ? [] : [summarizeLogWorkloads(logs)]),
   ].join('; ');
 }
