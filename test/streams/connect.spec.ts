@@ -19,6 +19,7 @@ describeEngine('Kafka Connect', 'connect', (test) => {
     };
     const processed = () => fixture.committedOutput('lines', lines.length);
     await fixture.topics.create(['lines']);
+    await writeAbortedLine(fixture);
     const workers = [await startWorker(fixture), await startWorker(fixture)];
     await fixture.until('both workers are ready', () => Promise.all(workers.map(({ host }) => rest(host, '/health'))));
     const { host } = workers[0]!;
@@ -62,6 +63,15 @@ describeEngine('Kafka Connect', 'connect', (test) => {
     expect(copied).toEqual(new Set(lines));
   });
 });
+
+/** The source's own aborted lines are written again, so the sink's output could not show whether it skips them. */
+async function writeAbortedLine({ client }: JobFixture): Promise<void> {
+  const producer = client.producer({ transactionalId: 'aborted-line' });
+  await producer.initTransactions();
+  producer.beginTransaction();
+  await producer.send({ topic: 'lines', value: 'aborted line' });
+  await producer.abortTransaction();
+}
 
 async function startWorker(fixture: JobFixture) {
   const port = await freePort();
