@@ -1,16 +1,17 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { type Epoch, fromUtf8, utf8 } from '@trunkline/kernel';
+import { MovableLog } from '@trunkline/log';
 import { AlterPartitionReassignments, CreateTopics, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
 import { batchesIn } from '@trunkline/records';
-import { batchOf, startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { batchOf, LogFixture, RecordingLogger, startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { startLogCleaner } from './log-cleaning.js';
 
 const SETTINGS = { flush: 'os', 'log.cleaner.backoff.ms': '10', 'replica.fetch.wait.max.ms': '20' };
 const PROMPT = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1', 'delete.retention.ms': '0' };
 
 let cluster: TestCluster;
-afterEach(() => cluster.stop());
 
 async function create(brokerIds: readonly number[], settings: Record<string, string>): Promise<void> {
   const configs = Object.entries(settings).map(([name, value]) => ({ name, value }));
@@ -67,6 +68,8 @@ async function untilContent(node: number, expected: string): Promise<void> {
 }
 
 describe('a compacted partition in a cluster', () => {
+  afterEach(() => cluster.stop());
+
   it('lets a follower catch up from inside a removed range, and keeps a tombstone until it has', async () => {
     cluster = await startTestCluster({ nodes: 2, config: SETTINGS });
     await create([1, 2], {});
@@ -130,6 +133,47 @@ describe('a compacted partition in a cluster', () => {
       severity: 'degraded',
       message: expect.stringMatching(/^t-0 cannot be compacted: .*checksum mismatch/),
     });
+  });
+});
+
+describe("a broker's cleaner", () => {
+  const UPGRADED = { features: [{ name: 'transaction.version' }] };
+
+  /** Starts a cleaner for one dirty log in a broker with several directories. `transaction.version` is 0. */
+  async function start() {
+    const fixture = new LogFixture();
+    const { clock } = fixture;
+    const log = await fixture.open({ compacts: true, deletes: false, segmentMs: 100 });
+    for (const value of ['1', '2']) {
+      log.appendAsLeader(batchOf([{ key: utf8('a'), value: utf8(value), timestampMs: clock.nowMs() }]), 0 as Epoch);
+    }
+    const replica = new MovableLog(log);
+    const brokers = new Map([[1, UPGRADED]]);
+    const logger = new RecordingLogger();
+    const image = { features: new Map([['transaction.version', 0]]), brokers, configs: { of: () => new Map() } };
+    const config = { statics: { nodeId: 1, values: new Map() } };
+    const options = { clock, logger, config, metadata: { image }, random: { below: () => 1 } };
+    const directories = { online: [{ logs: { logs: () => [log] } }], placed: () => ({ log: replica }) };
+    const cleaner = startLogCleaner(options as never, directories as never);
+    const cleanings = () => clock.pass(60_000).then(() => cleaner.stats.cleanings);
+    return { replica, brokers, logger, cleanings };
+  }
+
+  it('waits until every broker has been upgraded, and says so once', async () => {
+    const { replica, brokers, logger, cleanings } = await start();
+    replica.replicatedEnd = () => replica.endOffset;
+    brokers.set(2, { features: [] });
+    expect(await cleanings()).toBe(0);
+    expect(logger.messages('warn')).toEqual([expect.stringContaining('compaction waits')]);
+    brokers.set(2, UPGRADED);
+    expect(await cleanings()).toBe(1);
+  });
+
+  it('leaves an open log alone until its high watermark is known', async () => {
+    const { replica, cleanings } = await start();
+    expect(await cleanings()).toBe(0);
+    replica.replicatedEnd = () => replica.endOffset;
+    expect(await cleanings()).toBe(1);
   });
 });
 

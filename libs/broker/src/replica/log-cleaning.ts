@@ -1,6 +1,12 @@
 import type { Clock, Logger, Random } from '@trunkline/kernel';
 import { LogCleaner, type LogCleanerConfig, type PartitionLog } from '@trunkline/log';
-import { brokerConfigText, INTERNAL_TOPICS, type MetadataImage, type MetadataManager } from '@trunkline/metadata';
+import {
+  brokerConfigText,
+  INTERNAL_TOPICS,
+  type MetadataImage,
+  type MetadataManager,
+  transactionsAvailable,
+} from '@trunkline/metadata';
 import type { BrokerConfig } from '../config.js';
 import type { LogDirectories } from '../directories/log-directories.js';
 
@@ -20,7 +26,7 @@ export function startLogCleaner(options: LogCleaningOptions, directories: LogDir
     random,
     logger,
     config: cleanerConfigOf(options, options.metadata.image),
-    logs: () => logsIn(directories),
+    logs: afterUpgrade(options, () => logsIn(directories)),
   });
 }
 
@@ -37,12 +43,37 @@ export function cleanerConfigOf({ config }: LogCleaningOptions, image: MetadataI
   };
 }
 
+/**
+ * Withholds all logs while a broker of a release without compaction is registered. That broker would copy placeholders,
+ * and as a leader stall KafkaJS and its own kind of follower at them. Compaction came in the same release as transactions.
+ */
+function afterUpgrade(
+  { metadata, logger }: LogCleaningOptions,
+  logs: () => Iterable<PartitionLog>,
+): () => Iterable<PartitionLog> {
+  let isWaiting = false;
+  return () => {
+    if (transactionsAvailable(metadata.image)) {
+      if (isWaiting) logger.info('every broker supports compaction, so it starts');
+      isWaiting = false;
+      return logs();
+    }
+    if (!isWaiting && [...logs()].some((log) => log.config.compacts)) {
+      isWaiting = true;
+      logger.warn('compaction waits until every registered broker has been upgraded or unregistered');
+    }
+    return [];
+  };
+}
+
 /** The coordinators bound the internal topics themselves, and replay every batch from the log start. */
 function* logsIn(directories: LogDirectories): Generator<PartitionLog> {
   for (const { logs } of directories.online) {
     for (const log of logs.logs()) {
-      // A log that is not in service has no high watermark.
-      if (log.replicatedEnd !== undefined && !INTERNAL_TOPICS.has(log.identity.topic)) yield log;
+      // A log that is not in service has no high watermark. With several directories, its wrapper knows whether it is.
+      const replica = directories.placed(log.identity)?.log ?? log;
+      const isInService = log.replicatedEnd !== undefined && replica.replicatedEnd !== undefined;
+      if (isInService && !INTERNAL_TOPICS.has(log.identity.topic)) yield log;
     }
   }
 }
