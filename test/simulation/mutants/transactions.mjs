@@ -135,8 +135,8 @@ export const TRANSACTIONS = [
     'a crash at any step of a swap loses nothing',
     'system',
     'libs/log/src/compaction/segment-swap.ts',
-    'for (const source of sources) await source.close();',
-    'for (const source of sources) await source.close();\n' +
-      'for (const source of sources.slice(1)) await disk.remove(`${dir}/${fileName(source.baseOffset, SUFFIX.log)}`);',
+    'const oldFile = await disk.open(first.path);',
+    'const oldFile = await disk.open(first.path);\n' +
+      'for (const source of sources.slice(1)) await source.close().then(() => disk.remove(source.path));',
   ),
 ];

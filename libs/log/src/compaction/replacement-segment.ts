@@ -84,7 +84,6 @@ export class ReplacementSegment {
     await this.#writeIndex(SUFFIX.offsets, (await segment.offsets()).encode());
     await this.#writeIndex(SUFFIX.times, times.encode());
     segment.sealed = true;
-    segment.unloadIndexes();
   }
 
   /** Gives one of the files its final name. */
