@@ -7,6 +7,8 @@ import type { ProducerState } from '../producers/producer-state.js';
 export interface FilterRules {
   /** The latest offset of each key in the dirty records below `mappedEnd`. */
   readonly latest: Pick<KeyMap, 'get'>;
+  /** The first offset that this replica has not cleaned before. */
+  readonly dirtyOffset: number;
   /** Records from this offset on are not changed. */
   readonly mappedEnd: number;
   /** The log's last record. It always stays, because many clients read until they have seen it. */
@@ -58,7 +60,8 @@ export class BatchFilter {
 
   #filterRecords(batch: RecordBatch): RecordBatch | undefined {
     const { latest, mappedEnd, lastOffset } = this.rules;
-    const { baseOffset, deleteHorizonMs } = batch;
+    const { baseOffset } = batch;
+    const deleteHorizonMs = this.#horizonOf(batch);
     // An older value of a tombstone's key may still exist unless the tombstone is in the map.
     const isMapped = batch.nextOffset <= mappedEnd;
     const expires = isMapped && this.#hasExpired(deleteHorizonMs);
@@ -95,7 +98,8 @@ export class BatchFilter {
   /** A marker stays while any batch of its transaction does, and then for `delete.retention.ms`. */
   #filterMarker(batch: RecordBatch): RecordBatch | undefined {
     if (endTransactionMarkerOf(batch) === undefined) return batch;
-    const { producerId, deleteHorizonMs } = batch;
+    const { producerId } = batch;
+    const deleteHorizonMs = this.#horizonOf(batch);
     const hasBatches = this.#transactions.get(producerId);
     this.#transactions.delete(producerId);
     const endsSnapshotTransaction = this.#openAtBase?.delete(producerId) ?? true;
@@ -117,6 +121,14 @@ export class BatchFilter {
   #holdsProducerEpoch(marker: RecordBatch): boolean {
     const entry = this.rules.producers.entry(marker.producerId);
     return entry?.epoch === marker.producerEpoch && (entry.batches.at(-1)?.lastOffset ?? -1) < marker.baseOffset;
+  }
+
+  /**
+   * A horizon in a dirty batch was set by another replica or by a producer. It says nothing about when this replica
+   * removed the records that the batch applies to, so the retention starts again.
+   */
+  #horizonOf(batch: RecordBatch): number | undefined {
+    return batch.nextOffset <= this.rules.dirtyOffset ? batch.deleteHorizonMs : undefined;
   }
 
   #hasExpired(deleteHorizonMs: number | undefined): boolean {

@@ -54,7 +54,7 @@ export function planCleaning(input: PlanInput): CleaningPlan | undefined {
     const end = segments[count + 1]!.baseOffset;
     if (!segment.sealed || end > input.stableEnd) break;
     if (end > dirtyOffset) {
-      const newestMs = segment.maxTimestamp >= 0 ? segment.maxTimestamp : segment.modifiedAtMs;
+      const newestMs = newestRecordMs(segment, segments[count + 1]!, nowMs);
       if (policy.minCompactionLagMs > 0 && nowMs - newestMs < policy.minCompactionLagMs) break;
       dirtyBytes += segment.sizeBytes;
       overdueMs = Math.max(overdueMs, nowMs - firstRecordMs(segment) - policy.maxCompactionLagMs);
@@ -87,6 +87,12 @@ export function expireTogether(first: Segment, second: Segment, { deletes, reten
   const periodOf = ({ maxTimestamp, modifiedAtMs }: Segment): number =>
     Math.floor((maxTimestamp >= 0 ? maxTimestamp : modifiedAtMs) / Math.max(1, retentionMs * RETENTION_SLACK));
   return periodOf(first) === periodOf(second);
+}
+
+/** A record dated in the future would hold back the rest of the log, so it counts from when its segment was rolled. */
+function newestRecordMs({ maxTimestamp, modifiedAtMs }: Segment, next: Segment, nowMs: number): number {
+  if (maxTimestamp > nowMs) return next.createdAtMs;
+  return maxTimestamp >= 0 ? maxTimestamp : modifiedAtMs;
 }
 
 function firstRecordMs({ firstTimestamp, createdAtMs }: Segment): number {

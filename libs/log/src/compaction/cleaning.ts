@@ -55,6 +55,7 @@ export class Cleaning {
     const mappedEnd = await this.#mapKeys(latest);
     const filter = new BatchFilter(log.options, {
       latest,
+      dirtyOffset: plan.dirtyOffset,
       mappedEnd,
       lastOffset: log.status.endOffset - 1,
       producers: log.producers,

@@ -148,6 +148,20 @@ describe('a cleaning', () => {
     expect((await roll())?.isDue).toBe(false);
   });
 
+  it('gives a tombstone its full retention on a replica that copies it late', async () => {
+    await open();
+    write('a=1', 'a=', 'b=1');
+    const [value] = await batchesOf(log);
+    await clean();
+    const rest = await batchesOf(log, 1 as Offset);
+    await open({}, { dir: '/other/orders-0' });
+    log.appendAsFollower([value!, ...rest]);
+    await clean(2 * RETENTION_MS);
+    expect(await content()).toBe('1:a= 2:b=1');
+    await clean(RETENTION_MS);
+    expect(await content()).toBe('2:b=1');
+  });
+
   it('takes several passes if the keys do not fit, even within one batch', async () => {
     await open();
     const keys = Array.from({ length: 10 }, (_, key) => `k${key}`);
@@ -216,6 +230,15 @@ describe('the part of a log that is cleaned', () => {
     expect(await content()).toBe('1:a=2 2:a=3');
     await clean(1000);
     expect(await content()).toBe('2:a=3');
+  });
+
+  it('includes a record dated in the future, min.compaction.lag.ms after its segment was rolled', async () => {
+    await open({ minCompactionLagMs: 1000, segmentBytesMax: 100 });
+    append(log, keyed(['a=1'], fixture.clock.nowMs() + 1e12));
+    write('a=2');
+    expect(await clean()).toBeUndefined();
+    await clean(1000);
+    expect(await content()).toBe('1:a=2');
   });
 
   it('is due above the dirty ratio or after max.compaction.lag.ms, which also rolls an idle segment', async () => {
@@ -294,6 +317,33 @@ describe('reading a cleaned log', () => {
     expect(await spans(0, 1 << 20)).toEqual(['0-3:0', '4-4:1']);
   });
 
+  it('waits for no step of a swap except the rename of the segment', async () => {
+    await open({}, { tailBytesMax: 0 });
+    write('a=1', 'a=2');
+    await roll();
+    write('b=1');
+    await roll();
+    const seen: unknown[] = [];
+    const read = async () => `${await content()} @${(await log.offsetForTime(0, log.endOffset))?.offset}`;
+    for (const act of ['syncDir', 'remove'] as const) {
+      const original = disk[act].bind(disk);
+      disk[act] = async (path) => {
+        await original(path);
+        seen.push(await Promise.race([read(), new Promise((resolve) => setImmediate(resolve, 'blocked'))]));
+      };
+    }
+    await log.compaction.clean(RESOURCES);
+    expect([...new Set(seen)]).toEqual(['0:a=1 1:a=2 2:b=1 @0', '1:a=2 2:b=1 @1']);
+  });
+
+  it('works on a file system that cannot replace an open file', async () => {
+    await open({}, { tailBytesMax: 0 });
+    write('a=1', 'a=2');
+    disk.fail('rename', /log\.tmp$/, 'EPERM');
+    await clean();
+    expect(await content()).toBe('1:a=2');
+  });
+
   it('never fails while segments are swapped', async () => {
     await open({ segmentBytesMax: 300 }, { tailBytesMax: 0 });
     for (let value = 0; value < 30; value++) write(`k${value % 7}=${value}`);
@@ -358,7 +408,19 @@ describe('after a cleaning', () => {
     expect(await content()).toBe('1:a=2 2:d=1 3:e=1');
   });
 
-  it('a move that has copied part of the log continues inside a placeholder, and holds tombstones back', async () => {
+  it('a resumed move does not restore a key that was deleted while it waited', async () => {
+    await open();
+    write('a=1', 'a=', 'b=1');
+    const copy = await fixture.open(log.config, { dir: '/other/orders-0' });
+    copy.appendAsFollower((await batchesOf(log)).slice(0, 1));
+    await clean();
+    await clean(RETENTION_MS);
+    const movable = new MovableLog(log);
+    await movable.moveTo(copy, { pace: async () => {}, commit: async () => {}, revoke: async () => {} });
+    expect(await content(movable.current)).toBe('2:b=1');
+  });
+
+  it('a running move holds tombstones back', async () => {
     await open();
     write('a=1', 'b=1');
     await roll();
@@ -371,7 +433,7 @@ describe('after a cleaning', () => {
     const pace = async () => void (await clean(RETENTION_MS));
     await movable.moveTo(copy, { pace, commit: async () => {}, revoke: async () => {} });
     expect(await content(source)).toBe('3:a= 4:b=3');
-    expect(await content(movable.current)).toBe('0:a=1 3:a= 4:b=3');
+    expect(await content(movable.current)).toBe('3:a= 4:b=3');
   });
 });
 

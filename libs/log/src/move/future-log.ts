@@ -33,6 +33,15 @@ export class FutureLog {
     return this.#appendError;
   }
 
+  /**
+   * Empties a copy that ends below the source's clean offset. While the move was not running, the source may have removed
+   * a tombstone or a transaction marker for records that the copy still has.
+   */
+  async discardIfBelow(cleanOffset: number): Promise<void> {
+    const { log } = this;
+    if (log.startOffset < log.endOffset && log.endOffset < cleanOffset) await log.truncateTo(log.startOffset);
+  }
+
   /** Copies the next batches and returns their size, or 0 if the copy already has all durable batches. */
   async copy(source: SourceLog): Promise<number> {
     const { log } = this;

@@ -167,6 +167,7 @@ export class MovableLog implements Log {
     const cancelled = new Promise<void>((resolve) => (this.#signalCancelled = resolve));
     const pace = (bytes: number): Promise<void> => Promise.race([steps.pace(bytes), cancelled]);
     try {
+      await this.#queue.run(() => future.discardIfBelow(this.#current.compaction.cleanOffset));
       for (;;) {
         await this.#untilJoined(future, pace);
         const oldLog = await this.#queue.run(() => this.#takeOver(future, steps)); // Excludes truncations.
