@@ -2,7 +2,7 @@ import type { Codec } from './codec.js';
 import { TrunklineError } from './error.js';
 import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './retry.js';
 
-/** Settings used when a contract's channel is created. An existing channel is not changed. */
+/** Settings used when a contract's channel is created. An existing channel keeps its own. */
 export interface ChannelOptions {
   /** Default: the engine's. */
   readonly partitions?: number;

@@ -101,7 +101,8 @@ export interface DeliveryTransaction {
 }
 
 /**
- * A channel that must exist before it is used. An engine creates missing channels and leaves existing ones unchanged.
+ * A channel that must exist before it is used. An engine creates missing channels. Existing ones keep their
+ * partitions and retention.
  */
 export interface ChannelSpec {
   readonly channel: string;

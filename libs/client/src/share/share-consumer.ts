@@ -22,7 +22,8 @@ const COORDINATOR_LOST = ['NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'DISCO
  * before it is acknowledged is redelivered, to any member, with a higher `deliveryCount`.
  *
  * The start offset (`share.auto.offset.reset`, latest by default), isolation level, lock duration and delivery limit
- * are group configs. Requires a broker with share groups (Apache Kafka 4.1). Errors are {@link KafkaError}.
+ * are group configs. Requires a broker with share groups (Trunkline's, or Apache Kafka 4.1). Errors are
+ * {@link KafkaError}.
  *
  * @example
  * const consumer = client.shareConsumer({ groupId: 'mail' });
