@@ -229,6 +229,21 @@ function describeShare(tested: TestedBroker): void {
       expect(consumer.assignment).toEqual([{ topic: fresh, partition: 0 }]);
     });
 
+    it('does not strand records that a fetch acquires after their partition was revoked', async () => {
+      const [revoked, kept] = [await fixture.topic(), await fixture.topic()];
+      const groupId = await fixture.group();
+      await fixture.produce(revoked!, ['first']);
+      const consumer = fixture.consumer([revoked!, kept!], { groupId, fetchMaxWaitMs: 20_000, ...EXPLICIT });
+      await until('the consumer is assigned both partitions', () => consumer.assignment.length === 2);
+      consumer.acknowledge((await take(consumer, 1))[0]!);
+      await consumer.commit();
+      const polled = consumer.poll(20_000);
+      consumer.subscribe([kept!]);
+      await until('the partition is revoked', () => consumer.assignment.length === 1);
+      await fixture.produce(revoked!, ['late']);
+      expect(valuesOf(await polled)).toEqual(['late']);
+    });
+
     it('continues when a subscribed topic is deleted', async () => {
       const [deleted, kept] = [await fixture.topic(), await fixture.topic()];
       const groupId = await fixture.group();

@@ -95,6 +95,13 @@ export class ShareSession {
     if (throttleTimeMs > 0) this.backOffUntil(nowMs + Math.min(throttleTimeMs, THROTTLE_MS_MAX));
   }
 
+  /** The partitions that a response may still name. */
+  *mentioned(): Generator<SharePartition, void, void> {
+    yield* this.#known;
+    yield* this.#pending.keys();
+    yield* this.#sent?.keys() ?? [];
+  }
+
   /** Returns a partition's unsent acknowledgements. */
   pendingOf(partition: SharePartition): Acknowledgements {
     let pending = this.#pending.get(partition);

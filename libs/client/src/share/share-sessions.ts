@@ -90,7 +90,11 @@ export class ShareSessions {
         this.#sessions.set(nodeId, new ShareSession(nodeId, () => ++this.#generations));
       }
     }
-    for (const session of this.#sessions.values()) session.wanted = wanted.get(session.nodeId) ?? new Set();
+    for (const session of this.#sessions.values()) {
+      session.wanted = wanted.get(session.nodeId) ?? new Set();
+      // A fetch in flight may acquire records of a revoked partition. If they were ignored, they would stay locked.
+      for (const partition of session.mentioned()) read.add(partition);
+    }
     this.buffer.keep(read);
   }
 
