@@ -30,7 +30,11 @@ export function setClock(nowMs) {
 
 /** Creates a bus on the given store. Brokers and claims use the working directory. */
 export function createBus({ store, url }) {
-  const set = { 'log.segment.bytes': '1048576', 'group.initial.rebalance.delay.ms': '0' };
+  const set = {
+    'log.segment.bytes': '1048576',
+    'group.initial.rebalance.delay.ms': '0',
+    'log.cleaner.backoff.ms': '200',
+  };
   const engine = {
     'single-node': () => embedded({ dataDir: 'broker', set }),
     cluster: () => embedded({ dataDir: 'broker', nodes: 3, set }),

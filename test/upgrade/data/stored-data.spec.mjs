@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { itUnless, startPostgres, startRedis } from '@trunkline/testing';
+import { TRANSACTIONS_WORK } from '../new-features.mjs';
 import { SourceTree } from '../release.mjs';
 import { whyNoPostgres, whyNoRedis } from '../requirements.mjs';
 import { runProgram } from './program.mjs';
@@ -47,8 +48,10 @@ const byId = (items) => items.toSorted((a, b) => String(a.id).localeCompare(Stri
 const scratch = mkdtempSync(join(tmpdir(), 'trunkline-fixtures-'));
 const current = SourceTree.current();
 let reader;
+let featureReader;
 beforeAll(async () => {
   reader = await current.bundle(join(HERE, 'reader.mjs'));
+  featureReader = await current.bundle(join(HERE, 'feature-reader.mjs'));
 });
 afterAll(() => {
   current.close();
@@ -73,7 +76,7 @@ describe.each(VERSIONS)('data in format %s', (version) => {
 
   // The reader's clock is set relative to the time of writing, so retention and offset expiry never see today's date.
   it.each(['single-node', 'cluster'])(
-    'opens a %s directory and runs each unfinished message on time',
+    'opens a %s directory, adds the new features and runs each unfinished message on time',
     async (store) => {
       const fixture = unpack(store);
       const { writtenAtMs, tickTimes } = fixture;
@@ -82,6 +85,13 @@ describe.each(VERSIONS)('data in format %s', (version) => {
         { nowMs: writtenAtMs + 10 * MINUTE_MS },
         { jobs: WAITING_JOBS, orders: UNREAD_ORDERS, ticks: [], deadLetters: DEAD_LETTERS },
       );
+      // The prices are now overdue for compaction. The next run shows that nothing else was lost.
+      const input = { store, nowMs: writtenAtMs + 90 * MINUTE_MS };
+      const replicas = store === 'cluster' ? 3 : 1;
+      expect(await runProgram(featureReader, input, fixture.directory)).toEqual({
+        transactions: TRANSACTIONS_WORK,
+        prices: ['anvil=12', 'bolt=null', 'chain=7'].flatMap((entry) => Array(replicas).fill(entry)),
+      });
       await expectRun(
         fixture,
         { nowMs: writtenAtMs + 180 * MINUTE_MS, tickTimes },

@@ -63,7 +63,7 @@ export class Deployment {
     execFileSync(process.execPath, [this.#versions[version].broker, ...args], { cwd: this.#directory });
   }
 
-  /** Starts a broker on the directory of `nodeId`. Its `stop()` sends SIGTERM and returns the exit code. */
+  /** Starts a broker on the directory of `nodeId`. Its `stop()` sends SIGTERM by default, and returns the exit code. */
   async startBroker(version, nodeId, port, settings = {}) {
     const name = `${version} broker ${nodeId}`;
     const all = { 'http.listener': 'off', 'offsets.topic.num.partitions': 4, 'group.initial.rebalance.delay.ms': 0 };
@@ -80,8 +80,8 @@ export class Deployment {
       if (child.exitCode !== null) throw new Error(`${name} exited with code ${child.exitCode}\n${this.#log}`);
       return /^ready /m.test(output);
     });
-    const stop = () => {
-      child.kill('SIGTERM');
+    const stop = (signal = 'SIGTERM') => {
+      child.kill(signal);
       return exited;
     };
     return { stop };
