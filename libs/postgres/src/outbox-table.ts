@@ -10,7 +10,13 @@ export interface OutboxRow extends PreparedMessage {
 /** The total size of the values in one batch. The row that crosses the limit is still included. */
 const BATCH_BYTES_MAX = 16_777_216;
 
-/** The SQL statements of an outbox. */
+/**
+ * The SQL statements of an outbox.
+ *
+ * One lock covers the whole relay: with `SKIP LOCKED`, two relays could send a key's later message before its earlier
+ * one. Sent rows are deleted, and no position is stored: a sequence assigns numbers before the commit, so a reader that
+ * stored the highest one would skip transactions that commit late.
+ */
 export class OutboxTable {
   constructor(readonly name: string) {}
 

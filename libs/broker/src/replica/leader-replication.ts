@@ -87,6 +87,11 @@ interface Pending {
  * outputs are {@link highWatermark} and {@link takeProposal}. A joining replica counts for the watermark as soon as it
  * is proposed, and a leaving one until the controller has agreed (KIP-497). The watermark does not advance while fewer
  * than min.insync.replicas are in sync (KIP-966).
+ *
+ * Counting joining and leaving replicas gives every electable replica every committed record. A caught-up follower that
+ * is about to join also counts, or under load it would never reach the watermark. A replica that the controller removed
+ * is ignored until it fetches again: after a disk failure it would look caught up, and block acknowledgements for
+ * replica.lag.time.max.ms.
  */
 export class LeaderReplication {
   readonly #followers = new Map<NodeId, FollowerState>();

@@ -26,6 +26,11 @@ export const EPOCH_MAX = 32_766;
  * - At most 5 batches are sent from the oldest incomplete one on, counting those acknowledged meanwhile. Brokers
  *   remember only the last 5 and would not recognize the retry of an older one. Its response can be missing while
  *   later ones arrive, if an unresponsive leader had replicated it to the current leader.
+ * - An epoch bump (KIP-360) waits until nothing is in flight, so an old response cannot be applied to a renumbered
+ *   batch.
+ * - A sequence is reused only if no log can hold the batch. A former leader returns NOT_LEADER_OR_FOLLOWER for batches
+ *   that are in its log. If it leads again they are committed, and another batch with that sequence would be dropped as
+ *   a duplicate.
  */
 export class PartitionWriter {
   readonly sent: ProducerBatch[] = [];

@@ -20,6 +20,9 @@ const EXTERNAL = '';
  *
  * A partition between two nodes holds back their traffic in both directions until it is healed. Killing a node closes
  * its links and listeners.
+ *
+ * The nodes' own listener, `NODES`, lets a partition separate nodes but not clients, and voters need no free ports in
+ * advance. A crashed node's port refuses connections, because some clients try the next broker only then.
  */
 export class ClusterNetwork {
   readonly #sockets = new NodeNetwork();

@@ -37,6 +37,9 @@ interface Value {
 /**
  * Serializes a member's commits. At most one request is in flight. Commits made meanwhile are merged, keeping the
  * latest offset per partition, and a retry never overwrites a later commit. It is pure.
+ *
+ * After REBALANCE_IN_PROGRESS a commit waits for the rebalance, and after STALE_MEMBER_EPOCH for the next heartbeat.
+ * Commits for partitions that the member never owned are sent as they are.
  */
 export class CommitQueue {
   #values = new Map<string, Value>();
