@@ -22,6 +22,9 @@ const INPUT_EVERY_MS = 200;
 const POLL_MS = 200;
 /** A transaction stays open for up to this long, so that most faults hit an open one. */
 const OPEN_MS_MAX = 400;
+const ABORT_EVERY = 4;
+const REWIND_EVERY = 5;
+const LEAVE_OPEN_EVERY = 17;
 const TIMEOUTS = { deliveryTimeoutMs: 60_000, requestTimeoutMs: 5_000 };
 const TRANSACTION_TIMEOUT_MS = 10_000;
 const FINISH_TIMEOUT_MS = 90_000;
@@ -38,6 +41,8 @@ export class RecordedTransactions {
   readonly #random: RandomInt;
   readonly #writers: Promise<void>[] = [];
   #reading: Promise<void> | undefined;
+  /** The number of transactions whose outputs and offsets were all acknowledged. */
+  #written = 0;
   #isWriting = true;
   #isClosed = false;
   #lastError = 'none';
@@ -148,16 +153,17 @@ export class RecordedTransactions {
         GROUP,
       );
       await sleep(this.#random(OPEN_MS_MAX));
-      const choice = this.#random(20);
-      if (choice === 0) return;
-      if (choice <= 4) await producer.abortTransaction();
+      const count = ++this.#written;
+      if (count % LEAVE_OPEN_EVERY === 0) return;
+      const aborts = count % ABORT_EVERY === 0;
+      if (aborts) await producer.abortTransaction();
       else {
         transaction.outcome = 'unknown';
         await producer.commitTransaction();
         transaction.outcome = 'committed';
       }
       // A wrong offset shows as a duplicate or a gap, so it is also fetched after some commits.
-      if (choice <= 8) await rewind();
+      if (aborts || count % REWIND_EVERY === 0) await rewind();
     }
   }
 

@@ -28,5 +28,7 @@ async function readCompactedPrices() {
   };
   await waitFor('compaction', isCompacted, 45_000).catch((error) => console.error(error));
   await client.close();
-  return replicas.flatMap(({ records }) => records.map(({ key, value }) => `${key}=${value}`)).sort();
+  return replicas
+    .flatMap(({ records }) => records.map(({ key, value }) => `${key}=${value}`))
+    .sort((a, b) => a.localeCompare(b));
 }
