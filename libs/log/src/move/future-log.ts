@@ -34,12 +34,16 @@ export class FutureLog {
   }
 
   /**
-   * Empties a copy that ends below the source's clean offset. While the move was not running, the source may have removed
-   * a tombstone or a transaction marker for records that the copy still has.
+   * Empties a copy that may not be a prefix of the source. While the move was not running, the source may have been
+   * truncated, or have removed a tombstone or a transaction marker for records that the copy still has.
    */
-  async discardIfBelow(cleanOffset: number): Promise<void> {
+  async discardIfStale(source: SourceLog, cleanOffset: number): Promise<void> {
     const { log } = this;
-    if (log.startOffset < log.endOffset && log.endOffset < cleanOffset) await log.truncateTo(log.startOffset);
+    const { startOffset, endOffset } = log;
+    if (startOffset === endOffset) return;
+    const last = (endOffset - 1) as Offset;
+    const hasDiverged = endOffset > source.endOffset || log.epochForOffset(last) !== source.epochForOffset(last);
+    if (hasDiverged || endOffset < cleanOffset) await log.truncateTo(startOffset);
   }
 
   /** Copies the next batches and returns their size, or 0 if the copy already has all durable batches. */

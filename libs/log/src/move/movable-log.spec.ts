@@ -147,6 +147,21 @@ describe('a log that moves to another directory', () => {
     expect(log.endOffsetForEpoch(0 as Epoch)).toEqual({ epoch: 0, endOffset: 20 });
   });
 
+  it.each([0, 1, 3])('drops records that were truncated while the move waited (%d new ones)', async (count) => {
+    const disk = new SimDisk({ seed: 3 });
+    const [one, two] = [await open(disk, '/one'), await open(disk, '/two')];
+    const log = new MovableLog(await one.openLog(orders, config));
+    const copy = await two.openFuture(orders, config);
+    for (const each of [log, copy])
+      for (const text of ['kept', 'lost']) each.appendAsLeader(batchOf([text]), 0 as Epoch);
+    await log.truncateTo(1 as Offset);
+    const texts = Array.from({ length: count }, (_, index) => `new ${index}`);
+    for (const text of texts) log.appendAsLeader(batchOf([text]), 1 as Epoch);
+    await log.flush();
+    await log.moveTo(copy, stepsOf(one));
+    expect(await textsOf(log.current)).toEqual(['kept', ...texts]);
+  });
+
   it('stays in its directory when the target disk fails', async () => {
     const disk = new SimDisk({ seed: 3 });
     const [one, two] = [await open(disk, '/one'), await open(disk, '/two')];

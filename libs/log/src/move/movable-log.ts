@@ -153,7 +153,7 @@ export class MovableLog implements Log {
   }
 
   /**
-   * Moves the log to `copy`, which must be empty or hold a prefix of it. Resolves with the old log, which is no longer
+   * Moves the log to `copy`, which is empty or left from an earlier move. Resolves with the old log, which is no longer
    * used. Rejects with {@link MoveEnded} after {@link endMove}, or with a disk error. In that case the log stays in its
    * directory, and `copy` is not cleaned up.
    */
@@ -167,7 +167,7 @@ export class MovableLog implements Log {
     const cancelled = new Promise<void>((resolve) => (this.#signalCancelled = resolve));
     const pace = (bytes: number): Promise<void> => Promise.race([steps.pace(bytes), cancelled]);
     try {
-      await this.#queue.run(() => future.discardIfBelow(this.#current.compaction.cleanOffset));
+      await this.#queue.run(() => future.discardIfStale(this.#current, this.#current.compaction.cleanOffset));
       for (;;) {
         await this.#untilJoined(future, pace);
         const oldLog = await this.#queue.run(() => this.#takeOver(future, steps)); // Excludes truncations.
