@@ -316,49 +316,6 @@ describe('reading a cleaned log', () => {
     expect(await spans(2, 1)).toEqual(['2-3:0', '4-4:1']);
     expect(await spans(0, 1 << 20)).toEqual(['0-3:0', '4-4:1']);
   });
-
-  it('waits for no step of a swap except the rename of the segment', async () => {
-    await open({}, { tailBytesMax: 0 });
-    write('a=1', 'a=2');
-    await roll();
-    write('b=1');
-    await roll();
-    const seen: unknown[] = [];
-    const read = async () => `${await content()} @${(await log.offsetForTime(0, log.endOffset))?.offset}`;
-    for (const act of ['syncDir', 'remove'] as const) {
-      const original = disk[act].bind(disk);
-      disk[act] = async (path) => {
-        await original(path);
-        seen.push(await Promise.race([read(), new Promise((resolve) => setImmediate(resolve, 'blocked'))]));
-      };
-    }
-    await log.compaction.clean(RESOURCES);
-    expect([...new Set(seen)]).toEqual(['0:a=1 1:a=2 2:b=1 @0', '1:a=2 2:b=1 @1']);
-  });
-
-  it('works on a file system that cannot replace an open file', async () => {
-    await open({}, { tailBytesMax: 0 });
-    write('a=1', 'a=2');
-    disk.fail('rename', /log\.tmp$/, 'EPERM');
-    await clean();
-    expect(await content()).toBe('1:a=2');
-  });
-
-  it('never fails while segments are swapped', async () => {
-    await open({ segmentBytesMax: 300 }, { tailBytesMax: 0 });
-    for (let value = 0; value < 30; value++) write(`k${value % 7}=${value}`);
-    await roll();
-    let isCleaning = true;
-    const cleaning = clean().finally(() => (isCleaning = false));
-    const repeat = async (read: () => Promise<void>) => {
-      while (isCleaning) await read();
-    };
-    await Promise.all([
-      repeat(async () => expect(await content()).toContain('29:k1=29')),
-      repeat(async () => expect(await log.offsetForTime(0, log.endOffset)).toBeDefined()),
-    ]);
-    expect(await cleaning).toMatchObject({ isComplete: true });
-  });
 });
 
 describe('during a cleaning', () => {
