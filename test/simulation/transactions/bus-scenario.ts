@@ -68,8 +68,10 @@ export class BusScenario implements Scenario {
     const { state, sim } = this.context;
     const publisher = new BusProcess(this.context.host('shop'), 'shop', (bus) => bus.declare([orders]));
     while (!state.isRecovering) {
-      const burst = Array.from({ length: 1 + sim.random.below(5) }, () =>
-        publisher.bus?.publish(orders, 'order', { key: `k${sim.random.below(8)}` }),
+      const { bus } = publisher;
+      const count = 1 + sim.random.below(5);
+      const burst = Array.from({ length: bus === undefined ? 0 : count }, () =>
+        bus!.publish(orders, 'order', { key: `k${sim.random.below(8)}` }),
       );
       // An order that fails may or may not be stored. The checks take the orders from the log.
       for (const { status } of await Promise.allSettled(burst)) if (status === 'fulfilled') state.acknowledged += 1;
