@@ -51,7 +51,7 @@ export interface ShardEvents {
   /** The log rejected the append without writing anything. Only this request is affected. */
   rejected(request: PendingRequest, reason: unknown): void;
   /** An append failed, and the shard accepts no further input. */
-  failed(reason: unknown): void;
+  failed(reason: unknown, wasSnapshot: boolean): void;
 }
 
 /**
@@ -150,7 +150,7 @@ export class LoadedShard<Input, Record> {
           await this.#withCommitTimeout(this.keeper.snapshot(this.machine.snapshot(), () => !this.#stopped));
         else await this.#append();
       } catch (reason) {
-        if (!this.#stopped) this.events.failed(reason);
+        if (!this.#stopped) this.events.failed(reason, snapshot);
         return;
       }
     }

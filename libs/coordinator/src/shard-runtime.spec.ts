@@ -344,6 +344,31 @@ describe('a shard whose log', () => {
     expect(clock.pending).toBe(0);
   });
 
+  it('cannot write a snapshot waits before it reloads, because the snapshot is due again at once', async () => {
+    for (let offset = 1; offset <= 50; offset++) await commit(offset);
+    runtime.close();
+    let attempts = 0;
+    const append = log.append.bind(log);
+    log.append = (records) => {
+      if (++attempts <= 3) throw new ApiError('NOT_ENOUGH_REPLICAS');
+      return append(records);
+    };
+    runtime = createRuntime({ snapshotBytesMin: 1_000 });
+    await runtime.load();
+    for (const expected of [1, 2, 3]) {
+      await settle();
+      expect(attempts).toBe(expected);
+      clock.advance(DEFAULT_SHARD_RUNTIME_CONFIG.reloadDelayMs);
+    }
+    await settle();
+    expect([committed(0), log.records.length]).toEqual([50, 1]);
+  });
+
+  it('has too many open transactions in its log lets the client retry', async () => {
+    log.appendError = new ApiError('THROTTLING_QUOTA_EXCEEDED');
+    await expect(commit(1)).rejects.toMatchObject({ code: 'COORDINATOR_NOT_AVAILABLE' });
+  });
+
   it('is closed during a snapshot does not overwrite later records', async () => {
     runtime.close();
     runtime = createRuntime({ snapshotBytesMin: 1_000 });

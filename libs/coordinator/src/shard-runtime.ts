@@ -141,7 +141,7 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     const events: ShardEvents = {
       timedOut: (isStuck) => this.#onCommitTimeout(isStuck),
       rejected: (request, reason) => this.#fail(request, toCoordinatorError(asError(reason))),
-      failed: (reason) => this.#onAppendFailed(reason),
+      failed: (reason, wasSnapshot) => this.#onAppendFailed(reason, wasSnapshot),
     };
     this.#machine = machine;
     this.#shard = new LoadedShard(machine, keeper, clock, config.commitTimeoutMs, events);
@@ -219,13 +219,15 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     }
   }
 
-  #onAppendFailed(reason: unknown): void {
-    const { logger, name } = this.#options;
+  #onAppendFailed(reason: unknown, wasSnapshot: boolean): void {
+    const { clock, config, logger, name } = this.#options;
     const error = asError(reason);
     logger.error(`${name}: an append failed; reloading the shard`, { reason: error.message });
     this.#unavailableError = new ApiError('COORDINATOR_LOAD_IN_PROGRESS');
     this.#unload(toCoordinatorError(error));
-    void this.load();
+    // The snapshot is due again as soon as the log is loaded, so a log that rejects it would be read in a tight loop.
+    if (wasSnapshot) this.#loading = clock.after(config.reloadDelayMs, () => void this.load());
+    else void this.load();
   }
 
   #unload(reason: ApiError): void {
@@ -247,6 +249,7 @@ const NOT_AVAILABLE_CAUSES = new Set([
   'NOT_ENOUGH_REPLICAS',
   'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
   'REQUEST_TIMED_OUT',
+  'THROTTLING_QUOTA_EXCEEDED',
 ]);
 const NOT_COORDINATOR_CAUSES = new Set(['NOT_LEADER_OR_FOLLOWER', 'KAFKA_STORAGE_ERROR']);
 /** Errors about the producer of a transactional record or marker, which its sender handles. */
