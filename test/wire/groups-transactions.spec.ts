@@ -121,6 +121,19 @@ describe('TxnOffsetCommit', () => {
     expect(modes).toEqual([true, false]);
   });
 
+  it('is not verified up to v4 if verification is turned off', async () => {
+    const node = await start({ 'transaction.partition.verification.enable': 'false' });
+    const verify = () => Promise.reject(new ApiError('TRANSACTION_ABORTABLE'));
+    expect(await commitInTransaction(node, 1, { version: 5, verify })).toBe('TRANSACTION_ABORTABLE');
+    expect(await commitInTransaction(node, 2, { version: 4, verify })).toBe('NONE');
+    // No marker could end these.
+    expect(await commitInTransaction(node, 3, { producer: -1, verify })).toBe('INVALID_TXN_STATE');
+    expect(await commitInTransaction(node, 3, { producer: 2, epoch: -1, verify })).toBe('INVALID_TXN_STATE');
+    await end(node, 'COMMIT', { epoch: 1 });
+    expect(await commitInTransaction(node, 4, { verify })).toBe('INVALID_PRODUCER_EPOCH');
+    expect(await fetched(node)).toBe(2);
+  });
+
   it('is rejected if the marker overtakes the verification, even while the marker is still queued', async () => {
     const node = await start();
     expect(await commitInTransaction(node, 1, { verify: () => end(node, 'ABORT') })).toBe('INVALID_TXN_STATE');

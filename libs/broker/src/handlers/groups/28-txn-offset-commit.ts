@@ -9,6 +9,7 @@ import {
 import type { BrokerComponents } from '../../components.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../partition-error.js';
+import { isVerificationEnabled } from '../records/produce-verification.js';
 import { knownOffsets } from './known-offsets.js';
 import { requireGroupId } from './group-request.js';
 
@@ -55,17 +56,24 @@ export const txnOffsetCommit = handler({
 async function commit(
   request: TxnOffsetCommitRequest,
   offsets: readonly CommittedOffset[],
-  { groups, transactionVerifier }: BrokerComponents,
+  components: BrokerComponents,
   apiVersion: number,
 ): Promise<CommitAnswer> {
   const { transactionalId, groupId, producerId, producerEpoch, generationId, memberId, groupInstanceId } = request;
+  const { groups, transactionVerifier } = components;
   requireGroupId(groupId);
   const shard = groups.shardOf(groupId);
   const { transactions, index: partition } = groups.partitionOf(groupId);
   const producer = { producerId, producerEpoch };
   const verifyOnly = apiVersion < IMPLICIT_ADD_SINCE;
   const write = { transactionalId, ...producer, topic: OFFSETS_TOPIC, partition, verifyOnly };
-  const guard = await transactions.verify(transactionVerifier, write);
+  // No marker could end a write without a producer id or epoch, so the coordinator always gets to reject it.
+  const isVerified = !verifyOnly || producerId < 0n || producerEpoch < 0 || isVerificationEnabled(components);
+  const guard = isVerified ? await transactions.verify(transactionVerifier, write) : undefined;
+  // An offset that is written after its transaction's marker would stay pending, and block the group's consumers.
+  const beforeAppend = (): void => {
+    if (isVerified) transactions.checkWrite(producerId, producerEpoch, guard);
+  };
   const committing = {
     groupId,
     generation: generationId,
@@ -74,8 +82,7 @@ async function commit(
     unknownGroup: 'ILLEGAL_GENERATION' as const,
     retentionMs: -1,
     offsets,
-    // An offset that is written after its transaction's marker would stay pending, and block the group's consumers.
-    transaction: { producer, beforeAppend: () => transactions.checkWrite(producerId, producerEpoch, guard) },
+    transaction: { producer, beforeAppend },
   };
   return shard.submit((reply) => ({ kind: 'commit', request: committing, reply }));
 }

@@ -132,7 +132,8 @@ function isSameProducer(left: RecordBatch, right: RecordBatch): boolean {
   return left.producerId === right.producerId && left.producerEpoch === right.producerEpoch;
 }
 
-function isVerificationEnabled({ metadata, config }: Components): boolean {
+/** transaction.partition.verification.enable. It does not apply to version 2, whose writes add their partitions. */
+export function isVerificationEnabled({ metadata, config }: Components): boolean {
   const text = brokerConfigText(metadata.image.configs, config.statics, 'transaction.partition.verification.enable');
   return text?.trim().toLowerCase() !== 'false';
 }
