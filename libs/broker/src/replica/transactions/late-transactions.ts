@@ -24,6 +24,8 @@ export interface LateTransactionsOptions {
 export class LateTransactions {
   /** The first offset of the transaction that was last reported for each partition. */
   readonly #reported = new WeakMap<Partition, number>();
+  /** The oldest open transaction of each partition, as it was first seen. */
+  readonly #firstSeen = new WeakMap<Partition, OpenTransaction>();
   #timer: Timer | undefined;
 
   constructor(private readonly options: LateTransactionsOptions) {}
@@ -35,9 +37,18 @@ export class LateTransactions {
     const late: LateTransaction[] = [];
     for (const partition of this.options.partitions()) {
       const open = partition.isLeader ? partition.log.transactions?.oldestOpen() : undefined;
-      if (open !== undefined && open.lastWriteMs < lateBeforeMs) late.push({ ...open, partition });
+      if (open === undefined) this.#firstSeen.delete(partition);
+      else if (this.#openSinceMs(partition, open) < lateBeforeMs) late.push({ ...open, partition });
     }
     return late;
+  }
+
+  /** Later writes do not count: each snapshot of `__consumer_offsets` repeats those of a hanging transaction. */
+  #openSinceMs(partition: Partition, open: OpenTransaction): number {
+    const seen = this.#firstSeen.get(partition);
+    if (seen?.firstOffset === open.firstOffset && seen.producerId === open.producerId) return seen.lastWriteMs;
+    this.#firstSeen.set(partition, open);
+    return open.lastWriteMs;
   }
 
   /** Checks once a minute until {@link close}. */

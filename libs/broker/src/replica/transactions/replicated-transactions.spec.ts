@@ -23,7 +23,11 @@ async function start(brokerIds: number[]) {
   const assignments = [{ partitionIndex: 0, brokerIds }];
   const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
   await cluster.send(2, CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
-  const options = { crc32c, producerId: 5n, producerEpoch: 0, baseSequence: 0, isTransactional: true };
+  await write(0);
+}
+
+async function write(baseSequence: number) {
+  const options = { crc32c, producerId: 5n, producerEpoch: 0, baseSequence, isTransactional: true };
   const records = buildBatch([{ value: utf8('value'), timestampMs: Date.now() }], options);
   const topicData = [{ name: 't', partitionData: [{ index: 0, records }] }];
   const response = await cluster.send(2, Produce, 9, { transactionalId: 'tx', acks: -1, timeoutMs: 10_000, topicData });
@@ -65,6 +69,27 @@ describe('a transaction in a replicated partition', () => {
 });
 
 describe('a hanging transaction', () => {
+  // Each snapshot of `__consumer_offsets` writes the pending offsets again, under the id of their producer.
+  it('is found although it is still written to', async () => {
+    await start([2]);
+    const { clock, replicas } = componentsOf(2);
+    const [manual, startedMs] = [new ManualClock(), clock.nowMs()];
+    const nowMs = () => startedMs + elapsedMs;
+    let elapsedMs = 0;
+    for (const each of [clock, manual]) jest.spyOn(each, 'nowMs').mockImplementation(nowMs);
+    const partitions = () => replicas.partitions();
+    const late = new LateTransactions({ clock: manual, logger: silentLogger, timeoutMsMax: 60_000, partitions });
+    late.start();
+    const found: number[] = [];
+    for (let minute = 1; minute <= 7; minute++) {
+      elapsedMs += 60_001;
+      manual.advance(60_000);
+      await write(minute);
+      found.push(late.find().length);
+    }
+    expect(found).toEqual([0, 0, 0, 0, 0, 1, 1]);
+  });
+
   it('shows in health, the metrics and the log until it is aborted', async () => {
     await start([2]);
     const { broker } = cluster.node(2);
