@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { ApiVersions, Fetch, Metadata } from '@trunkline/protocol';
+import { AddOffsetsToTxn, ApiVersions, Fetch, FindCoordinator, InitProducerId, Metadata } from '@trunkline/protocol';
 import { RawClient, freePort, until } from '@trunkline/testing';
 
 const BIN = fileURLToPath(new URL('../../apps/broker/bin/trunkline-broker.js', import.meta.url));
@@ -246,7 +246,7 @@ describe('the command line', () => {
 describe('health and metrics', () => {
   it('are served over HTTP, and the start fails if an explicitly requested port is in use', async () => {
     const http = await freePort();
-    await start(['--http', `127.0.0.1:${http}`]).ready();
+    await start(['--http', `127.0.0.1:${http}`, '--set', 'offsets.topic.num.partitions=1']).ready();
     const get = async (path: string): Promise<[number, string]> => {
       const response = await fetch(`http://127.0.0.1:${http}${path}`);
       return [response.status, await response.text()];
@@ -258,7 +258,14 @@ describe('health and metrics', () => {
     ]);
     const client = await RawClient.connect(port);
     await client.send(ApiVersions, 3, software);
+    const transactionalId = 'tx';
+    await client.send(FindCoordinator, 3, { keyType: 1, key: transactionalId });
+    await client.send(InitProducerId, 5, { transactionalId, transactionTimeoutMs: 60_000 });
+    await client.send(AddOffsetsToTxn, 3, { transactionalId, producerId: 0n, producerEpoch: 0, groupId: 'g' });
     const [, metrics] = await get('/metrics');
+    expect(metrics).toMatch(/^trunkline_transactions_open 1$/m);
+    expect(metrics).toMatch(/^trunkline_transactions_committed_total 0$/m);
+    expect(metrics).toMatch(/^kafka_server_replicamanager_partitionswithlatetransactionscount 0$/m);
     expect(metrics).toContain('kafka_network_requestmetrics_requests_total{request="ApiVersions"} 1');
     expect(metrics).toContain('kafka_server_socket_server_metrics_connection_count 1');
     expect(metrics).toContain('kafka_server_replicamanager_underreplicatedpartitions 0');

@@ -104,6 +104,21 @@ describe('a transactional produce', () => {
     via.close();
   });
 
+  it('must be retried if 1,000 other verifications have displaced its own', async () => {
+    const [topic, { request }, via] = [await newTopic(), coordinator('on demand'), broker.connect()];
+    const response = write(topic, 0, { via });
+    const verification = await request(0);
+    const gate = broker.broker.components.replicas.mustFind(topic.name, 0).transactions;
+    const other = { transactionalId: 'other', producerEpoch: 0, topic: topic.name, partition: 0, verifyOnly: true };
+    for (let id = 100n; id < 1_100n; id++) await gate.verify({ verify: async () => {} }, { ...other, producerId: id });
+    verification.resolve();
+    expect([(await response).error, await latest(topic, 0)]).toEqual(['NOT_ENOUGH_REPLICAS', 0n]);
+    const retry = write(topic, 0, { via });
+    (await request(1)).resolve();
+    expect((await retry).error).toBe('NONE');
+    via.close();
+  });
+
   it('v12 starts the next transaction while the previous marker is on its way', async () => {
     const [topic, { request, verify }, via] = [await newTopic(), coordinator('on demand'), broker.connect()];
     const first = write(topic, 0, { via, version: 12 });

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { crc32c, nodeClock } from '@trunkline/platform';
 import {
   CreateTopics,
@@ -21,6 +21,7 @@ import {
 } from '@trunkline/testing';
 import { ApiError, type Clock, type Offset } from '@trunkline/kernel';
 import type { Broker } from '../broker.js';
+import { PartitionShardLog } from '../groups/partition-shard-log.js';
 
 const transactionalId = 'tx';
 const STATE_TOPIC = '__transaction_state';
@@ -100,20 +101,26 @@ function blockMarkers({ components }: Broker, topic: string): () => number {
 describe('on a single node', () => {
   let node: TestBroker;
   let aheadMs: number;
+  let wallAheadMs: number;
   let logger: RecordingLogger;
   const producer = producerOn(() => node);
   const problems = () => node.broker.problems().map(({ message }) => message);
 
   async function start(config: Record<string, string> = {}): Promise<void> {
-    aheadMs = 0;
+    aheadMs = wallAheadMs = 0;
     logger = new RecordingLogger();
     const clock: Clock = {
-      nowMs: () => nodeClock.nowMs(),
+      nowMs: () => nodeClock.nowMs() + wallAheadMs,
       monotonicMs: () => nodeClock.monotonicMs() + aheadMs,
       after: (delayMs, run) => nodeClock.after(delayMs, run),
     };
     node = await startTestBroker({ clock, logger, config: { 'offsets.topic.num.partitions': '1', ...config } });
-    const topics = ['a', 'b'].map((name) => ({
+    await createTopics('a', 'b');
+    await node.send(FindCoordinator, 3, { keyType: 1, key: transactionalId });
+  }
+
+  async function createTopics(...names: string[]): Promise<void> {
+    const topics = names.map((name) => ({
       name,
       numPartitions: 1,
       replicationFactor: 1,
@@ -121,7 +128,6 @@ describe('on a single node', () => {
       configs: [],
     }));
     await node.send(CreateTopics, 7, { topics, timeoutMs: 5_000 });
-    await node.send(FindCoordinator, 3, { keyType: 1, key: transactionalId });
   }
 
   async function commitWithoutMarkerInB(): Promise<void> {
@@ -132,7 +138,10 @@ describe('on a single node', () => {
     await producer.commit(identity);
     await until('the marker is retried', () => attempts() >= 2);
   }
-  afterEach(() => node.stop());
+  afterEach(() => {
+    jest.restoreAllMocks();
+    return node.stop();
+  });
 
   it('reports a marker that cannot be written, and completes once its topic is deleted', async () => {
     await commitWithoutMarkerInB();
@@ -170,6 +179,40 @@ describe('on a single node', () => {
     aheadMs = 2_000;
     expect(await producer.stable('a')).toBe('data ABORT');
     expect(node.broker.stats().transactions?.timedOut).toBe(1);
+  });
+
+  it('reports a timeout whose abort is not committed', async () => {
+    await start({ 'transaction.abort.timed.out.transaction.cleanup.interval.ms': '10' });
+    await producer.write('a', await producer.init(2_000));
+    const append = jest.spyOn(PartitionShardLog.prototype, 'append').mockReturnValue(new Promise(() => {}));
+    aheadMs = 2_000;
+    await until('the abort is decided', () => append.mock.calls.length > 0);
+    expect(problems()).toEqual([]);
+    wallAheadMs = 13_000;
+    expect(problems()).toEqual([expect.stringMatching(/"tx" has timed out, and its abort is not yet stored/)]);
+  });
+
+  it('reports a log that does not load', async () => {
+    await start();
+    jest.spyOn(PartitionShardLog.prototype, 'whenCommitted').mockReturnValue(new Promise(() => {}));
+    await node.restart();
+    expect(problems()).toEqual([]);
+    aheadMs = 10_000;
+    expect(problems()).toEqual([expect.stringMatching(/transactions in __transaction_state-0 are unavailable/)]);
+  });
+
+  it('completes a transaction whose topic was deleted and created again, and leaves the new one empty', async () => {
+    await start();
+    const identity = await producer.init();
+    for (const topic of ['a', 'b']) await producer.write(topic, identity);
+    await node.send(DeleteTopics, 5, { topicNames: ['b'], timeoutMs: 5_000 });
+    await createTopics('b');
+    const next = await producer.commit(identity);
+    await producer.reaches('CompleteCommit');
+    expect([await producer.stable('a'), await producer.stable('b')]).toEqual(['data COMMIT', 'COMMIT']);
+    await producer.write('b', next);
+    await producer.commit(next);
+    expect(await producer.stable('b')).toBe('COMMIT data COMMIT');
   });
 
   it('rejects new ids and reports it when their memory is used up', async () => {

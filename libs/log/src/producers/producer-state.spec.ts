@@ -4,6 +4,7 @@ import { crc32c } from '@trunkline/platform';
 import { buildEndTransactionMarker, RecordBatch } from '@trunkline/records';
 import { batchOf, LogFixture } from '@trunkline/testing';
 import type { AppendInfo, PartitionLog } from '../index.js';
+import { OPEN_TRANSACTIONS_MAX, ProducerState } from './producer-state.js';
 
 let fixture: LogFixture;
 let log: PartitionLog;
@@ -156,6 +157,23 @@ describe('a transactional producer', () => {
     end('COMMIT', 1, 2);
     expect(() => send(3, 1, { transactional: true })).toThrow('INVALID_PRODUCER_EPOCH');
     expect(send(0, 1, { epoch: 1, transactional: true }).duplicate).toBe(false);
+  });
+
+  it('cannot open a transaction at the limit of the log, until another one ends', () => {
+    const state = new ProducerState();
+    const first = (producerId: bigint, baseSequence = 0) =>
+      batchOf([{ timestampMs: 1 }], { producerId, producerEpoch: 0, baseSequence, isTransactional: true });
+    state.apply(first(9n), 0);
+    for (let at = 1; at < OPEN_TRANSACTIONS_MAX - 1; at++) state.transactions.wrote(BigInt(100 + at), at);
+    expect(state.check(first(1n))).toBeUndefined();
+    state.apply(first(1n), 0);
+    expect(() => state.check(first(2n))).toThrow('THROTTLING_QUOTA_EXCEEDED');
+    expect(state.check(first(9n, 1))).toBeUndefined();
+    const producer = { crc32c, producerId: 9n, producerEpoch: 0 };
+    const marker = RecordBatch.parse(buildEndTransactionMarker({ type: 'COMMIT', coordinatorEpoch: 1 }, 1, producer));
+    expect(state.check(marker)).toBeUndefined();
+    state.apply(marker, 0);
+    expect(state.check(first(2n))).toBeUndefined();
   });
 
   it('does not expire while its transaction is open', async () => {
