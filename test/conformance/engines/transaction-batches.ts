@@ -274,4 +274,17 @@ export function describeTransactionBatches(bootstrap: () => string): void {
     },
     WAIT_MS,
   );
+
+  it(
+    'does not mark a message of an idempotent handler as done if its transaction fails',
+    async () => {
+      await start(3);
+      spyOnCommits().mockRejectedValueOnce(new KafkaError('DISCONNECTED', 'the connection was lost'));
+      await pipeline.forward(undefined, { idempotent: { ttlMs: WAIT_MS, key: (_message, id) => String(id) } });
+      await pipeline.expectVisible([0, 1, 2]);
+      await pipeline.send([0, 2, 3]);
+      await pipeline.expectVisible([0, 1, 2, 3]);
+    },
+    WAIT_MS,
+  );
 }

@@ -47,8 +47,11 @@ export function idempotent(options: IdempotentOptions & { readonly store: Dedupe
     }
     const { message } = exchange;
     const transaction = message instanceof DeliveredMessage ? message.delivery.transaction : undefined;
-    // The key is marked before the commit. A crash between the two must not affect a whole batch of messages.
-    transaction?.commitAlone?.();
+    if (transaction?.onOutcome !== undefined) {
+      // If the key were marked before a commit that fails, the redelivery would be skipped and its sends lost.
+      transaction.onOutcome((isCommitted) => write(key, isCommitted ? 'done' : 'release').catch(() => {}));
+      return result;
+    }
     await write(key, 'done').catch((reason: unknown) => {
       // Rejecting rolls a transaction back, so its handler has to run again.
       if (transaction !== undefined) unwritten.set(key, 'release');

@@ -94,10 +94,10 @@ export interface DeliveryTransaction {
   /** Discards everything published so far. */
   restart(): Promise<void>;
   /**
-   * For engines that commit several deliveries together: this one is committed before the next one of its partition
-   * starts.
+   * Calls `listener` once: with true after the commit, or with false if the messages published so far were discarded or
+   * the outcome is unknown. The next delivery of the partition waits for it. The listener must not reject.
    */
-  commitAlone?(): void;
+  onOutcome?(listener: (isCommitted: boolean) => Promise<void>): void;
 }
 
 /**

@@ -21,8 +21,7 @@ export class HandlerTransaction implements DeliveryTransaction {
   bytes = 0;
   /** Set once the delivery has its own transaction. Resolves with the producer on which that is open. */
   own: Promise<Producer> | undefined;
-  /** Whether it must be committed before the partition's next handler starts. */
-  isAlone = false;
+  readonly #listeners: ((isCommitted: boolean) => Promise<void>)[] = [];
   #hasEnded = false;
 
   /** `begin` commits the earlier messages of the partition, and starts a transaction. */
@@ -49,6 +48,7 @@ export class HandlerTransaction implements DeliveryTransaction {
     this.#checkOpen();
     this.sends = [];
     this.bytes = 0;
+    await this.reportOutcome(false);
     if (this.own === undefined) return;
     try {
       const producer = await this.own;
@@ -59,8 +59,17 @@ export class HandlerTransaction implements DeliveryTransaction {
     }
   }
 
-  commitAlone(): void {
-    this.isAlone = true;
+  onOutcome(listener: (isCommitted: boolean) => Promise<void>): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Whether a listener waits for the outcome, so that it must be committed before the next handler starts. */
+  get isAwaited(): boolean {
+    return this.#listeners.length > 0;
+  }
+
+  async reportOutcome(isCommitted: boolean): Promise<void> {
+    for (const listener of this.#listeners.splice(0)) await listener(isCommitted);
   }
 
   end(): void {

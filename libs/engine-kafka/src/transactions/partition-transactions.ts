@@ -83,8 +83,10 @@ export class PartitionTransactions {
       await deliver({ ...delivery, transaction });
       transaction.end();
       await this.#succeeded(delivery, transaction);
+      if (transaction.isAwaited) await transaction.reportOutcome(true);
     } catch (reason) {
       transaction.end();
+      await transaction.reportOutcome(false);
       await this.#failed(delivery, transaction, reason);
       throw reason;
     } finally {
@@ -139,7 +141,7 @@ export class PartitionTransactions {
     if (producer !== undefined) await this.#commitOwn(producer, commit.offset);
     else {
       this.#add(commit);
-      if (this.#aloneCount === 0 && !transaction.isAlone) return await this.#queue.capacity();
+      if (this.#aloneCount === 0 && !transaction.isAwaited) return await this.#queue.capacity();
       await this.#queue.flush();
       this.#checkRunning(transaction);
     }

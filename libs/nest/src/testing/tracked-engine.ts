@@ -135,7 +135,7 @@ export class TrackedEngine implements Engine {
         sent = [];
         return inner.restart();
       },
-      commitAlone: () => inner.commitAlone?.(),
+      ...(inner.onOutcome && { onOutcome: inner.onOutcome.bind(inner) }),
     };
     await this.chaos.deliver({ ...delivery, transaction }, deliver);
     this.activity.recordWrites(sent);
