@@ -19,6 +19,13 @@ const Classic = message({
 });
 
 describe('Reader', () => {
+  it('rejects a string that could not be written again once its invalid bytes are replaced', () => {
+    const body = (byte: string, count: number) => bytes(`${count.toString(16)} ${byte.repeat(count)} 00000000`);
+    expect(decodeBody(Classic, 0, body('ff', 10_922)).name).toBe('\ufffd'.repeat(10_922));
+    expect(decodeBody(Classic, 0, body('61', 32_767)).name).toHaveLength(32_767);
+    expect(() => decodeBody(Classic, 0, body('ff', 10_923))).toThrow('invalid UTF-8');
+  });
+
   it('reads the fields of a schema', () => {
     expect(decodeBody(Classic, 0, bytes('0001 61 00000002 0001 ffff'))).toEqual({ name: 'a', ports: [1, -1] });
     expect(decodeBody(Flexible, 0, bytes('03 02 61 03 c3a9 00'))).toEqual({ names: ['a', 'é'], count: 7 });

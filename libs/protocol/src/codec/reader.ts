@@ -1,4 +1,4 @@
-import type { ApiError, Uuid } from '@trunkline/kernel';
+import { type ApiError, type Uuid, utf8 } from '@trunkline/kernel';
 import { malformed } from '../malformed.js';
 import { UUID_BYTES, readText, readUuid } from './text.js';
 
@@ -26,6 +26,8 @@ export const READ_LIMITS: ReadLimits = Object.freeze({
 
 /** Strings up to this length, which covers every valid topic name, are part of `elementBytes`. */
 const ORDINARY_TEXT_BYTES_MAX = 320;
+/** The protocol's limit. An invalid byte is decoded as U+FFFD, which takes three bytes when it is written again. */
+const TEXT_BYTES_MAX = 32_767;
 
 /** The bound on the upper 32 bits of an integer that a double represents exactly. */
 const HIGH_MAX = 2 ** 21;
@@ -198,8 +200,14 @@ export class Reader {
   text(length: number): string {
     const from = this.take(length);
     this.charge(24 + length);
-    if (length > ORDINARY_TEXT_BYTES_MAX) this.enclosingTextBytes += length;
-    return readText(this.bytes, from, from + length);
+    const text = readText(this.bytes, from, from + length);
+    if (length <= ORDINARY_TEXT_BYTES_MAX) return text;
+    this.enclosingTextBytes += length;
+    // A coordinator that accepted such a string would fail to write its record, and with it those of other clients.
+    if (3 * length > TEXT_BYTES_MAX && text.includes('\ufffd') && utf8(text).length > TEXT_BYTES_MAX) {
+      throw this.refuse(`a string with invalid UTF-8 exceeds ${TEXT_BYTES_MAX} bytes when decoded`);
+    }
+    return text;
   }
 
   /** A view of the next `length` bytes. */
