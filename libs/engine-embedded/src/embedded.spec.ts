@@ -52,6 +52,14 @@ describe('the embedded engine', () => {
     expect(await first(engine, 'jobs', 'g')).toBe('one');
   });
 
+  it('works with less memory than the default disk reserve', async () => {
+    const engine = open(embedded({ memory: { maxBytes: 8_388_608 } }));
+    await engine.start();
+    await engine.ensure([{ channel: 'jobs', partitions: 1 }]);
+    await engine.publish([message('jobs', 'one')]);
+    expect(await first(engine, 'jobs', 'g')).toBe('one');
+  });
+
   it('keeps its messages on disk across a restart', async () => {
     const dataDir = await newDir();
     const before = embedded({ dataDir });

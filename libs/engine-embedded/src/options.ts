@@ -30,6 +30,9 @@ export interface EmbeddedClusterOptions extends EmbeddedOptions {
 
 const DATA_DIR = './.trunkline';
 const DEFAULT_MEMORY_BYTES = 1_073_741_824;
+/** The broker's default reserve, and the largest share of a memory disk that it may take. */
+const RESERVE_BYTES = 67_108_864;
+const RESERVE_SHARE_MAX = 1 / 8;
 export const LISTENERS = 'PLAINTEXT://127.0.0.1:0';
 
 /** The options with defaults applied. */
@@ -61,6 +64,8 @@ export function embeddedSettings(options: EmbeddedOptions): EmbeddedSettings {
   const inMemory = memory !== false;
   const dir = inMemory ? '/memory' : (dataDir ?? DATA_DIR);
   const defaults = { 'offsets.topic.num.partitions': '4', 'num.partitions': '4' };
-  const values = new Map(Object.entries({ ...defaults, ...set, listeners, 'log.dirs': dir }));
+  const reserveBytes = Math.floor(bytesMax * RESERVE_SHARE_MAX);
+  const reserve = reserveBytes < RESERVE_BYTES && { 'trunkline.disk.reserve.bytes': `${reserveBytes}` };
+  const values = new Map(Object.entries({ ...defaults, ...reserve, ...set, listeners, 'log.dirs': dir }));
   return { dataDir: dir, memoryBytesMax: inMemory ? bytesMax : undefined, values };
 }
