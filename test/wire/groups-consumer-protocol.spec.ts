@@ -41,7 +41,7 @@ describe('ConsumerGroupHeartbeat', () => {
     expect(await heartbeat(2)).toMatchObject({ memberEpoch: 3, sizes: [1, 2] });
     await broker.restart();
     expect(await heartbeat(3)).toMatchObject({ memberEpoch: 3, sizes: undefined });
-    await broker.send(DeleteTopics, 3, { topicNames: ['orders-eu'] });
+    await broker.send(DeleteTopics, 3, { topicNames: ['orders-eu'], timeoutMs: 0 });
     expect(await heartbeat(3)).toMatchObject({ memberEpoch: 3, sizes: [2] });
   });
 

@@ -202,7 +202,7 @@ describe('TxnOffsetCommit', () => {
     await commit(leader, { 't/1': 4 });
     const filler = { partitionIndex: 2, committedOffset: 1n, committedMetadata: 'x'.repeat(4_096) };
     const topics = [{ name: 't', partitions: Array.from({ length: 1_050 }, () => filler) }];
-    await leader.send(OffsetCommit, 8, { groupId: 'g', topics });
+    await leader.send(OffsetCommit, 8, { groupId: 'g', memberId: '', topics });
     const others = [2, 3, 4].filter((id) => id !== first);
     const replicaOn = (id: number) => nodes.node(id).broker.components.replicas.partition(OFFSETS, 0)!;
     await until('the followers have the new start', () => others.every((id) => replicaOn(id).log.startOffset > 1_000));

@@ -21,7 +21,7 @@ describe('real clients on a compacted topic', () => {
   beforeAll(async () => {
     const config = { 'log.cleaner.backoff.ms': '10', 'offsets.topic.num.partitions': '1' };
     broker = await startDataBroker({ network: new NodeNetwork(), config });
-    address = `127.0.0.1:${broker.broker.addresses[0]!.address.port}`;
+    address = `127.0.0.1:${broker.broker.addresses[0]!.advertised.port}`;
     const topic = await createTopic(broker, 'table', {
       'cleanup.policy': 'compact',
       'segment.bytes': '1048576',

@@ -119,7 +119,7 @@ class OffsetProducer {
   }
 
   async commitPlainly(offset: number): Promise<void> {
-    const request = { groupId: this.groupId, topics: [offsetsOf(this.topic, offset)] };
+    const request = { groupId: this.groupId, memberId: '', topics: [offsetsOf(this.topic, offset)] };
     await this.conversation.send(this.client, 'plain commit', OffsetCommit, 8, request);
   }
 }
