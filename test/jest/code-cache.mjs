@@ -1,4 +1,5 @@
 // Jest compiles every module again for each spec file. This keeps V8's code for the later files of the same worker.
+import v8 from 'node:v8';
 import vm from 'node:vm';
 
 const { SourceTextModule } = vm;
@@ -8,10 +9,11 @@ const compiled = new Map();
 class CachedModule extends SourceTextModule {
   constructor(source, options) {
     const entry = compiled.get(options.identifier);
-    // V8 compares only the length of the source.
-    const cachedData = entry?.source === source ? entry.cachedData : undefined;
-    super(source, { ...options, cachedData });
-    if (cachedData === undefined) compiled.set(options.identifier, { source, cachedData: this.createCachedData() });
+    // V8 compares only the length of the source, and rejects code that was compiled before a spec changed a V8 flag.
+    const version = v8.cachedDataVersionTag();
+    const isCached = entry?.source === source && entry.version === version;
+    super(source, { ...options, cachedData: isCached ? entry.cachedData : undefined });
+    if (!isCached) compiled.set(options.identifier, { source, version, cachedData: this.createCachedData() });
   }
 }
 
