@@ -56,7 +56,8 @@ describe('a request with more than ten thousand changes', () => {
 
 describe('a large read request', () => {
   it('auto-creates no more topics than the rate limit allows, and returns a result for every topic', async () => {
-    const { topics } = await broker.send(Metadata, 13, { topics: names.map((name) => ({ name })) });
+    // A new connection, because one that has deleted topics is told that they are unknown.
+    const { topics } = await broker.connect().send(Metadata, 13, { topics: names.map((name) => ({ name })) });
     expect(topics).toHaveLength(MANY);
     expect(topics.filter(({ errorCode }) => errorCode === 0)).toHaveLength(11);
     expect((await metadataOf(broker, null)).topics).toHaveLength(12);

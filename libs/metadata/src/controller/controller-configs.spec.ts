@@ -155,7 +155,7 @@ describe('config changes', () => {
      > alter clientMetrics m match=foo
        response INVALID_CONFIG: Invalid value foo for configuration match: must contain pairs like client_id=a.*
      > alter brokerLogger 1 root=INFO
-       response INVALID_REQUEST: Logger levels cannot be changed through the Kafka protocol"
+       response INVALID_REQUEST: Send logger levels to their own broker, with IncrementalAlterConfigs"
     `);
   });
 
