@@ -8,7 +8,7 @@ const ALWAYS_DIFFERENT: ReadonlySet<string> = new Set(
   [
     'throttleTimeMs host port clusterId nodeId brokerId controllerId leaderId rack topicId producerId logDir size',
     'totalBytes usableBytes memberId leader logAppendTimeMs lastTimestamp sessionId clientHost message',
-    'batchIndexErrorMessage documentation',
+    'batchIndexErrorMessage acknowledgeErrorMessage documentation',
   ].flatMap((line) => line.split(' ')),
 );
 
