@@ -111,7 +111,9 @@ for (const tested of kafkaBrokers()) {
         const { topicId } = (await client.admin().topics.describe([topic])).value(topic);
         expect((await admin.topics.describeById([topicId!])).value(topicId!).name).toBe(topic);
       });
+    }
 
+    if (tested.has.security) {
       it('alters quotas and features', async () => {
         const entity = { user: topic };
         (await admin.clientQuotas.alter([{ entity, set: { consumer_byte_rate: 5 } }])).check();

@@ -5,7 +5,7 @@ import { AdminFixture, describeAdmin, eventually } from './admin-fixture.js';
 import { codeOf } from './client-fixture.js';
 import { freePortPair, kafkaBrokersWith, nodePorts } from './brokers.js';
 
-const apache = kafkaBrokersWith('transactions');
+const apache = kafkaBrokersWith('security');
 
 describeAdmin(
   'credentials',

@@ -19,6 +19,8 @@ export interface BrokerFeatures {
   readonly consumerGroups: boolean;
   /** KIP-932. */
   readonly shareGroups: boolean;
+  /** Credentials, ACLs and quotas. */
+  readonly security: boolean;
 }
 
 /** A broker that can be killed and then restarted at the same address with its data. */
@@ -103,7 +105,7 @@ const OUR_SETTINGS = {
 
 export const trunkline: TestedBroker = {
   name: 'Trunkline',
-  has: { transactions: true, consumerGroups: true, shareGroups: true },
+  has: { transactions: true, consumerGroups: true, shareGroups: true, security: false },
   start: async (config = {}) => {
     const test = await startTestBroker({ network: new NodeNetwork(), config: { ...OUR_SETTINGS, ...config } });
     const { host, port } = test.broker.addresses[0]!.advertised;
@@ -119,7 +121,7 @@ export const trunkline: TestedBroker = {
 
 export const apacheKafka: TestedBroker = {
   name: 'Apache Kafka',
-  has: { transactions: true, consumerGroups: !isBeforeKafka4, shareGroups: !isBeforeKafka4 },
+  has: { transactions: true, consumerGroups: !isBeforeKafka4, shareGroups: !isBeforeKafka4, security: true },
   start: async () => {
     const bootstrap = process.env['TRUNKLINE_TEST_KAFKA'];
     if (bootstrap !== undefined) return { bootstrap: bootstrap, close: async () => {} };
