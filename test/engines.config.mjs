@@ -1,5 +1,12 @@
 import { base } from './jest.base.mjs';
 
+/** `SHORT=1` leaves these out to keep CI within its time limit. They restart servers or start many JVMs. */
+const SLOW = [
+  '/client/(groups-restart|producer-restarts|cluster-failures|interop|interop-groups)\\.spec',
+  '/engines/kafka-apache-failures\\.spec',
+  '/clients/(apache-tools|reassign-tool)\\.spec',
+];
+
 // `npm run test:engines`: real servers and real clients. Five files run at a time, because they mostly wait for their
 // servers. Tests that kill the nodes of a cluster are in test/clusters.config.mjs.
 export default {
@@ -8,7 +15,7 @@ export default {
   maxWorkers: 5,
   testSequencer: '<rootDir>/test/conformance/longest-first.mjs',
   testTimeout: 120_000,
-  testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis'],
+  testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis', ...(process.env.SHORT === '1' ? SLOW : [])],
   testMatch: [
     '<rootDir>/test/conformance/engines/*.spec.ts',
     '<rootDir>/test/conformance/client/*.spec.ts',
