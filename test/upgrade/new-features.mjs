@@ -26,7 +26,12 @@ export async function useTransactions(bootstrap) {
     const next = { topic, partition: 0, offset: records.at(-1).offset + 1 };
     await producer.transaction(() => producer.sendOffsetsToTransaction([next], consumer.groupMetadata));
 
-    const offsets = await admin.groups.listOffsets([{ groupId }], { requireStable: true });
+    // As in Kafka, a list of all offsets omits a partition until the marker of its first commit is written.
+    let offsets;
+    await waitFor('the committed offset', async () => {
+      offsets = await admin.groups.listOffsets([{ groupId }], { requireStable: true });
+      return offsets.value(groupId).get(next)?.ok === true;
+    });
     return {
       read: records.map(({ value }) => Buffer.from(value).toString()),
       groupType: (await admin.groups.describe([groupId])).value(groupId).type.toLowerCase(),
