@@ -106,8 +106,20 @@ async function library(fixture) {
   await fixture.measure('one-job.mjs', { dataDir: fixture.directory(), system: 'embedded', ...ONE_JOB }, 'later');
   const delayed = await fixture.start('delayed-jobs.mjs', { port, brokerPid: pid, count: 5, delayMs: 50, windowMs: 5 });
   assert.ok(Number.isFinite(delayed.message.lateMs.p99));
+  const timed = { port, system: 'broker', durationsMs: [1, 1], workers: 1, settleMs: 0 };
+  await fixture.measure('timed-jobs.mjs', timed, 'seconds');
   for (const workload of ['tcp', 'kafka', 'embedded'])
     assert.equal((await fixture.start('nest-start.mjs', { workload, port })).message, 'up');
+}
+
+async function transactionsAndTables(fixture) {
+  const { port } = await fixture.broker();
+  const window = { warmMs: 0, measureMs: 100 };
+  await fixture.measure('transform.mjs', { port, name: 'copy', recordsPerTransaction: 2, ...window }, 'perSecond');
+  await fixture.measure('transactional-handler.mjs', { port, name: 'bank', backlog: 2_000, ...window }, 'perSecond');
+  const table = { port, server: 'broker', keys: 5, updates: 5 };
+  await fixture.measure('table.mjs', { ...table, action: 'write' }, 'compactedMs');
+  await fixture.measure('table.mjs', { ...table, action: 'load' }, 'loadMs');
 }
 
 async function redisPeers(fixture) {
@@ -145,6 +157,7 @@ export const roleChecks = [
   ['the raw protocol roles report results', withFixture(rawProtocol)],
   ['the client roles report results', withFixture(clients)],
   ['the library roles report results', withFixture(library)],
+  ['the transaction and table roles report results', withFixture(transactionsAndTables)],
   ['the Redis, Nest transport and BullMQ roles report results', withFixture(redisPeers)],
   ['every role has been run', checkCoverage],
 ];

@@ -21,7 +21,7 @@ const jest = spawn(
 
 function killProcessGroup() {
   try {
-    process.kill(-jest.pid, 'SIGKILL');
+    process.kill(-Number(jest.pid), 'SIGKILL');
   } catch (error) {
     if (error.code !== 'ESRCH') throw error;
   }

@@ -3,19 +3,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 
-/** Time for the workers' group to settle before the measurement starts. */
-const SETTLE_MS = 2_000;
-
-const { system, port, durationsMs, workers, lateWorkers = 0, joinAfterMs = 0 } = args();
+const { system, port, durationsMs, workers, lateWorkers = 0, joinAfterMs = 0, settleMs = 2_000 } = args();
 const finished = new Set();
-const { startWorker, enqueue } = system === 'bullmq' ? await bullMq() : await trunkline();
-const startWorkers = (count) => Promise.all(Array.from({ length: count }, startWorker));
+const jobQueue = system === 'bullmq' ? await bullMq() : await trunkline();
+const startWorkers = (count) => Promise.all(Array.from({ length: count }, () => jobQueue.startWorker()));
 
 await startWorkers(workers);
-await sleep(SETTLE_MS);
+await sleep(settleMs); // The workers' group rebalances first.
 const startedMs = nowMs();
 const joined = sleep(joinAfterMs).then(() => startWorkers(lateWorkers));
-for (const [id, durationMs] of durationsMs.entries()) await enqueue({ id, durationMs });
+for (const [id, durationMs] of durationsMs.entries()) await jobQueue.enqueue({ id, durationMs });
 await joined;
 
 async function work({ id, durationMs }) {
