@@ -8,5 +8,7 @@ export default {
   testSequencer: '<rootDir>/test/conformance/longest-first.mjs',
   testTimeout: 900_000,
   globalSetup: '<rootDir>/test/package/pack.mjs',
+  // `SHORT=1` keeps CI within its time limit: installing from a git URL builds the whole project again.
+  testPathIgnorePatterns: process.env.SHORT === '1' ? ['/git-url'] : [],
   testMatch: ['<rootDir>/test/package/*.spec.ts'],
 };
