@@ -101,7 +101,8 @@ export const hasApacheKafka = () =>
 /** Starts one Apache Kafka 4.3.1 node with default settings, so it does not flush before acknowledging. */
 export async function startApacheKafka() {
   const kafka = await startKafka({
-    port: await freePort(),
+    // Below the ephemeral range: the controller takes the next port, which an outgoing connection could otherwise hold.
+    port: 29_000 + 2 * (process.pid % 400),
     heapMb: 768,
     javaArguments: ['-Dorg.slf4j.simpleLogger.defaultLogLevel=error'],
     // Restore the defaults that the test fixture overrides.
