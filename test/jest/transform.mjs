@@ -1,5 +1,5 @@
 // Compiles TypeScript with swc, after pointing imports of `@trunkline/testing` at the files that define the names.
-// The package's index loads the broker, the bus and the conformance suite. Jest loads modules anew for each spec file,
+// The package's index loads the broker, the bus and the conformance suite. Jest reloads modules for each spec file,
 // so a spec that needs one fake would spend most of its time on them.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

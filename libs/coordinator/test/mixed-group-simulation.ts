@@ -252,14 +252,14 @@ export class MixedGroupSimulation {
 
   #act(client: Client): void {
     const { coordinator } = this;
-    const dice = this.below(200);
-    if (dice < 178) client.step(this.below(4) === 0);
-    else if (dice < 186) coordinator.advance(this.below(15_000));
-    else if (dice < 192) client.disconnect();
-    else if (dice < 195) client.stop(this.below(2) === 0);
-    else if (dice < 197) coordinator.crashAfter = this.below(12);
-    else if (dice < 198) coordinator.restart();
-    else if (dice < 199) coordinator.restartFromSnapshot();
+    const draw = this.below(200);
+    if (draw < 178) client.step(this.below(4) === 0);
+    else if (draw < 186) coordinator.advance(this.below(15_000));
+    else if (draw < 192) client.disconnect();
+    else if (draw < 195) client.stop(this.below(2) === 0);
+    else if (draw < 197) coordinator.crashAfter = this.below(12);
+    else if (draw < 198) coordinator.restart();
+    else if (draw < 199) coordinator.restartFromSnapshot();
     else coordinator.setTopic('t', coordinator.topics.get('t')!.partitions.length + 1);
   }
 

@@ -160,7 +160,7 @@ describe('the transaction checker', () => {
     ['an unknown commit that succeeded', ['0/0 0/1 2/2', '0/0 0/1 2/2'], 3, []],
     ['an aborted output', ['0/0 0/1', '0/0 0/1 1/2'], 2, ['aborted-read']],
     ['an output of no transaction', ['0/0 0/1 7/2'], 2, ['invented']],
-    ['a commit that nobody saw', ['', ''], 0, ['lost-commit']],
+    ['a commit that no reader saw', ['', ''], 0, ['lost-commit']],
     ['half a transaction', ['0/0'], 2, ['partial-transaction']],
     ['a transaction in one destination only', ['0/0 0/1 2/2', '0/0 0/1'], 3, ['partial-transaction']],
     ['an input that was committed twice', ['0/0 0/1 2/2 3/2'], 3, ['duplicate']],

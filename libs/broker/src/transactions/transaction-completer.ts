@@ -73,7 +73,7 @@ export class TransactionCompleter {
     else attempts.retry = this.options.clock.after(RETRY.maxMs, () => void this.#attempt(attempts));
   }
 
-  /** Abandons all completions. Whoever loads the log next starts them again. */
+  /** Abandons all completions. The next coordinator to load the log restarts them. */
   cancel(): void {
     if (this.#active.size === 0) return;
     this.#interruptedSinceMs = new Map([...this.#active].map(([id, { sinceMs }]) => [id, sinceMs]));

@@ -33,7 +33,7 @@ export interface VerificationGuard {
 /**
  * Decides which transactional batches and markers a partition leader accepts (KIP-890).
  *
- * A batch that arrives after its transaction's marker would open a transaction that nobody ends, or join the next one.
+ * A batch that arrives after its transaction's marker would open a transaction that never ends, or join the next one.
  * The first batch of a transaction is therefore verified with the coordinator. A marker can still overtake the
  * coordinator's response, so each verification has a guard, which the marker revokes.
  */
