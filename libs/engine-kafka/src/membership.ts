@@ -1,6 +1,7 @@
 import { type AssignedPartition, type PendingRetry, type Progress, waitAtMost } from '@trunkline/bus/engine';
 import {
   type Cluster,
+  type CommitOptions,
   type GroupMetadata,
   GroupMember,
   type GroupOffset,
@@ -341,20 +342,23 @@ export class Membership implements TransactionalMember {
     this.#rejectReady(error);
   }
 
-  async #commit(offsets: readonly GroupOffset[]): Promise<void> {
+  async #commit(offsets: readonly GroupOffset[], options?: CommitOptions): Promise<void> {
     try {
-      await this.#member.commit(offsets);
+      await this.#member.commit(offsets, options);
     } catch (reason) {
       if (!(reason instanceof KafkaError) || !reason.is('OFFSET_METADATA_TOO_LARGE')) throw reason;
       // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
-      await this.#member.commit(offsets.map((offset) => ({ ...offset, metadata: '' })));
+      await this.#member.commit(
+        offsets.map((offset) => ({ ...offset, metadata: '' })),
+        options,
+      );
     }
   }
 
   /** Commits partitions that this member keeps, and records a failure in `lastError`. */
-  async #commitHeld(offsets: readonly GroupOffset[]): Promise<void> {
+  async #commitHeld(offsets: readonly GroupOffset[], options?: CommitOptions): Promise<void> {
     try {
-      await this.#commit(offsets);
+      await this.#commit(offsets, options);
       this.#commitError = undefined;
     } catch (reason) {
       // After fencing the partition has a new owner, and the group member reports that itself.
@@ -378,7 +382,7 @@ export class Membership implements TransactionalMember {
     }
     if (moved.length === 0) return;
     try {
-      await this.#commitHeld(moved);
+      await this.#commitHeld(moved, { background: true });
       for (const [name, assigned] of this.reader.assigned()) {
         const state = states.get(assigned); // Missing for a partition that was rewound meanwhile.
         if (state === undefined) continue;

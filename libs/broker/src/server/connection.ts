@@ -104,7 +104,8 @@ export class Connection {
     this.#writer = new ResponseWriter(link, host);
     this.#push = new PushSession(host, {
       mayRun: (frame) => this.#mayRunSubscription(frame),
-      write: (chunks, bytes) => this.#write({ kind: 'response', chunks, bytes }, false),
+      write: (chunks, bytes, mayDefer) => this.#write({ kind: 'response', chunks, bytes, mayDefer }, true),
+      flush: () => this.#writer.flush(),
       reject: (why) => this.#reject('refused-request', why),
     });
     this.info = { ...info, closed: this.#abort.signal, push: this.#push };

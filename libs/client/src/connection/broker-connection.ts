@@ -13,6 +13,8 @@ import { type BrokerVersions, afterApiVersions } from './versions.js';
 
 const SOFTWARE = { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0.1.0' };
 const API_VERSIONS_TRIES = 3;
+/** The first OpenPush version with background requests. An older broker would close the connection on one. */
+const BACKGROUND_SINCE = 1;
 /** How long a graceful close may take to flush written bytes. */
 const LAST_BYTES_TIMEOUT_MS = 1_000;
 /** Re-authentication starts after 85% to 95% of the session lifetime (KIP-368). */
@@ -141,6 +143,10 @@ export class BrokerConnection {
     return this.#connection.subscriptions?.hasCapacity === true;
   }
 
+  acceptsBackground(nowMs: number): boolean {
+    return this.#connection.subscriptions?.acceptsBackground(nowMs) === true;
+  }
+
   /** Sends a request in the highest common version. Returns an error if it cannot be sent. */
   transmit(nowMs: number, request: Request): KafkaError | undefined {
     const { api, versionMin, versionMax } = request;
@@ -250,7 +256,7 @@ export class BrokerConnection {
     const version = this.versions.pick(OpenPush, 0, OpenPush.versions[1]);
     if (version === undefined) return;
     const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes: PUSH_WINDOW_BYTES }, deadlineMs);
-    if (body.errorCode === 0) this.#connection.enterPushMode(body.maxSubscriptions);
+    if (body.errorCode === 0) this.#connection.enterPushMode(body.maxSubscriptions, version >= BACKGROUND_SINCE);
   }
 
   async #authenticate(deadlineMs: number): Promise<void> {

@@ -12,6 +12,7 @@ import {
 } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
+import { DeferredFrames } from './deferred-frames.js';
 import { Fifo } from './fifo.js';
 import { type ControlMessage, PushSubscriptions } from './push-subscriptions.js';
 import type { Request } from './request.js';
@@ -56,6 +57,7 @@ export class Connection {
   subscriptions: PushSubscriptions | undefined;
   readonly #frames: FrameAssembler;
   readonly #inFlight = new Fifo<Request>();
+  readonly #deferred = new DeferredFrames();
   #bytesInFlight = 0;
   #nextCorrelationId = 0;
   #ended: KafkaError | undefined;
@@ -104,8 +106,10 @@ export class Connection {
   }
 
   /** Call when the broker has accepted OpenPush. */
-  enterPushMode(subscriptionsMax: number): void {
-    this.subscriptions = new PushSubscriptions(subscriptionsMax, (message) => this.#sendControl(message));
+  enterPushMode(subscriptionsMax: number, hasBackground: boolean): void {
+    this.subscriptions = new PushSubscriptions(subscriptionsMax, hasBackground, (message, mayDefer) =>
+      this.#sendControl(message, mayDefer),
+    );
   }
 
   /** Sends a request in the given version. Returns an error if the body cannot be encoded in that version. */
@@ -131,7 +135,8 @@ export class Connection {
     request.correlationId = correlationId;
     request.sentMs = nowMs;
     request.sentBytes = byteLength(chunks);
-    this.effects.write(chunks);
+    if (isSubscription && request.isBackground) this.#defer(nowMs, chunks);
+    else this.#write(chunks);
     this.observer.requestSent?.(api.name, this.identity.nodeId, request.sentBytes);
     if (!request.expectsResponse) return undefined;
     if (isSubscription) this.subscriptions!.add(request);
@@ -156,17 +161,18 @@ export class Connection {
     if (this.#ended === undefined) this.effects.capacityAvailable();
   }
 
-  /** Closes the connection if a response is overdue, and resumes sending when a throttle has ended. */
+  /** Writes deferred frames that are due, closes the connection if a response is overdue, and resumes sending when a throttle has ended. */
   wake(nowMs: number): void {
     if (this.#ended !== undefined) return;
     const isThrottleOver = this.#throttledUntilMs !== -Infinity && nowMs >= this.#throttledUntilMs;
     if (isThrottleOver) this.#throttledUntilMs = -Infinity;
+    if (this.#deferred.dueAtMs <= nowMs) this.effects.write(this.#deferred.take());
     let earliest = this.#throttledUntilMs === -Infinity ? Infinity : this.#throttledUntilMs;
     for (const request of this.#inFlight) {
       if (request.deadlineMs <= nowMs) return this.#overdue(request, nowMs);
       if (request.deadlineMs < earliest) earliest = request.deadlineMs;
     }
-    this.#wakeAtMs = earliest;
+    this.#wakeAtMs = Math.min(earliest, this.#deferred.dueAtMs);
     if (this.subscriptions !== undefined) {
       const deadlineMs = this.#checkSubscriptions(this.subscriptions, nowMs);
       if (this.#ended !== undefined) return;
@@ -245,9 +251,21 @@ export class Connection {
     return isDeferrable && this.subscriptions !== undefined ? id | DEFERRABLE_BIT : id;
   }
 
-  #sendControl(message: ControlMessage): void {
+  /** Deferred frames go first, so a stop follows its request, and nothing is interleaved with a login. */
+  #write(chunks: readonly Uint8Array[]): void {
+    this.effects.write(this.#deferred.dueAtMs === Infinity ? chunks : [...this.#deferred.take(), ...chunks]);
+  }
+
+  #defer(nowMs: number, chunks: readonly Uint8Array[]): void {
+    this.#deferred.add(nowMs, chunks);
+    this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#deferred.dueAtMs);
+  }
+
+  #sendControl(message: ControlMessage, mayDefer: boolean): void {
     if (this.#ended !== undefined) return;
-    this.effects.write(encodeRequest(PushControl, 0, { correlationId: 0, clientId: this.identity.clientId }, message));
+    const chunks = encodeRequest(PushControl, 0, { correlationId: 0, clientId: this.identity.clientId }, message);
+    if (mayDefer) this.#defer(this.#nowMs, chunks);
+    else this.#write(chunks);
   }
 
   /** Fails the overdue subscriptions, and returns the earliest deadline of the others. */
@@ -261,8 +279,9 @@ export class Connection {
       }
       const detail = `no response to ${request.api.name} within ${Math.round(nowMs - request.respondedMs)} ms`;
       const error = new KafkaError('TIMED_OUT', detail, { about: this.identity.about });
-      // If other frames have arrived, the broker is alive and the other users of the connection can continue.
-      if (nowMs - this.#nowMs >= request.timeoutMs / 2) this.end(error);
+      // If other frames have arrived, the broker is alive and the other users of the connection can continue. A
+      // background request is the exception: on an open connection it could still run, after its own retry.
+      if (request.isBackground || nowMs - this.#nowMs >= request.timeoutMs / 2) this.end(error);
       request.stop();
       this.#fail(request, error);
     }

@@ -5,6 +5,8 @@ import type { SubscriptionRequest } from './subscription-request.js';
 export const PUSH_WINDOW_BYTES = 1024 * 1024;
 /** Credit is also returned after this time, which shows the broker that the client is alive. */
 const CREDIT_INTERVAL_MS = 250;
+/** A client that was throttled is likely to be throttled again, so it sends no background request for this long. */
+const AFTER_THROTTLE_MS = 60_000;
 const LOWEST_ID = -(2 ** 31);
 
 export type ControlMessage = Encodable<(typeof PushControl)['request']>;
@@ -16,13 +18,17 @@ export class PushSubscriptions {
   #lastId = 0;
   /** While a quota delays the connection, no subscription is overdue. */
   #throttledUntilMs = -Infinity;
+  #backgroundFromMs: number;
   /** The messages that wait for a re-authentication to finish. Undefined if there is none in progress. */
   #held: ControlMessage[] | undefined;
 
   constructor(
     private readonly subscriptionsMax: number,
-    private readonly send: (message: ControlMessage) => void,
-  ) {}
+    hasBackground: boolean,
+    private readonly send: (message: ControlMessage, mayDefer: boolean) => void,
+  ) {
+    this.#backgroundFromMs = hasBackground ? -Infinity : Infinity;
+  }
 
   get size(): number {
     return this.#byId.size;
@@ -30,6 +36,11 @@ export class PushSubscriptions {
 
   get hasCapacity(): boolean {
     return this.#byId.size < this.subscriptionsMax;
+  }
+
+  /** Whether the broker supports background requests, and would start one without delay. */
+  acceptsBackground(nowMs: number): boolean {
+    return nowMs >= this.#backgroundFromMs && this.#held === undefined && this.hasCapacity;
   }
 
   get(id: number): SubscriptionRequest | undefined {
@@ -54,9 +65,11 @@ export class PushSubscriptions {
   consumed(request: SubscriptionRequest, frameBytes: number, nowMs: number): void {
     request.respondedMs = nowMs;
     request.owedBytes += FRAME_SIZE_BYTES + frameBytes;
-    const isDue = request.owedBytes >= PUSH_WINDOW_BYTES / 2 || nowMs - request.creditedMs >= CREDIT_INTERVAL_MS;
-    if (!isDue || request.isStopping) return;
-    this.#control({ subscriptionId: request.correlationId, creditBytes: request.owedBytes, stop: false });
+    // Deferring the credit of a half-used window would limit throughput to one window per timer.
+    const isUrgent = request.owedBytes >= PUSH_WINDOW_BYTES / 2;
+    if (!isUrgent && nowMs - request.creditedMs < CREDIT_INTERVAL_MS) return;
+    if (request.isStopping || request.isBackground) return;
+    this.#control({ subscriptionId: request.correlationId, creditBytes: request.owedBytes, stop: false }, !isUrgent);
     request.owedBytes = 0;
     request.creditedMs = nowMs;
   }
@@ -67,8 +80,11 @@ export class PushSubscriptions {
     request.written();
   }
 
+  /** Also stops the background requests, so that those that have not started can use another connection. */
   throttled(untilMs: number): void {
     this.#throttledUntilMs = Math.max(this.#throttledUntilMs, untilMs);
+    this.#backgroundFromMs = Math.max(this.#backgroundFromMs, untilMs + AFTER_THROTTLE_MS);
+    for (const request of this.#byId.values()) if (request.isBackground) request.stop();
   }
 
   /** When the next response is overdue. The broker runs no subscription during a re-authentication. */
@@ -85,8 +101,8 @@ export class PushSubscriptions {
   release(nowMs: number): void {
     const held = this.#held ?? [];
     this.#held = undefined;
-    this.throttled(nowMs);
-    for (const message of held) this.send(message);
+    this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs);
+    for (const message of held) this.send(message, false);
   }
 
   all(): SubscriptionRequest[] {
@@ -100,8 +116,8 @@ export class PushSubscriptions {
     return all;
   }
 
-  #control(message: ControlMessage): void {
-    if (this.#held === undefined) this.send(message);
+  #control(message: ControlMessage, mayDefer = false): void {
+    if (this.#held === undefined) this.send(message, mayDefer);
     else this.#held.push(message);
   }
 }

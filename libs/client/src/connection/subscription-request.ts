@@ -10,6 +10,8 @@ export class SubscriptionRequest<A extends AnyApi = AnyApi> extends Request<A> i
   owedBytes = 0;
   creditedMs = 0;
   isStopping = false;
+  /** Whether it runs once and nobody is waiting for it, so that the request and its response may be deferred. */
+  isBackground = false;
   /** Set once the request has been sent. */
   sendStop: (() => void) | undefined;
 

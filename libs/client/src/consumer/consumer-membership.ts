@@ -3,7 +3,7 @@ import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import { GroupMember } from '../group/group-member.js';
 import type { GroupOptions } from '../group/group-options.js';
-import type { GroupOffset } from '../group/offsets.js';
+import type { CommitOptions, GroupOffset } from '../group/offsets.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 import type { ConsumerSettings } from './consumer-options.js';
 import type { ConsumerPartitions, ConsumerPosition } from './consumer-partitions.js';
@@ -50,8 +50,11 @@ export class ConsumerMembership {
   }
 
   /** Commits the given offsets. Default: the processed offsets of all partitions. */
-  async commit(offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all)): Promise<void> {
-    await this.member.commit(offsets);
+  async commit(
+    offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all),
+    options?: CommitOptions,
+  ): Promise<void> {
+    await this.member.commit(offsets, options);
     for (const { topic, partition, offset } of offsets) {
       const queue = this.partitions.find({ topic, partition });
       if (queue !== undefined) queue.committed = offset;
@@ -66,7 +69,7 @@ export class ConsumerMembership {
     const offsets = this.#processedOffsets(this.partitions.all);
     if (offsets.length === 0) return;
     this.#isCommitting = true;
-    void this.#commitQuietly(offsets).finally(() => (this.#isCommitting = false));
+    void this.#commitQuietly(offsets, { background: true }).finally(() => (this.#isCommitting = false));
   }
 
   /** Commits processed offsets and leaves the group. */
@@ -165,9 +168,9 @@ export class ConsumerMembership {
     return partitions.filter((one) => this.#notified.delete(nameOfPartition(one)));
   }
 
-  async #commitQuietly(offsets: readonly GroupOffset[]): Promise<void> {
+  async #commitQuietly(offsets: readonly GroupOffset[], options?: CommitOptions): Promise<void> {
     try {
-      await this.commit(offsets);
+      await this.commit(offsets, options);
     } catch (reason) {
       this.cluster.ports.logger.warn('an automatic commit failed', { reason: asError(reason).message });
     }

@@ -8,7 +8,7 @@ import { GroupTopics } from './group-topics.js';
 import type { MemberIdentity, MemberState } from './membership.js';
 import { type Machine, type Driver, createClassicMembership, createConsumerMembership } from './create-membership.js';
 import type { ReleasePartitions, MembershipOwner } from './membership-driver.js';
-import type { CommitMembership, CommittedOffset, GroupOffset } from './offsets.js';
+import type { CommitMembership, CommitOptions, CommittedOffset, GroupOffset } from './offsets.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 
 /** Rebalance callbacks. They are invoked one after another, and never after `close` has resolved. */
@@ -143,8 +143,8 @@ export class GroupMember {
    * belong to others, including inside an `onRevoked` that has timed out. Other errors are OFFSET_METADATA_TOO_LARGE,
    * authorization errors, TIMED_OUT (the commit may have succeeded), MISUSE and CLOSED.
    */
-  commit(offsets: readonly GroupOffset[]): Promise<void> {
-    return this.#commits.commit(offsets);
+  commit(offsets: readonly GroupOffset[], options: CommitOptions = {}): Promise<void> {
+    return this.#commits.commit(offsets, options);
   }
 
   /** Returns the committed offsets in the given order, with undefined where there is none. */

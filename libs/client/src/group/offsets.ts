@@ -16,6 +16,15 @@ export interface GroupOffset extends TopicPartition {
   readonly topicId?: Uuid | undefined;
 }
 
+/** The options of one commit. */
+export interface CommitOptions {
+  /**
+   * Set for a periodic commit that nobody is waiting for. With Trunkline's broker it may then take about 16 ms longer,
+   * to share socket writes with other traffic. It keeps its order among the member's commits. Default: false.
+   */
+  readonly background?: boolean;
+}
+
 /** A committed offset as reported by the coordinator. */
 export interface CommittedOffset extends TopicPartition {
   readonly offset: number;

@@ -15,8 +15,10 @@ const response = struct({
 /**
  * OpenPush (30020): switches the connection to push mode. From then on, a request with a negative correlation id starts
  * a subscription, and {@link DEFERRABLE_BIT} marks a request whose response may be deferred.
+ *
+ * Version 1 has the same fields. A broker that offers it also accepts subscriptions to OffsetCommit, which run once.
  */
-export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 0], flexibleFrom: 0, request, response });
+export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 1], flexibleFrom: 0, request, response });
 
 /** Set in a correlation id if a successful response may wait for the next frame on the connection. */
 export const DEFERRABLE_BIT = 0x4000_0000;

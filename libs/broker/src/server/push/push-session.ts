@@ -22,7 +22,9 @@ export interface PushHost {
 export interface PushConnection {
   /** Whether a run of the request in this frame may start now. If not, the connection calls `resume` later. */
   mayRun(frame: Uint8Array): boolean;
-  write(chunks: readonly Uint8Array[], bytes: number): void;
+  write(chunks: readonly Uint8Array[], bytes: number, mayDefer: boolean): void;
+  /** Writes the deferred frames. */
+  flush(): void;
   /** Closes the connection after a protocol violation. */
   reject(why: string): void;
 }
@@ -100,7 +102,7 @@ export class PushSession implements PushControls {
 
   stop(id: number): void {
     const subscription = this.#subscriptions.get(id);
-    if (subscription === undefined) return;
+    if (subscription === undefined) return this.connection.flush(); // The client may be waiting for a deferred end.
     subscription.isStopping = true;
     if (subscription.isRunning) subscription.abort.abort(STOPPED);
     else this.#end(subscription);
@@ -170,8 +172,9 @@ export class PushSession implements PushControls {
     if (outcome.muteMs) this.#muteFor(outcome.muteMs);
     if (outcome.kind === 'none') return this.#end(subscription);
     subscription.creditBytes -= outcome.bytes;
-    this.connection.write(outcome.chunks, outcome.bytes);
-    if (subscription.isStopping || !subscription.request.repeats) this.#end(subscription);
+    const mayDefer = outcome.mayDefer === true && !subscription.isStopping;
+    this.connection.write(outcome.chunks, outcome.bytes, mayDefer);
+    if (subscription.isStopping || !subscription.request.repeats) this.#end(subscription, mayDefer);
     else if (subscription.creditBytes > 0) this.#ready.push(subscription);
   }
 
@@ -186,9 +189,9 @@ export class PushSession implements PushControls {
     this.#mute = { untilMs, timer };
   }
 
-  #end(subscription: Subscription): void {
+  #end(subscription: Subscription, mayDefer = false): void {
     this.#remove(subscription);
-    this.#writeEnd(subscription.id);
+    this.#writeEnd(subscription.id, mayDefer);
   }
 
   #remove(subscription: Subscription): void {
@@ -199,9 +202,9 @@ export class PushSession implements PushControls {
     subscription.abort.abort(STOPPED);
   }
 
-  #writeEnd(id: number): void {
+  #writeEnd(id: number, mayDefer = false): void {
     const frame = encodeSubscriptionEnd(id);
-    this.connection.write([frame], frame.byteLength);
+    this.connection.write([frame], frame.byteLength, mayDefer);
   }
 }
 
