@@ -21,5 +21,6 @@ export * from './security.js';
 export * from './serial-queue.js';
 export * from './sleep.js';
 export * from './soon.js';
+export * from './take-first.js';
 export * from './permit-pool.js';
 export { NumberMap } from './number-map.js';

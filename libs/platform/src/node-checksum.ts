@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import type { Crc32c } from '@trunkline/kernel';
 
 /** Below this size, calling native code costs more than computing the checksum in JavaScript. */
-const NATIVE_FROM_BYTES = 256;
+const NATIVE_FROM_BYTES = 512;
 
 const POLYNOMIAL = 0x82f63b78; // The Castagnoli polynomial, bit-reversed.
 const TABLES = 8;
@@ -59,7 +59,7 @@ function loadNative(): Crc32c {
   return crc32cInJs;
 }
 
-/** CRC-32C, computed in JavaScript below 256 bytes and otherwise in native code, if that is available. */
+/** CRC-32C, computed in JavaScript below 512 bytes and otherwise in native code, if that is available. */
 export const crc32c: Crc32c = (bytes) => {
   if (bytes.length < NATIVE_FROM_BYTES) return crc32cInJs(bytes);
   if (native === undefined && (bytesBeforeNative -= bytes.length) > 0) return crc32cInJs(bytes);

@@ -1,3 +1,4 @@
+import { takeFirst } from '@trunkline/kernel';
 import { FRAME_SIZE_BYTES } from './frame.js';
 
 /** Smaller chunks are copied together, so that a peer that sends byte by byte does not cost one view per byte. */
@@ -15,7 +16,7 @@ const GATHER_BUFFER_BYTES = 64 * 1024;
  * for (let frame = assembler.next(); frame !== undefined; frame = assembler.next()) handle(frame);
  */
 export class FrameAssembler {
-  readonly #chunks: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
   /** Bytes of the first chunk that are consumed. */
   #offset = 0;
   #bufferedBytes = 0;
@@ -36,9 +37,9 @@ export class FrameAssembler {
   /** Adds bytes. The caller must not modify them afterwards, because frames may be views of them. */
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#bufferedBytes += bytes.length;
     const last = this.#chunks.at(-1);
-    if (last === undefined) this.#chunks.push(bytes);
+    this.#bufferedBytes += bytes.length;
+    if (last === undefined) this.#chunks = [bytes];
     else if (bytes.length >= SMALL_CHUNK_BYTES || isAdjacent(last, bytes)) this.#append(last, bytes);
     else this.#append(last, this.#gather(bytes));
   }
@@ -55,7 +56,7 @@ export class FrameAssembler {
     this.#bufferedBytes -= total;
     const end = at + total;
     if (end > first.length) return this.#copyOut(total).subarray(FRAME_SIZE_BYTES);
-    if (end === first.length) this.#chunks.shift();
+    if (end === first.length) takeFirst(this.#chunks);
     this.#offset = end === first.length ? 0 : end;
     return first.subarray(at + FRAME_SIZE_BYTES, end);
   }

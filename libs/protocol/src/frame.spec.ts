@@ -13,7 +13,7 @@ const header = { correlationId: 7, clientId: 'c' };
 
 describe('frames', () => {
   it('round-trip a request and its response', () => {
-    const records = new Uint8Array(1000).fill(9);
+    const records = new Uint8Array(2000).fill(9);
     const frame = encodeRequest(Produce, 9, header, {
       acks: -1,
       timeoutMs: 1,

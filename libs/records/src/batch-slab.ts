@@ -9,25 +9,28 @@ const SHARED_BYTES_MAX = 8 * 1024;
  * handed out twice, except for an unused end that `keep` has returned.
  */
 export class BatchSlab {
-  #slab = new Uint8Array(0);
+  #slab = new ArrayBuffer(0);
+  #size = 0;
+  #latest: Uint8Array | undefined;
   #at = 0;
 
   /** Allocates `length` bytes with unspecified content. */
   take(length: number): Uint8Array<ArrayBuffer> {
     if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
-    if (this.#slab.length - this.#at < length) {
-      this.#slab = new Uint8Array(SLAB_BYTES);
+    if (this.#size - this.#at < length) {
+      this.#slab = new ArrayBuffer(SLAB_BYTES);
+      this.#size = SLAB_BYTES;
       this.#at = 0;
     }
-    const from = this.#at;
+    const piece = new Uint8Array(this.#slab, this.#at, length);
     this.#at += length;
-    return this.#slab.subarray(from, from + length);
+    this.#latest = piece;
+    return piece;
   }
 
   /** Returns the first `used` bytes of an allocation, and frees the rest if it was the latest one. */
   keep(piece: Uint8Array<ArrayBuffer>, used: number): Uint8Array<ArrayBuffer> {
-    const isLast = piece.buffer === this.#slab.buffer && piece.byteOffset + piece.byteLength === this.#at;
-    if (isLast) this.#at = piece.byteOffset + used;
+    if (piece === this.#latest) this.#at = piece.byteOffset + used;
     return piece.subarray(0, used);
   }
 }

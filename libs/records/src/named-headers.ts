@@ -42,7 +42,7 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
       }
       reader.at += valueBytes;
     }
-    return from < 0 ? undefined : new Uint8Array(bytes.buffer, bytes.byteOffset + from, length);
+    return from < 0 ? undefined : bytes.subarray(from, from + length);
   }
 
   /** Whether the header count and encoded size, including lengths and repeated names, are within the limits. */

@@ -88,15 +88,15 @@ export class DelayedFetch extends DelayedRequest {
       if (partitionRead.diverges || partitionRead.preferredReadReplica >= 0 || partitionRead.isUrgent) return true;
       bytes += partitionRead.sizeBytes;
     }
-    return bytes >= this.#minBytes;
+    return bytes >= this.#minBytes();
   }
 
-  get #minBytes(): number {
+  #minBytes(): number {
     return Math.min(this.params.minBytes, this.params.bytesMax);
   }
 
   #isEnough(): boolean {
-    return this.#readableBytes >= this.#minBytes;
+    return this.#readableBytes >= this.#minBytes();
   }
 
   #park(): readonly PartitionRead[] | Promise<readonly PartitionRead[]> {

@@ -91,7 +91,7 @@ export class UncommittedAppends {
 
   #shift(): void {
     if (this.#first === this.#appends.length) {
-      this.#appends.length = 0;
+      this.#appends = [];
       this.#first = 0;
     } else if (this.#first >= SHIFT_AT && this.#first * 2 > this.#appends.length) {
       this.#appends.splice(0, this.#first);

@@ -1,4 +1,4 @@
-import type { Clock, Link, Timer } from '@trunkline/kernel';
+import { type Clock, type Link, type Timer, takeFirst } from '@trunkline/kernel';
 import type { Authenticator } from './authenticator.js';
 import { FrameReader } from './frame-reader.js';
 import { checkedFrameSize, InvalidFrameError } from './frame-size.js';
@@ -222,20 +222,22 @@ export class Connection {
   }
 
   #mayRunSubscription(frame: Uint8Array): boolean {
-    return this.#isWritable && !this.#draining && !this.#isBackedUp && this.#authenticator?.intercepts(frame) !== true;
+    return (
+      this.#isWritable() && !this.#draining && !this.#isBackedUp() && this.#authenticator?.intercepts(frame) !== true
+    );
   }
 
   /** Whether the peer must read its responses before it gets more. */
-  get #isBackedUp(): boolean {
+  #isBackedUp(): boolean {
     const { responses, limits } = this.#host;
     return this.#link.pendingBytes > (responses.isSpent ? 0 : limits.outboundBytesMax);
   }
 
   #mayStart(frame: Uint8Array): boolean {
-    if (this.#isForPush(frame)) return !this.#draining && !this.#isBackedUp && this.#hasTimeFor(frame);
+    if (this.#isForPush(frame)) return !this.#draining && !this.#isBackedUp() && this.#hasTimeFor(frame);
     if (this.#draining || this.#mute !== undefined || !(this.#host.serving || this.#isEarly(frame))) return false;
     const { limits, router } = this.#host;
-    if (this.#isBackedUp) return false;
+    if (this.#isBackedUp()) return false;
     if (this.#inFlight.length > 0) {
       if (this.#inFlight.length >= limits.overlappingRequestsMax || router.isFull) return false;
       if (!this.#inFlight.at(-1)!.overlaps || !router.overlaps(frame)) return false;
@@ -353,7 +355,7 @@ export class Connection {
   #writeResponses(): void {
     let { outcome } = this.#inFlight[0] ?? {};
     while (outcome !== undefined) {
-      const { bytes, isDeferrable } = this.#inFlight.shift()!;
+      const { bytes, isDeferrable } = takeFirst(this.#inFlight)!;
       this.#host.budget.give(bytes);
       this.#host.budget.endOverdraft(this.#retry);
       if (outcome.kind !== 'close' && outcome.muteMs) this.#muteFor(outcome.muteMs);
@@ -378,12 +380,12 @@ export class Connection {
     this.work();
   }
 
-  get #isWritable(): boolean {
+  #isWritable(): boolean {
     return this.#endedMs === undefined && !this.#closesAfterProduces;
   }
 
   #write({ chunks, bytes, mayDefer }: Extract<Outcome, { kind: 'response' }>, isDeferrable: boolean): void {
-    if (!this.#isWritable) return;
+    if (!this.#isWritable()) return;
     if (isDeferrable && mayDefer === true) this.#writer.defer(chunks, bytes);
     else this.#writer.write(chunks, bytes);
   }

@@ -1,4 +1,4 @@
-import { invariant } from '@trunkline/kernel';
+import { invariant, takeFirst } from '@trunkline/kernel';
 import { type ProducerBatch, sequenceAfter } from './batch.js';
 import { IDEMPOTENT_IN_FLIGHT_MAX } from './producer-options.js';
 
@@ -101,11 +101,11 @@ export class PartitionWriter {
     if (first !== undefined && !first.isInFlight) return first;
     for (let at = 1; at < this.sent.length; at++) if (!this.sent[at]!.isInFlight) return undefined;
     const most = this.isKnown ? IDEMPOTENT_IN_FLIGHT_MAX : 1;
-    return this.#sinceOldest < most ? this.waiting[0] : undefined;
+    return this.#sinceOldest() < most ? this.waiting[0] : undefined;
   }
 
   /** The number of batches sent from the oldest incomplete one on, including it. */
-  get #sinceOldest(): number {
+  #sinceOldest(): number {
     const [oldest] = this.sent;
     return oldest === undefined ? 0 : this.#sendCount - oldest.sendOrder + 1;
   }
@@ -199,9 +199,4 @@ export class PartitionWriter {
     if (waitsAt >= 0) this.waiting.splice(waitsAt, 1);
     return false;
   }
-}
-
-/** With one element, as when records are sent one at a time, `shift` costs ten times as much as `pop`. */
-function takeFirst<T>(list: T[]): T | undefined {
-  return list.length === 1 ? list.pop() : list.shift();
 }

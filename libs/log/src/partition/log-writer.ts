@@ -1,4 +1,4 @@
-import { ApiError, asError, type Clock, type Offset, soon } from '@trunkline/kernel';
+import { ApiError, asError, type Clock, type Offset, soon, takeFirst } from '@trunkline/kernel';
 import type { DiskSpaceTracker } from '../manager/disk-space-tracker.js';
 import type { FlushMode } from '../log.js';
 import type { Segment } from '../segment/segment.js';
@@ -117,10 +117,7 @@ export class LogWriter {
     this.options.diskSpace?.queued(bytes);
     if (this.#scheduled) return;
     this.#scheduled = true;
-    soon(() => {
-      this.#scheduled = false;
-      this.#drain();
-    });
+    soon(this.#drainScheduled);
   }
 
   /** Resolves when everything below `target` has been synced. Rejects if the log has failed. */
@@ -171,6 +168,11 @@ export class LogWriter {
     this.options.onFailed(reason);
   }
 
+  readonly #drainScheduled = (): void => {
+    this.#scheduled = false;
+    this.#drain();
+  };
+
   #drain(force = false): void {
     if (this.#writing || this.#failed !== undefined) return;
     const holds = this.#syncing && this.#mode === 'group-commit' && this.#pendingBytes < HOLD_BYTES;
@@ -183,7 +185,7 @@ export class LogWriter {
         this.#lastWrite = this.#drainAsync();
         return;
       }
-      this.#queue.shift();
+      takeFirst(this.#queue);
       const before = this.options.clock.monotonicMs();
       try {
         file.writeNow(write.position, write.slices.map(viewOf));

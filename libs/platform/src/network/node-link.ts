@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { asError, invariant, type Link, type LinkEvents, soon } from '@trunkline/kernel';
 import { retainTickShape } from '../process/tick-shape.js';

@@ -13,35 +13,44 @@ const READ_BYTES_MAX = 256 * 1024;
  * Each read follows the previous one in memory that has never been handed out, so receivers may keep views
  * indefinitely. An old slab is garbage collected once no view refers to it. Pooling slabs would save a few percent of a
  * busy receiver's time, but every holder of a view would have to release it.
+ *
+ * The views are plain `Uint8Array`s like all other bytes. Code that sees `Buffer`s too is slower, and V8 discards its
+ * optimized version when the second type first arrives.
  */
 export class Slab {
-  #memory = Buffer.allocUnsafeSlow(SLAB_BYTES_MIN);
+  #memory = uninitializedMemory(SLAB_BYTES_MIN);
+  #size = SLAB_BYTES_MIN;
   #at = 0;
   #wasFilled = false;
-  #buffer = this.#memory;
+  #buffer = new Uint8Array(this.#memory);
 
   /** Returns the buffer for the next read. */
-  nextBuffer(): Buffer {
+  nextBuffer(): Uint8Array {
     return this.#buffer;
   }
 
   /** Returns the `count` bytes that were just read, and prepares the buffer for the next read. */
   take(count: number): Uint8Array {
-    const bytes = this.#buffer.subarray(0, count);
+    const bytes = new Uint8Array(this.#memory, this.#at, count);
     if (count === this.#buffer.length) this.#wasFilled = true;
     this.#at += count;
-    if (this.#memory.length - this.#at < this.#memory.length / 16) this.#renew();
-    this.#buffer = this.#memory.subarray(this.#at, this.#at + READ_BYTES_MAX);
+    if (this.#size - this.#at < this.#size / 16) this.#renew();
+    this.#buffer = new Uint8Array(this.#memory, this.#at, Math.min(READ_BYTES_MAX, this.#size - this.#at));
     return bytes;
   }
 
   /** Allocates the next slab: a larger one if a read filled its buffer, and otherwise a smaller one. */
   #renew(): void {
-    const size = this.#wasFilled ? this.#memory.length * GROWTH : this.#memory.length / GROWTH;
-    this.#memory = Buffer.allocUnsafeSlow(Math.min(SLAB_BYTES_MAX, Math.max(SLAB_BYTES_MIN, size)));
+    const size = this.#wasFilled ? this.#size * GROWTH : this.#size / GROWTH;
+    this.#size = Math.min(SLAB_BYTES_MAX, Math.max(SLAB_BYTES_MIN, size));
+    this.#memory = uninitializedMemory(this.#size);
     this.#at = 0;
     this.#wasFilled = false;
   }
+}
+
+function uninitializedMemory(size: number): ArrayBuffer {
+  return Buffer.allocUnsafeSlow(size).buffer;
 }
 
 /** Enough for small responses, and for the start of a large one, whose receiver supplies a buffer for the rest. */
@@ -58,7 +67,7 @@ export class SharedSlab {
   constructor(private readonly supplyBuffer: ConnectOptions['room']) {}
 
   nextBuffer(): Uint8Array {
-    this.#buffer = this.supplyBuffer?.() ?? (shared ??= Buffer.allocUnsafeSlow(SHARED_BYTES));
+    this.#buffer = this.supplyBuffer?.() ?? (shared ??= new Uint8Array(uninitializedMemory(SHARED_BYTES)));
     return this.#buffer;
   }
 

@@ -48,7 +48,7 @@ describe('Writer', () => {
     const chunks = encodeBody(Example, 2, { name: null, blob: [long, short, long] });
     expect(chunks.filter((chunk) => chunk === long)).toHaveLength(2);
     expect(chunks).toHaveLength(5);
-    expect(hex(chunks)).toBe(`00000901${'8306'}${'01'.repeat(257)}${'02'.repeat(256)}${'01'.repeat(257)}00`);
+    expect(hex(chunks)).toBe(`00000901${'8318'}${'01'.repeat(1025)}${'02'.repeat(1024)}${'01'.repeat(1025)}00`);
   });
 
   it('never overwrites memory that it has returned', () => {

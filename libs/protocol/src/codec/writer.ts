@@ -4,7 +4,7 @@ import { UUID_BYTES, writeUuid } from './text.js';
 
 const SLAB_BYTES = 64 * 1024;
 /** Longer byte arrays become chunks of their own. Shorter ones are cheaper to copy. */
-export const COPIED_BYTES_MAX = 256;
+export const COPIED_BYTES_MAX = 1024;
 const STRING_BYTES_MAX = 32767;
 
 /**

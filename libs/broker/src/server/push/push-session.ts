@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@trunkline/kernel';
+import { type Clock, type Timer, takeFirst } from '@trunkline/kernel';
 import { DEFERRABLE_BIT, PushControl, encodeSubscriptionEnd } from '@trunkline/protocol';
 import type { PushControls } from '../request-context.js';
 import { apiKeyOf, type ConnectionInfo, type Outcome, type Router, type SubscribedRequest } from '../router.js';
@@ -115,7 +115,7 @@ export class PushSession implements PushControls {
       const subscription = this.#ready[0];
       if (subscription === undefined || !this.connection.mayRun(subscription.frame)) return;
       if (scheduler.isBusy) return scheduler.enqueue(this.resume, 0);
-      this.#ready.shift();
+      takeFirst(this.#ready);
       subscription.isRunning = true;
       const startedMs = clock.monotonicMs();
       subscription.request.run(subscription.onOutcome);
