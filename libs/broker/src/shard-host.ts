@@ -73,7 +73,7 @@ export class ShardHost<Shard extends HostedShard> {
 
   /** The node that coordinates a key, or undefined if the topic or the leader is missing. */
   leaderOf(key: string): NodeId | undefined {
-    const leader = this.#topic?.partitions[this.#indexOf(key)]?.leader;
+    const leader = this.#topic()?.partitions[this.#indexOf(key)]?.leader;
     return leader === undefined || leader < 0 ? undefined : leader;
   }
 
@@ -83,7 +83,7 @@ export class ShardHost<Shard extends HostedShard> {
    */
   async find(key: string, listenerName: string): Promise<ShardEndpoint> {
     const { createTopic, metadata, topic } = this.options;
-    if (this.#topic === undefined) {
+    if (this.#topic() === undefined) {
       await createTopic().catch((reason: unknown) => {
         const why = `${topic} could not be created: ${asError(reason).message}`;
         throw new ApiError('COORDINATOR_NOT_AVAILABLE', why, { cause: reason });
@@ -103,13 +103,13 @@ export class ShardHost<Shard extends HostedShard> {
     for (const index of this.#running.keys()) this.#stop(index);
   }
 
-  get #topic(): TopicImage | undefined {
+  #topic(): TopicImage | undefined {
     return this.options.metadata.image.topics.byName(this.options.topic);
   }
 
   /** -1 while the topic does not exist. */
   #indexOf(key: string): number {
-    const partitionCount = this.#topic?.partitions.length ?? 0;
+    const partitionCount = this.#topic()?.partitions.length ?? 0;
     return partitionCount === 0 ? -1 : partitionOfGroup(key, partitionCount);
   }
 

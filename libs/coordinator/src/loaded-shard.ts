@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@trunkline/kernel';
+import { type Clock, type Timer, soon } from '@trunkline/kernel';
 import { type GateMode, KeyGates } from './key-gates.js';
 import type { LogKeeper } from './log-keeper.js';
 import type { Now, ShardMarker, ShardTransaction, StateMachine } from './state-machine.js';
@@ -66,6 +66,9 @@ export class LoadedShard<Input, Record> {
   #batches: Batch<Record>[] = [];
   #flushing = false;
   #stopped = false;
+  /** When the append in flight times out. */
+  #commitDueMs: number | undefined;
+  #commitTimer: Timer | undefined;
   #wake: { readonly atMs: number; readonly timer: Timer } | undefined;
 
   constructor(
@@ -105,6 +108,7 @@ export class LoadedShard<Input, Record> {
   /** Stops deciding, appending and responding. */
   stop(): void {
     this.#stopped = true;
+    this.#commitTimer?.cancel();
     this.#wake?.timer.cancel();
   }
 
@@ -137,7 +141,7 @@ export class LoadedShard<Input, Record> {
   #scheduleFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    queueMicrotask(() => void this.#flush());
+    soon(() => void this.#flush());
   }
 
   /** Appends batches until none is left. It rejects only on a bug. */
@@ -185,28 +189,42 @@ export class LoadedShard<Input, Record> {
       for (const record of records) this.machine.replay(record);
       for (const reply of replies) reply();
     }
-    this.#release(batches.flatMap(({ held }) => held));
+    this.#release(batches.length === 1 ? batches[0]!.held : batches.flatMap(({ held }) => held));
   }
 
   async #withCommitTimeout(done: Promise<unknown>): Promise<void> {
-    let timer = this.clock.after(this.commitTimeoutMs, () => timedOut());
-    const timedOut = (): void => {
-      timer = this.clock.after(this.commitTimeoutMs, timedOut);
-      this.events.timedOut((key) => this.#gates.isExclusive(key));
-    };
-    await done.finally(() => timer.cancel());
+    this.#commitDueMs = this.clock.monotonicMs() + this.commitTimeoutMs;
+    this.#commitTimer ??= this.clock.after(this.commitTimeoutMs, () => this.#checkCommit());
+    try {
+      await done;
+    } finally {
+      this.#commitDueMs = undefined;
+    }
+  }
+
+  /** The timer is not reset for each append, so it may find a later append than the one that started it. */
+  #checkCommit(): void {
+    this.#commitTimer = undefined;
+    if (this.#commitDueMs === undefined) return;
+    const nowMs = this.clock.monotonicMs();
+    const isOverdue = nowMs >= this.#commitDueMs;
+    if (isOverdue) this.#commitDueMs = nowMs + this.commitTimeoutMs;
+    this.#commitTimer = this.clock.after(this.#commitDueMs - nowMs, () => this.#checkCommit());
+    if (isOverdue) this.events.timedOut((key) => this.#gates.isExclusive(key));
   }
 
   /** Releases the gates and runs the tasks that were queued behind them. */
   #release(held: readonly HeldKey[]): void {
     const { now } = this;
-    const slow = new Set<string>();
+    let slow: Set<string> | undefined;
     for (const { key, mode, sinceMs } of held) {
       this.#gates.release(key, mode);
-      if (now.monotonicMs - sinceMs >= SLOW_COMMIT_MS) slow.add(key);
+      if (now.monotonicMs - sinceMs >= SLOW_COMMIT_MS) (slow ??= new Set()).add(key);
     }
-    for (const key of slow) this.machine.waited(key, now);
-    if (slow.size > 0) this.#scheduleTimer();
+    if (slow !== undefined) {
+      for (const key of slow) this.machine.waited(key, now);
+      this.#scheduleTimer();
+    }
     for (const { key } of held) {
       for (let task = this.#gates.next(key); task !== undefined; task = this.#gates.next(key)) this.#run(key, task);
     }

@@ -2,6 +2,7 @@ import { ApiError, EMPTY_BYTES, type Compression, type Crc32c, type Offset } fro
 import type { ShardLog, ShardMarker, ShardProducer, ShardRecord } from '@trunkline/coordinator';
 import {
   BatchBuilder,
+  BatchSlab,
   RecordBatch,
   type RecordHeader,
   batchesIn,
@@ -17,6 +18,8 @@ const READ_BYTES_MAX = 1024 * 1024;
 const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 /** Stores `ShardRecord.isCopy`. Kafka's tools ignore the headers of coordinator records. */
 const COPY_HEADER: RecordHeader = { key: 'trunkline.copy', value: null };
+/** The log copies small batches, so they are short-lived. */
+const slab = new BatchSlab();
 
 /**
  * Stores a coordinator shard's records as batches in a partition of an internal topic. They commit at the high
@@ -36,11 +39,13 @@ export class PartitionShardLog implements ShardLog {
   append(records: readonly ShardRecord[], wallMs: number): Promise<void> {
     this.partition.mustLead();
     this.partition.mustHaveMinIsr();
-    const [first, ...rest] = this.#batches(records, wallMs);
-    if (first === undefined) return Promise.resolve();
-    const committed = [this.#append(first)];
+    const batches = this.#batches(records, wallMs);
+    if (batches.length === 0) return Promise.resolve();
+    const first = this.#append(batches[0]!);
+    if (batches.length === 1) return first;
+    const committed = [first];
     try {
-      for (const bytes of rest) committed.push(this.#append(bytes));
+      for (const bytes of batches.slice(1)) committed.push(this.#append(bytes));
     } catch (reason) {
       committed.push(Promise.reject(reason)); // The first batch is in the log, so this must not throw as if nothing was.
     }
@@ -107,19 +112,21 @@ export class PartitionShardLog implements ShardLog {
   }
 
   /** A batch has the records of one transaction, or of none. */
-  *#batches(records: readonly ShardRecord[], timestampMs: number): Generator<Uint8Array> {
+  #batches(records: readonly ShardRecord[], timestampMs: number): readonly Uint8Array[] {
+    const batches: Uint8Array[] = [];
     let builder: BatchBuilder | undefined;
     let batchProducer: ShardProducer | undefined;
     for (const { key, value, producer, isCopy } of records) {
       const isFull = (builder?.sizeBytes ?? 0) + key.byteLength + (value?.byteLength ?? 0) > BATCH_BYTES_MAX;
       if (builder === undefined || isFull || !isSameProducer(producer, batchProducer)) {
-        if (builder !== undefined) yield builder.build();
-        builder = new BatchBuilder({ crc32c: this.crc32c, ...producer, isTransactional: producer !== undefined });
+        if (builder !== undefined) batches.push(builder.build());
+        builder = new BatchBuilder({ crc32c: this.crc32c, slab, isTransactional: producer !== undefined, ...producer });
         batchProducer = producer;
       }
-      builder.add({ key, value, timestampMs, ...(isCopy === true && { headers: [COPY_HEADER] }) });
+      builder.append(key, value, isCopy === true ? [COPY_HEADER] : [], timestampMs);
     }
-    if (builder !== undefined) yield builder.build();
+    if (builder !== undefined) batches.push(builder.build());
+    return batches;
   }
 
   #recordsOf(batch: RecordBatch, startOffset: Offset): readonly ShardRecord[] {

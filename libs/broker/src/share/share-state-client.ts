@@ -86,9 +86,12 @@ export class ShareStateClient {
   async send(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView> {
     const { local, nodeId, peers, timeoutMs } = this.options;
     const id = coordinatorKeyOf(key);
-    if (local.coordinatorOf(id) === undefined) await local.createTopic();
-    const node = local.coordinatorOf(id);
-    if (node === nodeId) return local.submit(key, operation);
+    let node = local.coordinatorOf(id);
+    if (node === undefined) {
+      await local.createTopic();
+      node = local.coordinatorOf(id);
+    }
+    if (node === nodeId) return await local.submit(key, operation);
     if (node === undefined || node < 0) {
       throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'the partition of __share_group_state has no leader');
     }

@@ -96,7 +96,7 @@ export class LeaseRequests {
 
   #requestFor(nodeId: number, nowMs: number, leave: boolean): LeaseRequest | undefined {
     if (!this.hasCapacity(nodeId)) return undefined;
-    const plans = this.topics.flatMap((topic) => planFor(topic, nodeId, nowMs, leave) ?? []);
+    const plans = this.topics.map((topic) => planFor(topic, nodeId, nowMs, leave)).filter((plan) => plan !== undefined);
     if (plans.length === 0) return undefined;
     const inFlight = this.#inFlight.get(nodeId) ?? [];
     const last = inFlight.at(-1);

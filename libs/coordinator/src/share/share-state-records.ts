@@ -9,9 +9,16 @@ export interface SharePartitionKey {
   readonly partition: number;
 }
 
+const coordinatorKeys = new WeakMap<SharePartitionKey, string>();
+
 /** The key as FindCoordinator takes it. Its hash chooses the partition of `__share_group_state`. */
-export function coordinatorKeyOf({ groupId, topicId, partition }: SharePartitionKey): string {
-  return `${groupId}:${topicId}:${partition}`;
+export function coordinatorKeyOf(key: SharePartitionKey): string {
+  return coordinatorKeys.get(key) ?? `${key.groupId}:${key.topicId}:${key.partition}`;
+}
+
+/** For a key that is used many times. One write looks it up in several maps, and each new string is hashed again. */
+export function cacheCoordinatorKey(key: SharePartitionKey): void {
+  coordinatorKeys.set(key, coordinatorKeyOf(key));
 }
 
 /** A change to the state of a share partition. */

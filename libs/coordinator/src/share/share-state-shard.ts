@@ -156,20 +156,23 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
 
   #replayJournal(id: string, stored: StoredShareState | undefined, append: JournalAppend): boolean {
     if (stored?.stateEpoch !== append.stateEpoch) return false;
-    const journal = this.#dropJournal(id) ?? new LeaseJournal();
+    let journal = this.#journals.get(id);
+    if (journal === undefined) this.#journals.set(id, (journal = new LeaseJournal()));
+    this.#count(journal, -1);
     const isNew = journal.replay(append);
-    this.#journals.set(id, journal);
-    this.#journalEntries += journal.appends.length;
-    this.#sizeBytes += journal.sizeBytes;
+    this.#count(journal, 1);
     return isNew;
   }
 
-  #dropJournal(id: string): LeaseJournal | undefined {
+  #dropJournal(id: string): void {
     const journal = this.#journals.get(id);
     this.#journals.delete(id);
-    this.#journalEntries -= journal?.appends.length ?? 0;
-    this.#sizeBytes -= journal?.sizeBytes ?? 0;
-    return journal;
+    if (journal !== undefined) this.#count(journal, -1);
+  }
+
+  #count({ appends, sizeBytes }: LeaseJournal, sign: 1 | -1): void {
+    this.#journalEntries += sign * appends.length;
+    this.#sizeBytes += sign * sizeBytes;
   }
 
   #decide(key: SharePartitionKey, operation: ShareStateOperation, now: Now): Outcome {

@@ -25,7 +25,7 @@ const PRIORITY_CHECK_MS = 25;
 /** A shorter interruption, such as a leader change, is not a failure. */
 const ERROR_GRACE_MS = 500;
 /** While jobs are pushed, their acknowledgements share one request within this time. A crash repeats those jobs. */
-const PUSHED_LINGER_MS = 2;
+const PUSHED_LINGER_MS = 8;
 const PREFERRED_PER_NORMAL = 7;
 const NONE: readonly BrokerLease[] = [];
 
@@ -85,7 +85,7 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
 
   claim(request: ClaimRequest): Promise<readonly BrokerLease[]> {
     const { count } = request;
-    const isNormalLimited = this.#hasPreferredJobs;
+    const isNormalLimited = this.#hasPreferredJobs();
     const share = count / (PREFERRED_PER_NORMAL + 1);
     this.#normalCredit = Math.min(this.#normalCredit, 1 + share);
     this.#normalTurns = Math.max(0, Math.min(count, Math.floor(this.#normalCredit + share)));
@@ -133,7 +133,7 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
     await this.#consumer.close();
   }
 
-  get #hasPreferredJobs(): boolean {
+  #hasPreferredJobs(): boolean {
     return this.#preferred.some((channel) => this.#consumer.hasAvailable(channel));
   }
 
@@ -176,7 +176,7 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
   #byPriority(arrived: readonly BrokerLease[], count: number): readonly BrokerLease[] {
     const preferred = arrived.filter(({ record }) => this.#preferred.includes(record.topic));
     const normal = arrived.filter(({ record }) => !this.#preferred.includes(record.topic));
-    const unclaimed = this.#hasPreferredJobs ? 0 : count - preferred.length;
+    const unclaimed = this.#hasPreferredJobs() ? 0 : count - preferred.length;
     const keptNormal = Math.min(normal.length, count, Math.max(this.#normalTurns, unclaimed));
     for (const { record } of [...preferred.splice(count - keptNormal), ...normal.splice(keptNormal)]) {
       this.#consumer.giveBack(record);

@@ -13,11 +13,16 @@ export function appendRange(ranges: number[], first: number, end: number): void 
   else ranges.push(first, end);
 }
 
+/** The offsets in ascending order. They usually are already, and are then not copied. */
+export function ascending(offsets: readonly number[]): readonly number[] {
+  const isSorted = offsets.every((offset, at) => at === 0 || offsets[at - 1]! <= offset);
+  return isSorted ? offsets : [...new Float64Array(offsets).sort()];
+}
+
 /** The ranges that cover these offsets, which may be in any order. */
 export function rangesOfOffsets(offsets: readonly number[]): OffsetRanges {
   const ranges: number[] = [];
-  if (offsets.length === 0) return ranges;
-  for (const offset of new Float64Array(offsets).sort()) appendRange(ranges, offset, offset + 1);
+  for (const offset of ascending(offsets)) appendRange(ranges, offset, offset + 1);
   return ranges;
 }
 
@@ -32,7 +37,7 @@ export function packRanges(ranges: OffsetRanges): Uint8Array {
     bytes.push(rest);
     previous = boundary;
   }
-  return Uint8Array.from(bytes);
+  return new Uint8Array(bytes);
 }
 
 /** Reverses {@link packRanges}. Throws ApiError INVALID_REQUEST if malformed, or beyond `offsetsMax` offsets. */

@@ -34,7 +34,7 @@ export class DelayedLeaseFetch extends DelayedRequest {
     this.#topics = scope.request.topics.map(({ topicId, partitions }) =>
       partitions.map((requested) => new PartitionExchange(scope, topicId, requested)),
     );
-    this.#all = this.#topics.flat();
+    this.#all = this.#topics.length === 1 ? this.#topics[0]! : this.#topics.flat();
     this.#isPolling = scope.request.maxWaitMs > 0 && !this.#isLoading();
   }
 
@@ -62,12 +62,10 @@ export class DelayedLeaseFetch extends DelayedRequest {
     this.#isDone = true;
     if (connection.interrupt === this.#interrupt) connection.interrupt = undefined;
     try {
-      return await Promise.all(
-        this.#request.topics.map(async ({ topicId }, at) => {
-          const exchanges = isPushed ? this.#topics[at]!.filter(({ hasNews }) => hasNews) : this.#topics[at]!;
-          return { topicId, partitions: await Promise.all(exchanges.map((one) => one.respond())) };
-        }),
-      );
+      const listed = isPushed ? this.#topics.map((all) => all.filter(({ hasNews }) => hasNews)) : this.#topics;
+      const responding = listed.map((exchanges) => allOf(exchanges.map((one) => one.respond())));
+      const responses = await allOf(responding);
+      return this.#request.topics.map(({ topicId }, at) => ({ topicId, partitions: responses[at]! }));
     } finally {
       this.memory.give(this.#reservedBytes);
     }
@@ -147,4 +145,9 @@ export class DelayedLeaseFetch extends DelayedRequest {
     for (const { leader } of this.#all) leader?.unpark(this.#wake);
     this.#finish();
   }
+}
+
+/** Like `Promise.all`, which costs several times as much for the usual single promise. */
+function allOf<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
+  return promises.length === 1 ? promises[0]!.then((value) => [value]) : Promise.all(promises);
 }

@@ -6,8 +6,9 @@ import {
   LeasePartition,
   type Now,
   type SharePartitionKey,
+  cacheCoordinatorKey,
 } from '@trunkline/coordinator';
-import { ApiError, type Clock, ExponentialBackoff, type Timer, sleep, soon } from '@trunkline/kernel';
+import { ApiError, type Clock, ExponentialBackoff, type Timer, sleep, soon, takeFirst } from '@trunkline/kernel';
 import { LEASE_LIMITS } from '@trunkline/protocol';
 import type { Partition } from '../../replica/partition.js';
 import type { PartitionWatcher } from '../../replica/partition-types.js';
@@ -62,6 +63,8 @@ const STALLED_AFTER_MS = 10_000;
 export class LeaseLeader implements PartitionWatcher {
   /** Since when the state could not be read or written, and why. Requests fail meanwhile. */
   stalled: { readonly sinceMs: number; readonly error: ApiError } | undefined;
+  /** Why this object no longer serves. The stored leases pass to its successor. */
+  ended: ApiError | undefined;
   readonly #leaderEpoch: number;
   readonly #closed = new AbortController();
   readonly #reader: SliceReader;
@@ -80,6 +83,7 @@ export class LeaseLeader implements PartitionWatcher {
     readonly mode: LeaseMode,
     private readonly services: LeaseLeaderServices,
   ) {
+    cacheCoordinatorKey(key);
     this.#leaderEpoch = partition.leaderEpoch;
     this.#reader = new SliceReader(partition, services.cache, services);
     this.#usedAtMs = services.clock.monotonicMs();
@@ -87,12 +91,6 @@ export class LeaseLeader implements PartitionWatcher {
     this.#charge();
     this.#setTimer();
     void this.#load();
-  }
-
-  /** Why this object no longer serves. The stored leases pass to its successor. */
-  get ended(): ApiError | undefined {
-    const { signal } = this.#closed;
-    return signal.aborted ? (signal.reason as ApiError) : undefined;
   }
 
   /** Undefined until it is loaded. */
@@ -146,12 +144,17 @@ export class LeaseLeader implements PartitionWatcher {
     const acquired = state.acquire(member, Math.min(count, fitting), runMax);
     if (acquired.length === 0) return undefined;
     const source = { partition, state, reader: this.#reader, crc32c: this.services.crc32c };
-    return readAcquired(source, member, acquired, bytesMax)
-      .then((delivery) => {
+    return readAcquired(source, member, acquired, bytesMax).then(
+      (delivery) => {
         if (delivery.count > 0) this.#bytesPerRecord = delivery.batches.length / delivery.count;
+        this.changed();
         return delivery;
-      })
-      .finally(() => this.changed());
+      },
+      (reason: unknown) => {
+        this.changed();
+        throw reason;
+      },
+    );
   }
 
   /** Resolves when the changes so far are stored and no later leader has taken over, or with the reason why not. */
@@ -183,11 +186,12 @@ export class LeaseLeader implements PartitionWatcher {
   moved(): void {
     if (!this.checkLeadership()) return;
     // While no member waits for records, the next request or tick indexes several appends at once.
-    if ([...this.#waiters.values()].includes(true)) soon(() => this.changed());
+    for (const wantsRecords of this.#waiters.values()) if (wantsRecords) return soon(() => this.changed());
   }
 
   close(reason: ApiError): void {
     if (this.ended !== undefined) return;
+    this.ended = reason;
     this.#closed.abort(reason);
     this.#timer?.timer.cancel();
     this.#loaded = undefined;
@@ -247,7 +251,7 @@ export class LeaseLeader implements PartitionWatcher {
     this.#isWaking = true;
     soon(() => {
       this.#isWaking = false;
-      for (const [wake, wantsRecords] of Array.from(this.#waiters)) if (wantsRecords && this.#hasRecords()) wake();
+      for (const wake of [...this.#waiters.keys()]) if (this.#waiters.get(wake) === true && this.#hasRecords()) wake();
     });
   }
 
@@ -284,7 +288,7 @@ export class LeaseLeader implements PartitionWatcher {
       },
       // A retry continues with the append that failed.
       write: async (appends) => {
-        for (; appends.length > 0; appends.shift())
+        for (; appends.length > 0; takeFirst(appends))
           await client.send(this.key, { kind: 'append-journal', ...appends[0]! });
       },
       onAttempt: (error) => this.#onAttempt(error),

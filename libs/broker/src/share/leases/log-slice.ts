@@ -1,6 +1,6 @@
 import { NO_KEY } from '@trunkline/coordinator';
 import { ApiError, type Compression, type Crc32c } from '@trunkline/kernel';
-import { BATCH_HEADER_BYTES, type RecordBatch, RecordCursor, sealBatchSubset } from '@trunkline/records';
+import { BATCH_HEADER_BYTES, BatchSlab, type RecordBatch, RecordCursor, sealBatchSubset } from '@trunkline/records';
 import type { ShareRead } from '../share-log.js';
 
 export interface RecordCodecs {
@@ -14,6 +14,8 @@ const SLICE_OVERHEAD_BYTES = 1_000;
 const RECORD_BYTES_MIN = 7;
 /** A record's offset, key hash and three positions. */
 const INDEX_BYTES = 28;
+/** For the batches of responses. */
+const slab = new BatchSlab();
 
 /** The decompressed records of some consecutive offsets, indexed so that single ones can be copied out. */
 export class LogSlice {
@@ -122,7 +124,7 @@ export function batchesOf(records: readonly LocatedRecord[], crc32c: Crc32c): Ui
   records.forEach(({ slice, index }, at) => {
     size += slice.endOf(index) - slice.startOf(index) + (continuesBatch(at) ? 0 : BATCH_HEADER_BYTES);
   });
-  const out = new Uint8Array(size);
+  const out = slab.take(size);
   for (let at = 0, position = 0; at < records.length;) {
     const [first, batchAt] = [at, position];
     const { slice } = records[at]!;

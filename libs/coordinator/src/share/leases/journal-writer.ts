@@ -45,8 +45,11 @@ export class JournalWriter {
       entries.push(...checkpoint);
     }
     const { startOffset, finishedTotal } = partition;
+    const { stateEpoch, leaderEpoch, writer } = this.position;
     return entries.map((entry, at) => ({
-      ...this.position,
+      stateEpoch,
+      leaderEpoch,
+      writer,
       sequence: this.#sequence++,
       keepFrom: at === entries.length - 1 ? this.#keepFrom : keptBefore,
       startOffset,

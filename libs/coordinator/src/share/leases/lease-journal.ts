@@ -57,8 +57,8 @@ export class LeaseJournal {
     // The copy lets go of the request or log read that holds the bytes.
     appends.push({ ...append, entry: new Uint8Array(append.entry) });
     this.sizeBytes += sizeOf(append);
-    const obsolete = appends.splice(0, Math.max(0, append.keepFrom - appends[0]!.sequence));
-    for (const dropped of obsolete) this.sizeBytes -= sizeOf(dropped);
+    const obsoleteCount = append.keepFrom - appends[0]!.sequence;
+    if (obsoleteCount > 0) for (const dropped of appends.splice(0, obsoleteCount)) this.sizeBytes -= sizeOf(dropped);
     return true;
   }
 

@@ -1,5 +1,5 @@
 import { DeadlineHeap, NumberMap } from '@trunkline/kernel';
-import { LEASE_LIMITS, appendRange } from '@trunkline/protocol';
+import { LEASE_LIMITS, appendRange, ascending } from '@trunkline/protocol';
 import type { Now } from '../../state-machine.js';
 import { type DeliveryCounters, newDeliveryCounters } from '../share-partition.js';
 import { type LeaseChanges, type LeaseHolder, NO_HOLDER, type RecordDetails } from './journal-entries.js';
@@ -242,9 +242,9 @@ export class LeasePartition {
   takeChanges(): LeaseChanges {
     const finished: number[] = [];
     const details: RecordDetails[] = [];
-    const leases = new Map<LeaseHolder, number[]>([[NO_HOLDER, []]]);
+    const leases = new Map<LeaseHolder, number[]>().set(NO_HOLDER, []);
     let previous = -1;
-    for (const offset of new Float64Array(this.#changed).sort()) {
+    for (const offset of ascending(this.#changed)) {
       if (offset === previous) continue;
       previous = offset;
       const record = this.#tracked.get(offset);
@@ -256,7 +256,7 @@ export class LeasePartition {
     }
     this.#changed = [];
     this.#hasSkipped = false;
-    return { finished, details, leases: Array.from(leases, ([holder, offsets]) => ({ holder, offsets })) };
+    return { finished, details, leases: listOf(leases) };
   }
 
   /** The complete state from the start offset on. */
@@ -268,7 +268,7 @@ export class LeasePartition {
       if (record.owner !== undefined) addTo(leases, record.owner.attachment, record.offset);
     }
     const finished = this.#progress.finishedRanges();
-    return { finished, details, leases: Array.from(leases, ([holder, offsets]) => ({ holder, offsets })) };
+    return { finished, details, leases: listOf(leases) };
   }
 
   #isDelayed(offset: number): boolean {
@@ -342,6 +342,12 @@ export class LeasePartition {
 
 function hasDetails({ dueMs, lostCount, state }: RecordDetails): boolean {
   return dueMs > 0 || lostCount > 0 || state !== null;
+}
+
+function listOf(leases: ReadonlyMap<LeaseHolder, number[]>): LeaseChanges['leases'] {
+  const list: LeaseChanges['leases'][number][] = [];
+  leases.forEach((offsets, holder) => list.push({ holder, offsets }));
+  return list;
 }
 
 function addTo(leases: Map<LeaseHolder, number[]>, holder: LeaseHolder, offset: number): void {
