@@ -1,4 +1,4 @@
-import { type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c, EMPTY_BYTES } from '@trunkline/kernel';
+import { type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c } from '@trunkline/kernel';
 import type { BatchSlab } from './batch-slab.js';
 import { writeBigInt64, writeInt16, writeInt32, writeInt64 } from './big-endian.js';
 import { headerNameBytes } from './header-names.js';
@@ -54,6 +54,8 @@ const GROWN_BYTES_MIN = 4_096;
 const RECORD_OVERHEAD_BYTES_MAX = 5 + 1 + 10 + 5 + 5 + 5 + 5;
 const HEADER_OVERHEAD_BYTES_MAX = 10;
 const UTF8_BYTES_MAX = 3;
+/** Header names and other short fields are copied faster by a loop than by a call of `set`. */
+const LOOP_COPY_BYTES_MAX = 16;
 const NO_HEADERS: readonly RecordHeader[] = [];
 const NO_NAMES: readonly Uint8Array[] = [];
 
@@ -215,6 +217,8 @@ function sizeOfField(field: Uint8Array | null | undefined): number {
 function writeField(bytes: Uint8Array, at: number, field: Uint8Array | null | undefined): number {
   if (field === null || field === undefined) return writeVarint(bytes, at, -1);
   const from = writeVarint(bytes, at, field.byteLength);
-  bytes.set(field.byteLength === 0 ? EMPTY_BYTES : field, from);
-  return from + field.byteLength;
+  const { length } = field;
+  if (length > LOOP_COPY_BYTES_MAX) bytes.set(field, from);
+  else for (let index = 0; index < length; index++) bytes[from + index] = field[index]!;
+  return from + length;
 }

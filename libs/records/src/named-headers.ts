@@ -13,7 +13,9 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
   readonly #reader: VarintReader;
   readonly #at: number;
   /** A Bloom filter of the names, filled by the first lookup. Most lookups are for names that are absent. */
-  #nameFilter = ~0;
+  #nameFilter = 0;
+  /** The position and the length of each name, from the first lookup on. */
+  #spans: number[] | undefined;
   #map: Map<string, Uint8Array> | undefined;
 
   /** `at` and `end` are the `headersAt` and `end` of a `RecordCursor`, which has validated the headers. */
@@ -25,24 +27,17 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
   get(name: string): Uint8Array | undefined {
     if (this.#map !== undefined) return this.#map.get(name);
     const wanted = headerNameBytes(name);
+    const spans = this.#spans ?? this.#index();
     if ((this.#nameFilter & filterBitOf(wanted, 0, wanted.length)) === 0) return undefined;
-    this.#nameFilter = 0;
     const reader = this.#reader;
     const { bytes } = reader;
-    let from = -1;
-    let length = 0;
-    for (let left = reader.varintAt(this.#at); left > 0; left--) {
-      const nameBytes = reader.varint();
-      this.#nameFilter |= filterBitOf(bytes, reader.at, nameBytes);
-      const isMatch = nameBytes === wanted.length && matchesAt(bytes, reader.at, wanted);
-      const valueBytes = Math.max(0, reader.varintAt(reader.at + nameBytes));
-      if (isMatch) {
-        from = reader.at;
-        length = valueBytes;
-      }
-      reader.at += valueBytes;
+    for (let at = spans.length - 2; at >= 0; at -= 2) {
+      const nameAt = spans[at]!;
+      if (spans[at + 1] !== wanted.length || !matchesAt(bytes, nameAt, wanted)) continue;
+      const length = Math.max(0, reader.varintAt(nameAt + wanted.length));
+      return bytes.subarray(reader.at, reader.at + length);
     }
-    return from < 0 ? undefined : bytes.subarray(from, from + length);
+    return undefined;
   }
 
   /** Whether the header count and encoded size, including lengths and repeated names, are within the limits. */
@@ -76,6 +71,19 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
 
   [Symbol.iterator](): MapIterator<[string, Uint8Array]> {
     return this.entries();
+  }
+
+  #index(): readonly number[] {
+    const reader = this.#reader;
+    const spans: number[] = [];
+    for (let left = reader.varintAt(this.#at); left > 0; left--) {
+      const nameBytes = reader.varint();
+      spans.push(reader.at, nameBytes);
+      this.#nameFilter |= filterBitOf(reader.bytes, reader.at, nameBytes);
+      const valueBytes = Math.max(0, reader.varintAt(reader.at + nameBytes));
+      reader.at += valueBytes;
+    }
+    return (this.#spans = spans);
   }
 
   #all(): ReadonlyMap<string, Uint8Array> {
