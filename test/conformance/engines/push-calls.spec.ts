@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Bus, call, json, topic } from '@trunkline/bus';
+import { Bus, bytes, call, json, topic } from '@trunkline/bus';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Link } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
@@ -8,6 +8,8 @@ import { pushBrokers } from '../../wire/push-fixture.js';
 const start = pushBrokers();
 const Echo = call('push.echo', { request: json<number>(), reply: json<number>() });
 const Noted = topic('push.noted', json<number>());
+const Count = call.stream('push.count', { request: json<number>(), item: json<number>() });
+const Sizes = call.upload('push.sizes', { request: json<number>(), part: bytes(), reply: json<number>() });
 const CALLS = 100;
 
 /** Counts the socket writes of both sides. A link emits `drained` once after each. */
@@ -37,7 +39,7 @@ class CountingNetwork extends NodeNetwork {
 }
 
 /** The broker's timer for deferred acknowledgements never fires here, so anything that waits for it hangs. */
-async function startCalls({ push = true, concurrency = 64 } = {}) {
+async function startCalls({ push = true, concurrency = 64, streamCreditItems = 32 } = {}) {
   const network = new CountingNetwork();
   const { port, clock, onEnd } = await start({ network, config: { 'offsets.topic.num.partitions': '1' } });
   const [caller, responder] = ['caller', 'responder'].map((service) => {
@@ -45,12 +47,29 @@ async function startCalls({ push = true, concurrency = 64 } = {}) {
       { brokers: [`127.0.0.1:${port}`], push, commitMs: 60_000, fetchWaitMs: 30_000 },
       { network },
     );
-    const bus = new Bus({ service, engine, clock: nodeClock, random: nodeRandom });
+    const bus = new Bus({ service, engine, clock: nodeClock, random: nodeRandom, limits: { streamCreditItems } });
     onEnd(() => bus.close());
     return bus;
   }) as [Bus, Bus];
   onEnd(() => clock.release());
   responder.respond(Echo, (value) => value, { concurrency });
+  responder.respondStream(
+    Count,
+    function* (count) {
+      if (count < 0) throw new Error('negative count');
+      for (let value = 0; value < count; value++) yield value;
+    },
+    { concurrency },
+  );
+  responder.respondUpload(
+    Sizes,
+    async (_request, { parts }) => {
+      let total = 0;
+      for await (const part of parts) total += part.byteLength;
+      return total;
+    },
+    { concurrency },
+  );
   await Promise.all([caller.start(), responder.start()]);
   clock.hold();
   await caller.request(Echo, 0);
@@ -91,5 +110,38 @@ describe('calls over the push path', () => {
     await caller.publish(Noted, 1);
     abort.abort();
     await expect(pending).rejects.toMatchObject({ code: 'ABORTED' });
+  });
+});
+
+async function countTo(caller: Bus, count: number): Promise<number> {
+  let received = 0;
+  for await (const value of caller.requestStream(Count, count)) expect(value).toBe(received++);
+  return received;
+}
+
+function upload(caller: Bus, count: number, size = 1): Promise<number> {
+  const parts = Array.from({ length: count }, () => new Uint8Array(size));
+  return caller.upload(Sizes, 0, parts);
+}
+
+describe('streams over the push path', () => {
+  it.each([
+    ['an item', countTo],
+    ['a part', upload],
+  ])('take four socket writes for %s and its credit', async (_name, run) => {
+    const { caller, network } = await startCalls({ streamCreditItems: 1 });
+    await run(caller, 1);
+    const before = network.writes;
+    expect(await run(caller, CALLS)).toBe(CALLS);
+    expect((network.writes - before) / CALLS).toBeLessThan(5);
+  });
+
+  it('do not wait for a deferred acknowledgement to start, continue or fail', async () => {
+    const { caller } = await startCalls({ concurrency: 1 });
+    const counts = [0, 1, 500];
+    expect(await Promise.all(counts.map((count) => countTo(caller, count)))).toEqual(counts);
+    expect(await Promise.all(counts.map((count) => upload(caller, count)))).toEqual(counts);
+    expect(await upload(caller, 40, 500_000)).toBe(20_000_000);
+    await expect(countTo(caller, -1)).rejects.toThrow('negative count');
   });
 });

@@ -20,8 +20,13 @@ interface Frame {
 }
 
 /** A real caller, and a fake responder that the test controls. */
-async function setUp(creditItems = 4) {
+async function setUp(creditItems = 4, deferredAcks = Promise.resolve()) {
   const engine = new MemoryEngine();
+  const publish = engine.publish.bind(engine);
+  engine.publish = async (messages) => {
+    await publish(messages);
+    if (messages.every(({ deferAck }) => deferAck === true)) await deferredAcks;
+  };
   const limits = { responderAbsenceMs: 60_000 }; // The fake responder is not in the responder group.
   const bus = new Bus({ service: 'front', engine, clock: nodeClock, random: nodeRandom, limits });
   await bus.start();
@@ -71,6 +76,19 @@ const item = (sequence: number, streamId?: string): Frame => ({
 });
 
 describe('a stream reader', () => {
+  it.each([
+    ['item', { value: { value: 'row 0' } }],
+    ['error', { reason: { code: 'REMOTE' } }],
+  ])('reports a first %s before the deferred acknowledgement of its request', async (kind, outcome) => {
+    let acknowledge = (): void => {};
+    const { bus, items, first, send } = await setUp(4, new Promise((resolve) => (acknowledge = resolve)));
+    await send({ ...item(0), kind });
+    expect(await Promise.allSettled([first])).toMatchObject([outcome]);
+    acknowledge();
+    await items.return?.();
+    await bus.close();
+  });
+
   it('fails if a frame is missing, and cancels the responder', async () => {
     const { bus, items, first, send, received } = await setUp();
     await send(item(0), item(2));

@@ -13,7 +13,7 @@ import { keyBytes } from '../send/payload-encoder.js';
 import { checkMessage } from '../send/send-checks.js';
 import type { SendValidator } from '../send/send-validator.js';
 import { CreditWindow } from './credit-window.js';
-import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
+import { type StreamFrame, creditFrame, mayDeferAck, streamFrame, streamIdOf } from './stream-frames.js';
 
 /** Bounds for the heartbeat interval that a responder announces, which is untrusted. */
 const HEARTBEAT_BOUNDS_MS = { min: 100, max: 60_000 };
@@ -144,11 +144,21 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
     headers.set(HEADER.credit, utf8(String(spec.creditItems)));
     const key = keyBytes(spec.options.key);
-    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
+    const message = {
+      channel: call.name,
+      ...(key !== undefined && { key }),
+      value,
+      headers,
+      deferAck: mayDeferAck(value),
+    };
     checkMessage(message, this.deps.limits);
     this.deps.flowIds.addTo(message, this.#cause);
     this.#sent = true;
-    await batcher.send(message);
+    // The first item, or the end of the stream, may come before a deferred acknowledgement.
+    await new Promise<void>((resolve, reject) => {
+      this.#wake = resolve;
+      batcher.send(message).then(resolve, reject);
+    });
   }
 
   readonly #onAbort = (): void => this.fail(abortedError(this.call.name, this.spec.options.signal));

@@ -18,7 +18,7 @@ import type { PayloadEncoder } from '../send/payload-encoder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { SendValidator } from '../send/send-validator.js';
 import { ownedBytes } from './sources.js';
-import { CREDIT_MAX, HEARTBEAT_MS } from './stream-frames.js';
+import { CREDIT_MAX, HEARTBEAT_MS, mayDeferAck } from './stream-frames.js';
 
 export interface StreamResponseDependencies extends Pick<
   BusContext,
@@ -182,7 +182,8 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
           [HEADER.streamId as string, utf8(this.#id)],
         ]);
         const { channel, partition } = this.request.to;
-        this.deps.batcher.send({ channel, partition, value: NOTHING, headers }).catch(() => {}); // A failing engine is reported by the next item.
+        const frame = { channel, partition, value: NOTHING, headers, deferAck: true };
+        this.deps.batcher.send(frame).catch(() => {}); // A failing engine is reported by the next item.
       }
       this.#hasSentFrame = false;
       this.#scheduleHeartbeat();
@@ -191,7 +192,9 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
 
   #send(frame: Uint8Array, value: Uint8Array, headers: Map<string, Uint8Array>): void {
     headers.set(HEADER.frame, frame);
-    this.#publish({ channel: this.request.to.channel, partition: this.request.to.partition, value, headers });
+    const { channel, partition } = this.request.to;
+    // The request keeps its concurrency slot until the first frame is acknowledged.
+    this.#publish({ channel, partition, value, headers, deferAck: this.#sequence > 0 && mayDeferAck(value) });
   }
 
   /** Frames are not awaited individually: the credit bounds how many are in flight. */

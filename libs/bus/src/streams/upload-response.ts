@@ -50,7 +50,8 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     };
     message.signal.addEventListener('abort', onAbort, { once: true });
     this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
-    const opening = this.#sendCredit();
+    // The request keeps its concurrency slot until the first frame is acknowledged.
+    const opening = this.#sendCredit({ deferAck: false });
     opening.then(this.onOpened, (reason: unknown) => message.abort(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')));
     this.#scheduleHeartbeat();
     try {
@@ -112,16 +113,16 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     });
   }
 
-  #sendCredit(): Promise<void> {
+  #sendCredit({ deferAck }: { readonly deferAck: boolean }): Promise<void> {
     const { channel, partition } = this.request.to;
     const headers = this.#headers();
     headers.set(HEADER.frame, FRAME.credit);
     headers.set(HEADER.credit, utf8(String(this.#parts.window.granted)));
-    return this.deps.batcher.send({ channel, partition, value: EMPTY_BYTES, headers });
+    return this.deps.batcher.send({ channel, partition, value: EMPTY_BYTES, headers, deferAck });
   }
 
   #refreshCredit(): void {
-    this.#sendCredit().catch((reason: unknown) => {
+    this.#sendCredit({ deferAck: true }).catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
       this.deps.logger.debug(`${this.consumer.name}: failed to send credit to the caller`, { error });
     });

@@ -14,7 +14,7 @@ import type { RequestOptions } from '../core/send-options.js';
 import { keyBytes } from '../send/payload-encoder.js';
 import { checkMessage } from '../send/send-checks.js';
 import { ownedBytes } from './sources.js';
-import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
+import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame, mayDeferAck } from './stream-frames.js';
 import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
 
 /** The request, source and options of an upload. */
@@ -115,7 +115,13 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     headers.set(HEADER.deadline, utf8(String(Math.ceil(clock.nowMs() + spec.timeoutMs))));
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
     const key = keyBytes(spec.options.key);
-    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
+    const message = {
+      channel: call.name,
+      ...(key !== undefined && { key }),
+      value,
+      headers,
+      deferAck: mayDeferAck(value),
+    };
     checkMessage(message, this.deps.limits);
     this.deps.flowIds.addTo(message, this.#cause);
     this.#isRequestSent = true;
@@ -172,7 +178,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     this.#sequence += 1;
     headers.set(HEADER.frame, kind);
     const { channel, partition } = this.#responder;
-    this.deps.batcher.post({ channel, partition, value, headers }, this.#onSent);
+    this.deps.batcher.post({ channel, partition, value, headers, deferAck: mayDeferAck(value) }, this.#onSent);
   }
 
   readonly #onSent = (error?: TrunklineError): void => {
