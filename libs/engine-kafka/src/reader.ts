@@ -54,6 +54,8 @@ interface ReadState extends TopicPartition {
 /** Fetches partitions for a dispatcher, with backpressure. */
 export class PartitionReader {
   readonly #states = new Map<string, ReadState>();
+  /** Cached by topic and partition, because a newly built string must be hashed again for every lookup. */
+  readonly #names = new Map<string, string[]>();
   readonly #fetcher: Fetcher;
 
   constructor(
@@ -201,8 +203,14 @@ export class PartitionReader {
     this.#fetcher.remove(state.topic, state.partition);
   }
 
+  #nameOf(topic: string, partition: number): string {
+    let names = this.#names.get(topic);
+    if (names === undefined) this.#names.set(topic, (names = []));
+    return (names[partition] ??= nameOfPartition({ topic, partition }));
+  }
+
   #onRecords({ topic, partition, batches, nextOffset, sizeBytes, lastStableOffset }: FetchedPartition): void {
-    const state = this.#states.get(nameOfPartition({ topic, partition }));
+    const state = this.#states.get(this.#nameOf(topic, partition));
     if (state === undefined) return;
     // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
     this.#fetcher.drained(topic, partition, sizeBytes);

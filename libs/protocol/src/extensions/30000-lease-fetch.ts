@@ -1,5 +1,6 @@
 import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, bytes, int16, int32, int64, nullable, records, string, struct, uuid } from '../schema.js';
+import { readHotResponse, writeHotResponse } from './30000-lease-fetch-hot.js';
 
 /** The limits that clients and brokers share. */
 export const LEASE_LIMITS = {
@@ -80,6 +81,14 @@ const response = struct({
 });
 
 /** LeaseFetch (30000): acknowledges, renews and acquires leases on the records of a share group. */
-export const LeaseFetch = api({ key: 30000, name: 'LeaseFetch', versions: [0, 0], flexibleFrom: 0, request, response });
+export const LeaseFetch = api({
+  key: 30000,
+  name: 'LeaseFetch',
+  versions: [0, 0],
+  flexibleFrom: 0,
+  request,
+  response,
+  hotResponse: { from: 0, read: readHotResponse, write: writeHotResponse },
+});
 export type LeaseFetchRequest = RequestOf<typeof LeaseFetch>;
 export type LeaseFetchResponse = ResponseOf<typeof LeaseFetch>;

@@ -19,7 +19,7 @@ export const leaseFetch = handler({
   overlaps: true,
   subscribable: true,
   async handle(request, components, context) {
-    const { shares, delayed, fetches, config, metrics } = components;
+    const { shares, delayed, fetches, metrics } = components;
     requireMember({ ...request, topics: [] }, components);
     const { leaseMsMin, leaseMsMax } = LEASE_LIMITS;
     if (request.leaseMs < leaseMsMin || request.leaseMs > leaseMsMax || request.disconnectGraceMs < 0) {
@@ -33,7 +33,7 @@ export const leaseFetch = handler({
       leases: shares.leases,
       offsetsLeft: OFFSETS_MAX,
     };
-    const bytesMax = Math.min(request.maxBytes, config.integer('fetch.max.bytes'));
+    const bytesMax = Math.min(request.maxBytes, fetches.bytesMax);
     const exchange = new DelayedLeaseFetch(scope, bytesMax, fetches.memory);
     const topics = await exchange.run(delayed);
     subscribed?.finish(scope.request, topics, exchange.leasedCount);

@@ -123,6 +123,7 @@ export class DelayedLeaseFetch extends DelayedRequest {
 
   /** Divides the count among the partitions. Those with few records go first, so that the others make up for them. */
   #acquire(exchanges: readonly PartitionExchange[], count: number, runMax: number, bytesMax: number): number {
+    if (exchanges.length === 1) return count > 0 ? exchanges[0]!.acquire(count, runMax, bytesMax) : 0;
     const available = ({ leader }: PartitionExchange): number => leader!.state!.availableCount;
     // Many short jobs come from one full partition at a time, because each partition costs journal writes.
     const firstFull = exchanges.find((one) => available(one) >= count);

@@ -154,7 +154,7 @@ export class FetchMachine {
 
   work(nowMs: number): FetchWork {
     const fetches: LeaderFetch[] = [];
-    const closes = this.#closes.splice(0);
+    const closes = this.#closes.length === 0 ? [] : this.#closes.splice(0);
     let wakeAtMs = Infinity;
     const actions: FetchActions = {
       fetches,
@@ -289,8 +289,11 @@ export class FetchMachine {
   #deliver(state: PartitionState, bytes: Uint8Array, response: PartitionResponse): void {
     const { topic, partition, highWatermark, lastStableOffset, logStartOffset } = state;
     const isCommitted = this.settings.isolationLevel === 'read_committed';
+    const { crc32c, codecs, decompressedBytesMax } = this.dependencies.parsing;
     const parsed = parseBatches(topic, partition, bytes, state.offset, {
-      ...this.dependencies.parsing,
+      crc32c,
+      codecs,
+      decompressedBytesMax,
       aborted: isCommitted ? (response.abortedTransactions ?? []) : undefined,
     });
     const { batches, nextOffset, error } = parsed;
@@ -305,8 +308,16 @@ export class FetchMachine {
       // Move it to the back, so that every partition gets served when responses are size-limited.
       const states = state.owner?.states;
       if (states !== undefined && states.size > 1 && states.delete(state)) states.add(state);
-      const marks = { highWatermark, lastStableOffset, logStartOffset };
-      const fetched: FetchedPartition = { topic, partition, batches, nextOffset, sizeBytes, ...marks };
+      const fetched: FetchedPartition = {
+        topic,
+        partition,
+        batches,
+        nextOffset,
+        sizeBytes,
+        highWatermark,
+        lastStableOffset,
+        logStartOffset,
+      };
       this.#events.push({ kind: 'records', state, positionVersion: state.positionVersion, fetched });
     }
     if (error !== undefined) this.#validator.stop(state, error);

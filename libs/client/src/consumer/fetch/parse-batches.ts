@@ -67,7 +67,8 @@ class BatchParser {
     readonly options: ParseOptions,
   ) {
     this.nextOffset = from;
-    this.#aborted = options.aborted === undefined ? undefined : new AbortedIndex(options.aborted);
+    const { aborted } = options;
+    this.#aborted = aborted === undefined || aborted.length === 0 ? undefined : new AbortedIndex(aborted);
   }
 
   run(bytes: Uint8Array): FetchError | undefined {
