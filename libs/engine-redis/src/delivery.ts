@@ -1,6 +1,9 @@
 import type { Delivery, MessageHeaders, OutgoingMessage } from '@trunkline/bus/engine';
 import { invariant } from '@trunkline/kernel';
-import type { StringReader } from './string-reader.js';
+import type { ValueReader } from './value-reader.js';
+
+/** The number of fields before the headers. */
+export const FIXED_FIELDS = 4;
 
 /**
  * The fields of a stream entry: `value` (or `no-value` for a tombstone), `key` (or `no-key`), then the headers by name.
@@ -8,7 +11,7 @@ import type { StringReader } from './string-reader.js';
  */
 export function fieldsOf({ key, value, headers }: OutgoingMessage): (string | Uint8Array)[] {
   const fields = [value === null ? 'no-value' : 'value', value ?? '', key === undefined ? 'no-key' : 'key', key ?? ''];
-  for (const [name, header] of headers) fields.push(name, header);
+  headers.forEach((header, name) => fields.push(name, header)); // forEach allocates no entries.
   return fields;
 }
 
@@ -30,18 +33,18 @@ export function deliveryOf(channel: string, partition: number, entry: unknown): 
  * Reads the `count` fields of an entry. `names` holds the header names of the previous entry, which usually repeat, and
  * is updated.
  */
-export function readDelivery(reader: StringReader, count: number, at: Position, names: string[]): Delivery {
+export function readDelivery(reader: ValueReader, count: number, at: Position, names: string[]): Delivery {
   const value = readOptional(reader, 'value');
   const key = readOptional(reader, 'key');
   const headers = new Map<string, Uint8Array>();
-  for (let index = 0; 4 + 2 * index < count; index++) {
+  for (let index = 0; FIXED_FIELDS + 2 * index < count; index++) {
     headers.set((names[index] = reader.text(names[index])), reader.string());
   }
   const { channel, partition, offset, timestampMs } = at;
   return { channel, partition, offset, timestampMs, value, key, headers, attempt: 1 };
 }
 
-function readOptional(reader: StringReader, name: 'value' | 'key'): Buffer | null {
+function readOptional(reader: ValueReader, name: 'value' | 'key'): Buffer | null {
   if (reader.skip() === name.length) return reader.string();
   reader.skip();
   return null;
@@ -62,8 +65,8 @@ function deliveryFrom({ channel, partition, offset, timestampMs }: Position, fie
 }
 
 function headersOf(fields: readonly Buffer[]): MessageHeaders {
-  if (fields.length <= 4) return NO_HEADERS;
+  if (fields.length <= FIXED_FIELDS) return NO_HEADERS;
   const headers = new Map<string, Uint8Array>();
-  for (let at = 4; at + 1 < fields.length; at += 2) headers.set(fields[at]!.toString(), fields[at + 1]!);
+  for (let at = FIXED_FIELDS; at + 1 < fields.length; at += 2) headers.set(fields[at]!.toString(), fields[at + 1]!);
   return headers;
 }

@@ -1,11 +1,11 @@
-import { type Dedupe, type PublishCall, TrunklineError } from '@trunkline/bus/engine';
+import { type PublishCall, TrunklineError } from '@trunkline/bus/engine';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { type BatchMessage, encodeBatch } from './batch-codec.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { isOutOfMemory } from './errors.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
-import { packStrings } from './pack-strings.js';
 import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
 
 /** The limits of a batch. A larger message is sent in a batch of its own. */
@@ -16,10 +16,7 @@ const MAX_BATCH_ARGUMENTS = 50_000;
 const MAX_PUSHED_BYTES = 65_536;
 
 /** A message that Redis has not acknowledged yet. */
-export interface PendingMessage {
-  readonly fields: readonly (string | Uint8Array)[];
-  readonly notBeforeMs: number;
-  readonly dedupe: Dedupe | undefined;
+export interface PendingMessage extends BatchMessage {
   readonly bytes: number;
   /** No attempt starts after this time, on the monotonic clock. */
   readonly lastTryMs: number;
@@ -98,16 +95,10 @@ export class PartitionWriter {
     const { writes, settings } = this.context;
     const { log, end, due, ids, groups, base } = this.keys;
     // In a cluster, every node receives every notification, so batches are not pushed.
-    const isSmall = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0;
-    const head = [this.#batchNumber, this.sender, streamTtlMs(this.config), isSmall ? batch.length : 0];
-    const args: (string | Uint8Array)[] = head.map(String);
-    for (const { notBeforeMs, dedupe, fields } of batch) {
-      const count = fields.length;
-      args.push(String(notBeforeMs), dedupe === undefined ? String(count) : `${count} ${dedupe.windowMs} ${dedupe.id}`);
-      for (const field of fields) args.push(field);
-    }
+    const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0;
+    const head = { number: this.#batchNumber, sender: this.sender, retentionMs: streamTtlMs(this.config), isPushed };
     const append = this.config.isEssential ? APPEND_WHEN_FULL : APPEND;
-    await writes.run(append, [log, end, due, `${base}:sender:${this.sender}`, ids, groups], [packStrings(args)]);
+    await writes.run(append, [log, end, due, `${base}:sender:${this.sender}`, ids, groups], [encodeBatch(head, batch)]);
     this.#backoff.reset();
     if (settings.waitAof > 0) await this.#waitForAof();
   }

@@ -1,18 +1,22 @@
 import { randomBytes } from 'node:crypto';
 import { KeylessRotation, type OutgoingMessage, PublishCall, TrunklineError, fnv1a } from '@trunkline/bus/engine';
 import type { ChannelConfig } from './channels.js';
-import { fieldsOf } from './delivery.js';
+import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import { PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
 
 /** More would not fit on Redis's Lua stack. */
 const MAX_HEADERS = 1_000;
+/** In a fast stream, a call of up to this many messages is not split, because each partition costs a script. */
+const MAX_UNSPLIT_MESSAGES = 128;
 
 /** A message that waits for its channel's settings. */
 interface UnroutedMessage {
   readonly message: OutgoingMessage;
   readonly call: PublishCall;
   readonly index: number;
+  /** Messages without a key that share it should share a partition. */
+  readonly group: object | undefined;
 }
 
 /** Routes messages to partitions: to the requested one, by key, or round-robin. */
@@ -32,7 +36,8 @@ export class Publisher {
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
     if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the engine is closed'));
     const call = new PublishCall(messages.length);
-    for (const [index, message] of messages.entries()) this.#route({ message, call, index });
+    const group = messages.length <= MAX_UNSPLIT_MESSAGES ? call : undefined;
+    for (const [index, message] of messages.entries()) this.#route({ message, call, index, group });
     return call.settled;
   }
 
@@ -70,16 +75,17 @@ export class Publisher {
     this.#maybeIdle();
   }
 
-  #send({ message, call, index }: UnroutedMessage, config: ChannelConfig): void {
+  #send({ message, call, index, group }: UnroutedMessage, config: ChannelConfig): void {
     const { clock, deliveryTimeoutMs, requestTimeoutMs } = this.context.settings;
-    const bytes = sizeOf(message);
-    const writer = this.#writerFor(message, config);
+    const fields = fieldsOf(message);
+    const bytes = sizeOf(fields);
+    const writer = this.#writerFor(message, config, group);
     const error = writer === undefined ? this.#noPartition(message, config) : this.#validate(message, bytes);
     if (writer === undefined || error !== undefined) return call.done(index, error);
     this.#bytes += bytes;
     this.#count += 1;
     writer.send({
-      fields: fieldsOf(message),
+      fields,
       notBeforeMs: message.notBeforeMs ?? 0,
       dedupe: message.dedupe,
       bytes,
@@ -89,7 +95,11 @@ export class Publisher {
     });
   }
 
-  #writerFor({ channel, key, partition, dedupe }: OutgoingMessage, config: ChannelConfig): PartitionWriter | undefined {
+  #writerFor(
+    { channel, key, partition, dedupe }: OutgoingMessage,
+    config: ChannelConfig,
+    group: object | undefined,
+  ): PartitionWriter | undefined {
     let writers = this.#writers.get(channel);
     if (writers === undefined || writers.length < config.partitions) {
       // Existing instances are kept: they hold the batch numbers by which Redis recognises a resent batch.
@@ -107,7 +117,9 @@ export class Publisher {
     const routingKey = key ?? (dedupe === undefined ? undefined : Buffer.from(dedupe.id));
     if (partition !== undefined) return writers[partition];
     const { length } = writers;
-    return writers[routingKey === undefined ? this.#rotationOf(channel).next(length) : fnv1a(routingKey) % length];
+    return writers[
+      routingKey === undefined ? this.#rotationOf(channel).next(length, group) : fnv1a(routingKey) % length
+    ];
   }
 
   #rotationOf(channel: string): KeylessRotation {
@@ -151,8 +163,9 @@ export class Publisher {
   }
 }
 
-function sizeOf({ key, value, headers }: OutgoingMessage): number {
-  let bytes = (key?.byteLength ?? 0) + (value?.byteLength ?? 0) + 100;
-  for (const [name, header] of headers) bytes += name.length + header.byteLength;
+function sizeOf(fields: PendingMessage['fields']): number {
+  const [, value, , key] = fields;
+  let bytes = 100 + value!.length + key!.length;
+  for (let at = FIXED_FIELDS; at < fields.length; at++) bytes += fields[at]!.length;
   return bytes;
 }

@@ -6,7 +6,7 @@ import { type Cursor, reportTruncation } from './cursor.js';
 import { deliveryOf } from './delivery.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
-import { type PushedBatch, isBatch, pushedBatch } from './pushed-batch.js';
+import { type PushedBatch, isBatch, pushedBatch } from './batch-codec.js';
 import { PROMOTE_DELAYED, REWIND } from './scripts.js';
 
 /** The size of a read. It adapts to the size of the previous messages. */
@@ -154,7 +154,7 @@ export class PartitionReader {
       const isRewritten = batch.from < cursor.offset && batch.timestampMs > cursor.timeMs;
       if (isRewritten) this.#needsCheck = true;
       const isContiguous = !isRewritten && !this.#hasMore && batch.from <= cursor.offset;
-      if (!isContiguous || this.#isStopped || assigned.full || this.#isHistory) {
+      if (!isContiguous || this.#isStopped || assigned.full || this.#isHistory()) {
         this.#hasMore = true;
         return;
       }
@@ -173,7 +173,7 @@ export class PartitionReader {
     this.#assigned.offer(first ?? (this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery));
   }
 
-  get #isHistory(): boolean {
+  #isHistory(): boolean {
     return this.options.until !== undefined || this.options.reachedEnd !== undefined;
   }
 
@@ -197,7 +197,7 @@ export class PartitionReader {
     if (offset >= this.#until) return;
     if (isTruncated === 1 || this.#isRewinding) return await this.#recover();
     this.#end = { offset: endOffset, timeMs: nowMs };
-    if (endOffset > offset || this.#isHistory) this.#hasMore = true;
+    if (endOffset > offset || this.#isHistory()) this.#hasMore = true;
     this.context.trimmer.used(this.#keys, config, 0, 0);
     this.#timer?.cancel();
     if (dueInMs < 0 || dueInMs > MAX_TIMER_MS || this.#isStopped) return;

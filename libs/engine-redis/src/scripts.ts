@@ -1,3 +1,4 @@
+import { PUSH_MARKER } from './batch-codec.js';
 import { LEASED, script, senderScript, workerScript } from './script.js';
 
 /** The fields of a channel's hash, in reply order. */
@@ -16,10 +17,7 @@ return redis.call('HMGET', KEYS[1], '${CONFIG_FIELDS.join("', '")}')`);
 /**
  * Appends a batch once, however often it is sent. Returns the number of delayed messages.
  *
- * Keys: log, end, due, sender, ids, groups. The argument is a MessagePack array of strings:
- * batch number, sender, retention ms (0 for a queue), the message
- * count if the batch is to be pushed in the notification (else 0). Then for each message: its due time (0 for now), its
- * field count (followed by its dedupe window in ms and dedupe ID, if any), and its fields.
+ * Keys: log, end, due, sender, ids, groups. Argument: the result of `encodeBatch`.
  */
 const APPEND_BODY = `
 local args = cmsgpack.unpack(ARGV[1])
@@ -33,27 +31,26 @@ if not redis.acl_check_cmd('PUBLISH', KEYS[1], '') then
     .. string.match(KEYS[1], '^[^{]*') .. '*)')
 end
 local now, seq = now_ms(), end_of(KEYS[2])
-local before, delayed_count, at, time = seq, 0, 5, '-' .. text(now)
-while at <= #args do
-  local count, window, id = tonumber(args[at + 1])
-  if not count then
-    count, window, id = string.match(args[at + 1], '^(%d+) (%d+) (.*)$')
-    count = tonumber(count)
-  end
+local before, delayed_count, at, size, time, fields = seq, 0, 6, #args, '-' .. text(now), {}
+while at <= size do
+  local count, due_ms, dedupe, window, id = args[at], args[at + 1], args[at + 2]
+  at = at + 3
+  while args[at] > 0 do fields[args[at]], at = args[at + 1], at + 2 end
+  at = at + 1
+  if dedupe ~= '' then window, id = string.match(dedupe, '^(%d+) (.*)$') end
   if id and not is_first(KEYS[5], now, id, window) then -- A duplicate.
-  elseif tonumber(args[at]) > now then
+  elseif due_ms ~= '' and tonumber(due_ms) > now then
     delayed_count = delayed_count + 1
     local order = struct.pack('>I8I4', tonumber(args[1]), delayed_count) .. args[2]
-    redis.call('ZADD', KEYS[3], args[at], order .. cmsgpack.pack({ unpack(args, at + 2, at + 1 + count) }))
+    redis.call('ZADD', KEYS[3], due_ms, order .. cmsgpack.pack({ unpack(fields, 1, count) }))
   else
     seq = seq + 1
     local entry = text(seq) .. time
-    if not redis.call('XADD', KEYS[1], 'NOMKSTREAM', entry, unpack(args, at + 2, at + 1 + count)) then
+    if not redis.call('XADD', KEYS[1], 'NOMKSTREAM', entry, unpack(fields, 1, count)) then
       restore_groups(KEYS[1], KEYS[6], seq - 1)
-      redis.call('XADD', KEYS[1], entry, unpack(args, at + 2, at + 1 + count))
+      redis.call('XADD', KEYS[1], entry, unpack(fields, 1, count))
     end
   end
-  at = at + 2 + count
 end
 redis.call('SET', KEYS[4], args[1], 'PX', 600000)
 if seq > before then
@@ -61,7 +58,7 @@ if seq > before then
   expire(KEYS[1], KEYS[3], args[3])
 end
 local notification = delayed_count > 0 and 'delayed' or ''
-if seq > before and seq - before == tonumber(args[4]) then notification = cmsgpack.pack(text(before), text(now)) .. ARGV[1] end
+if seq > before and seq - before == args[4] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
 redis.call('PUBLISH', KEYS[1], notification)
 return delayed_count`;
 

@@ -81,7 +81,7 @@ export class ConcurrencyLimiter {
     this.#isClosed = true;
   }
 
-  get #wanted(): number {
+  #wanted(): number {
     if (this.#isClosed) return 0;
     return Math.max(0, Math.min(this.#waiting.size, this.options.concurrency - this.#inUse));
   }
@@ -107,7 +107,7 @@ export class ConcurrencyLimiter {
     this.#isUpdating = true;
     this.#spare = 0;
     const sentMs = clock.monotonicMs();
-    const state = { sequence: this.#sequence++, inUse: this.#inUse, wanted: this.#wanted };
+    const state = { sequence: this.#sequence++, inUse: this.#inUse, wanted: this.#wanted() };
     try {
       this.#onGranted(await update({ holderId, limit, leaseMs: LEASE_MS, ...state }), sentMs + LEASE_MS);
     } catch (reason) {
@@ -141,7 +141,7 @@ export class ConcurrencyLimiter {
   }
 
   #scheduleUpdate(): void {
-    const isIdle = this.#inUse + this.#spare + this.#wanted === 0;
+    const isIdle = this.#inUse + this.#spare + this.#wanted() === 0;
     if (isIdle) this.#leaseTimer?.cancel();
     if (this.#failure !== undefined) {
       if (isIdle)
@@ -149,7 +149,7 @@ export class ConcurrencyLimiter {
       else if (!this.#isClosed || this.#leaseTimer !== undefined) this.#updateIn(RETRY_MS);
     } else if (this.#spare > 0) this.#updateIn(POLL_MS.first);
     else if (this.#isOutdated) void this.#update();
-    else if (!isIdle) this.#updateIn(this.#wanted > 0 ? this.#pollMs : RENEW_MS);
+    else if (!isIdle) this.#updateIn(this.#wanted() > 0 ? this.#pollMs : RENEW_MS);
   }
 
   #onLeaseEnded(): void {

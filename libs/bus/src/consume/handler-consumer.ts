@@ -174,14 +174,14 @@ export class HandlerConsumer implements RegisteredHandler {
 
   resume(): void {
     this.#paused = false;
-    if (!this.#mustPause) this.#subscription?.resume();
+    if (!this.#mustPause()) this.#subscription?.resume();
   }
 
   /** Applies the pause state of its group, which is independent of its own. */
   setGroupPaused(isPaused: boolean): void {
     this.#isGroupPaused = isPaused;
     if (isPaused) this.#subscription?.pause();
-    else if (!this.#mustPause) this.#subscription?.resume();
+    else if (!this.#mustPause()) this.#subscription?.resume();
   }
 
   /** Whether it is subscribed, paused, and has nothing running. */
@@ -297,14 +297,14 @@ export class HandlerConsumer implements RegisteredHandler {
     }
   };
 
-  get #mustPause(): boolean {
+  #mustPause(): boolean {
     return this.#paused || this.#isGroupPaused || this.#isHeld;
   }
 
   #release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
-    if (!this.#mustPause && !this.#closed) this.#subscription?.resume();
+    if (!this.#mustPause() && !this.#closed) this.#subscription?.resume();
     this.#deferredStart?.().catch(() => {}); // `ready` reports it.
   }
 
@@ -329,7 +329,7 @@ export class HandlerConsumer implements RegisteredHandler {
     try {
       await this.spec.prepare?.();
       await this.deps.channels.create(channels);
-      const paused = this.#mustPause;
+      const paused = this.#mustPause();
       const { engine } = this.deps;
       this.checkTransactions();
       const base = {
@@ -349,7 +349,7 @@ export class HandlerConsumer implements RegisteredHandler {
       this.#subscription = await engine.subscribe(options, this.deps.flowIds.tracking(this.deliver));
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;
-      if (this.#mustPause) this.#subscription.pause();
+      if (this.#mustPause()) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
     } catch (reason) {
       this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');

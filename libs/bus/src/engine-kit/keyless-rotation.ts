@@ -12,13 +12,15 @@ const RUN_LENGTH = 32;
 export class KeylessRotation {
   #turn = -1;
   #leftInRun = 0;
+  #group: object | undefined;
   #recent = 0;
   #wasFast = false;
   #sinceMs = -Infinity;
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  next(partitionCount: number): number {
+  /** A run does not end between consecutive messages of the same `group`. */
+  next(partitionCount: number, group?: object): number {
     const nowMs = this.clock.monotonicMs();
     if (nowMs - this.#sinceMs > WINDOW_MS) {
       this.#wasFast = this.#recent > SINGLE_MESSAGES && nowMs - this.#sinceMs < 2 * WINDOW_MS;
@@ -27,7 +29,9 @@ export class KeylessRotation {
     }
     this.#recent += 1;
     const isFast = this.#wasFast || this.#recent > SINGLE_MESSAGES;
-    if (!isFast || this.#leftInRun === 0) {
+    const continuesGroup = group !== undefined && group === this.#group;
+    this.#group = group;
+    if (!isFast || (this.#leftInRun <= 0 && !continuesGroup)) {
       this.#turn += 1;
       this.#leftInRun = RUN_LENGTH;
     }

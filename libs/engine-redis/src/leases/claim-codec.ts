@@ -1,6 +1,7 @@
 import type { Delivery, Lease, Settlement } from '@trunkline/bus/engine';
 import { readDelivery } from '../delivery.js';
-import { StringReader } from '../string-reader.js';
+import { ValueReader } from '../value-reader.js';
+import type { BatchOffer } from './pushed-jobs.js';
 
 /** The jobs that one call has leased in one partition. They are renewed and expire together. */
 export interface Claim {
@@ -30,12 +31,22 @@ export type ClaimReply = readonly [
 
 type RetryRecord = readonly [attempt: number, deaths: number, dueMs: number, failures?: number, firstMs?: number];
 
-export function decodeLeases(channel: string, partition: number, claim: Claim, reply: ClaimReply): RedisLease[] {
+export function decodeLeases(
+  channel: string,
+  partition: number,
+  claim: Claim,
+  reply: ClaimReply,
+  offer: BatchOffer,
+): RedisLease[] {
   const [entries, records] = reply;
-  const reader = new StringReader(entries);
+  const reader = new ValueReader(entries);
   const leases: RedisLease[] = [];
   const names: string[] = [];
   for (let left = reader.count(); left > 0; left--) {
+    if (reader.isAtInteger) {
+      leases.push({ delivery: offer.take(reader.integer() - 1), claim });
+      continue;
+    }
     reader.count(); // An entry is an array of its id and its fields.
     const id = reader.text();
     const dash = id.indexOf('-');

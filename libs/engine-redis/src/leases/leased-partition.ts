@@ -6,6 +6,7 @@ import { type Cursor, reportTruncation } from '../cursor.js';
 import { type LeasingKeys, type PartitionKeys, leasingKeys } from '../keys.js';
 import { PROMOTE_DELAYED } from '../scripts.js';
 import { type Claim, type ClaimReply, type RedisLease, decodeLeases, encodeSettlements } from './claim-codec.js';
+import { type BatchOffer, PushedJobs } from './pushed-jobs.js';
 import { CLAIM_JOBS, EXPIRE_CLAIMS, INSPECT_CLAIMS, RENEW_CLAIMS, SETTLE_JOBS } from './scripts.js';
 
 /** The limits of one script. */
@@ -46,6 +47,7 @@ export class LeasedPartition {
   mayHaveJobs = true;
   readonly #keys: PartitionKeys;
   readonly #leasing: LeasingKeys;
+  readonly #pushed: PushedJobs;
   /** The jobs that the latest claim left behind, including those that wait for their key. */
   backlog = 0;
   readonly #claims = new Set<Claim>();
@@ -74,6 +76,7 @@ export class LeasedPartition {
     this.name = partitionName(channel, partition);
     this.#keys = context.keys.partition(channel, partition);
     this.#leasing = leasingKeys(this.#keys, member.group);
+    this.#pushed = new PushedJobs(channel, partition);
   }
 
   get lastError(): string | undefined {
@@ -88,7 +91,11 @@ export class LeasedPartition {
   async start(): Promise<void> {
     const { notifications } = this.context;
     const onAppend = (notification: Buffer | undefined): void => {
-      if (notification === undefined) return this.#schedule({ delays: true, index: true, claims: true });
+      if (notification === undefined) {
+        this.#pushed.clear(); // A busy or paused member must not keep jobs that others have long finished.
+        return this.#schedule({ delays: true, index: true, claims: true });
+      }
+      this.#pushed.notified(notification);
       if (notification.equals(DELAYED)) this.#schedule({ delays: true });
       this.#announce();
     };
@@ -116,18 +123,20 @@ export class LeasedPartition {
   async claim(count: number, runMax: number, bytes: number): Promise<readonly RedisLease[]> {
     const claim = { token: this.member.nextToken(), sinceMs: this.context.settings.clock.monotonicMs(), unsettled: 0 };
     this.mayHaveJobs = false;
+    const offer = this.#pushed.offer();
     let reply: ClaimReply;
     try {
-      reply = await this.#runClaim(claim.token, Math.min(count, MAX_CLAIMED), runMax, bytes);
+      reply = await this.#runClaim(claim.token, Math.min(count, MAX_CLAIMED), runMax, bytes, offer);
     } catch (reason) {
       this.#claimError = asError(reason).message;
       if (this.#unconfirmed.length < MAX_UNCONFIRMED) this.#unconfirmed.push(claim.token);
       return [];
     }
-    const leases = decodeLeases(this.channel, this.partition, claim, reply);
+    const leases = decodeLeases(this.channel, this.partition, claim, reply, offer);
     claim.unsettled = leases.length;
     if (leases.length > 0) this.#claims.add(claim);
-    const [, , ready, unindexed] = reply;
+    const [, , ready, unindexed, , , cursor] = reply;
+    this.#pushed.prune(ready === 0 ? cursor : 0);
     if (leases.length >= BUSY_CLAIM && ready + unindexed === 0) this.#gather();
     return leases;
   }
@@ -173,11 +182,12 @@ export class LeasedPartition {
     });
   }
 
-  async #runClaim(token: string, count: number, runMax: number, bytes: number): Promise<ClaimReply> {
+  async #runClaim(token: string, count: number, runMax: number, bytes: number, offer: BatchOffer): Promise<ClaimReply> {
     const { reads, settings } = this.context;
     const { group, isOrdered } = this.member;
     const unconfirmed = this.#unconfirmed.slice();
-    const args = [group, token, count, isOrdered ? runMax : 0, bytes, settings.jobLeaseMs, ...unconfirmed];
+    const args = [group, token, count, isOrdered ? runMax : 0, bytes, settings.jobLeaseMs, offer.encoded];
+    args.push(offer.horizon, ...unconfirmed);
     const reply = (await reads.run(CLAIM_JOBS, this.#leasing.all, args, true)) as ClaimReply | null;
     if (reply === null) {
       const detail = `group ${group} leases its jobs, but a worker owns ${this.name} as a partition; stop that worker`;
@@ -216,7 +226,7 @@ export class LeasedPartition {
         due.delays = due.index = due.claims = false;
         if (delays) await this.#promoteDelayed();
         if (claims) await this.#inspectClaims();
-        if (index) await this.#runClaim('', 0, 1, 1);
+        if (index) await this.#runClaim('', 0, 1, 1, this.#pushed.offer());
         if (delays && index) this.#upkeepError = undefined;
       }
     } catch (reason) {

@@ -117,7 +117,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   get stalledMs(): number {
     const { clock, source, subscription } = this.#options;
     const isDraining = this.#suspect !== undefined || this.#yielding !== undefined;
-    const isFull = isDraining || this.inFlight >= subscription.concurrency || this.#bytesFree <= 0;
+    const isFull = isDraining || this.inFlight >= subscription.concurrency || this.#bytesFree() <= 0;
     const isJammed = this.#held.size >= this.#heldMax;
     const hasWaiting = this.#held.counts.ready + this.#held.counts.suspect > 0 || (source.hasAvailable?.() ?? true);
     const blocksAll = ({ state }: HeldLease<L>): boolean =>
@@ -203,12 +203,12 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#yielding?.cancel();
   }
 
-  get #freeSlots(): number {
+  #freeSlots(): number {
     const { concurrency, finishing } = this.#options.subscription;
     return concurrency + Math.min(concurrency, finishing?.count ?? 0) - this.inFlight;
   }
 
-  get #bytesFree(): number {
+  #bytesFree(): number {
     return (this.#options.bytesMax ?? 67_108_864) - this.#held.bytes;
   }
 
@@ -240,7 +240,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#isPumping = true;
     const suspect = this.#suspect;
     if (suspect?.state === 'suspect' && this.inFlight + this.#settlements.size === 0) this.#start(suspect);
-    while (!this.#isPaused && this.#freeSlots > 0) {
+    while (!this.#isPaused && this.#freeSlots() > 0) {
       const next = this.#held.nextReady();
       if (next === undefined) break;
       this.#start(next);
@@ -261,7 +261,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     // After a failure at the end of `close`, the remaining leases are left to expire.
     const isAbandoned = this.#isDrained && this.#settlements.failure !== undefined;
     if (!isAbandoned && (this.#isClosing || !this.#claimer.isPausing)) this.#settlements.flush();
-    this.#claimer.claim(this.#demand(), this.#bytesFree);
+    this.#claimer.claim(this.#demand(), this.#bytesFree());
     this.#flushed.changed();
     if (this.#held.counts.ready + this.#held.counts.behind === 0) return;
     this.#staleCheck ??= this.#options.clock.after(this.#window.staleMs / 2, () => this.#giveBackStale());
@@ -274,7 +274,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (this.#settlements.failure !== undefined || this.#settlements.size > this.#heldMax) return 0;
     const { ready, behind, queued } = this.#held.counts;
     const prefetch = this.#window.size;
-    const freeSlots = this.#freeSlots - ready;
+    const freeSlots = this.#freeSlots() - ready;
     const missing = freeSlots + prefetch - behind;
     if (freeSlots <= 0 && missing < prefetch / 2) return 0;
     const limit = queued > 0 ? this.#waitingMax - queued : Infinity;

@@ -22,18 +22,18 @@ export class PrefetchWindow {
   ) {}
 
   get size(): number {
-    return Math.min(this.#perSlot * this.concurrency, this.#finishedJobs, this.sizeMax);
+    return Math.min(this.#perSlot() * this.concurrency, this.#finishedJobs, this.sizeMax);
   }
 
   /** How long a prefetched message may wait before it is given back. */
   get staleMs(): number {
-    return this.#horizonMs * STALE_HORIZONS;
+    return this.#horizonMs() * STALE_HORIZONS;
   }
 
   /** The longest run. If the store has more messages than fit, runs stay short enough to give every slot a key. */
   runMax(hasBacklog: boolean): number {
     const { size } = this;
-    return 1 + Math.min(this.#perSlot, hasBacklog ? Math.floor(size / this.concurrency) : size);
+    return 1 + Math.min(this.#perSlot(), hasBacklog ? Math.floor(size / this.concurrency) : size);
   }
 
   finished(durationMs: number): void {
@@ -50,11 +50,11 @@ export class PrefetchWindow {
     this.#finishedJobs = 0;
   }
 
-  get #horizonMs(): number {
+  #horizonMs(): number {
     return Math.min(HORIZON_MAX_MS, Math.max(HORIZON_MIN_MS, this.#roundTripMs * HORIZON_ROUND_TRIPS));
   }
 
-  get #perSlot(): number {
-    return Math.floor(this.#horizonMs / this.#durationMs);
+  #perSlot(): number {
+    return Math.floor(this.#horizonMs() / this.#durationMs);
   }
 }

@@ -36,7 +36,7 @@ export class SettlementQueue<L extends Lease> {
 
   add(settlement: Settlement<L>): void {
     const { clock, changed } = this.deps;
-    const lingerMs = this.#lingerMs;
+    const lingerMs = this.#lingerMs();
     const isLarge = this.#waiting.push(settlement) >= LARGE_BATCH;
     this.#isDue ||= lingerMs === 0 || isLarge || settlement.kind !== 'accept' || settlement.lease.delivery.key !== null;
     if (this.#isDue) return;
@@ -47,7 +47,7 @@ export class SettlementQueue<L extends Lease> {
   }
 
   flush(): void {
-    this.#isDue ||= this.#waiting.length > 0 && this.#lingerMs === 0;
+    this.#isDue ||= this.#waiting.length > 0 && this.#lingerMs() === 0;
     if (!this.#isDue || !this.#call.canStart) return;
     const { clock, source } = this.deps;
     const batch = this.#waiting;
@@ -71,7 +71,7 @@ export class SettlementQueue<L extends Lease> {
     );
   }
 
-  get #lingerMs(): number {
+  #lingerMs(): number {
     return Math.max(this.deps.lingerMs, this.deps.source.settleLingerMs ?? 0);
   }
 

@@ -7,7 +7,7 @@
  * common one, a single leased job, is stored as only its `seq`. Queues are read and written in batches, once per script.
  */
 export const KEY_QUEUES_LUA = `
-local PAGE_BYTES, MAX_KEY_BYTES = 256, 40
+local PAGE_BYTES, MAX_KEY_BYTES, MANY_KEYS = 256, 40, 16
 local QUEUE_FORMAT = '<I4I4I4I4'
 local stored_queues, queues, writes, write_count, emptied = {}, {}, {}, 0, {}
 
@@ -66,6 +66,11 @@ local function save_queues()
       local header = pack(QUEUE_FORMAT, queue.leased, queue.first_page, queue.next_page, #queue.head)
       write_queue(name, header .. queue.head .. queue.tail)
     end
+  end
+  -- Redis searches a small hash linearly for each field. A long value, even if it is deleted again, ends that.
+  if write_count >= 2 * MANY_KEYS then
+    redis.call('HSET', queues_key, '-', string.rep('-', 65))
+    emptied[#emptied + 1] = '-'
   end
   call_with('HSET', queues_key, writes)
   call_with('HDEL', queues_key, emptied)

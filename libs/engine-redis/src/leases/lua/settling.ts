@@ -32,8 +32,7 @@ local function end_lease(queue, name)
 end
 
 local function finish(seq, name)
-  count_open(seq, -1)
-  if has_retries then finished[#finished + 1] = seq end
+  finished[#finished + 1] = seq
   if name == '' or finish_single(name) then return end
   local queue = queue_of(name)
   remove_job(queue, seq)
@@ -103,7 +102,8 @@ local function requeue()
   call_with('LPUSH', ready_key, items)
   call_with('RPUSH', ready_key, back)
   call_with('ZADD', delayed_key, delayed)
-  call_with('HDEL', retries_key, finished)
+  if has_retries then call_with('HDEL', retries_key, finished) end
+  count_all_open(finished, -1)
   front, back, returned, delayed, finished = {}, {}, {}, {}, {}
 end
 

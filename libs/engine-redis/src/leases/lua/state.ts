@@ -86,6 +86,16 @@ local function count_open(seq, change)
   state.open = state.open + change
 end
 
+-- Like count_open for each seq. It is faster if neighbours are in the same block.
+local function count_all_open(seqs, change)
+  local at, size = 1, #seqs
+  while at <= size do
+    local from, first = at, seqs[at] - (seqs[at] - 1) % BLOCK
+    repeat at = at + 1 until at > size or seqs[at] < first or seqs[at] >= first + BLOCK
+    count_open(first, change * (at - from))
+  end
+end
+
 local function first_open_block()
   local block = floor(state.position / BLOCK)
   for _ = 1, MAX_BLOCKS do

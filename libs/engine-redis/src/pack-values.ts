@@ -1,19 +1,39 @@
 /** Shorter values are copied in JavaScript, which costs less than a call into native code. */
 const NATIVE_FROM_BYTES = 48;
 const HEAD_BYTES_MAX = 5;
+const INTEGER_BYTES_MAX = 9;
+
+/** A number must be a non-negative safe integer. */
+export type Packable = string | Uint8Array | number;
 
 /**
- * Encodes a MessagePack array of strings, for Lua's `cmsgpack.unpack`. One such argument costs ioredis and Redis far
- * less than one for each string.
+ * Encodes a MessagePack array of strings and integers, for Lua's `cmsgpack.unpack`. One such argument costs ioredis and
+ * Redis far less than one for each value.
  */
-export function packStrings(values: readonly (string | Uint8Array)[]): Buffer {
+export function packValues(values: readonly Packable[]): Buffer {
   let sizeMax = HEAD_BYTES_MAX;
-  for (const value of values) sizeMax += HEAD_BYTES_MAX + (typeof value === 'string' ? 3 : 1) * value.length;
+  for (const value of values) {
+    if (typeof value === 'number') sizeMax += value < 0x80 ? 1 : INTEGER_BYTES_MAX;
+    else sizeMax += HEAD_BYTES_MAX + (typeof value === 'string' ? 3 * value.length : value.length);
+  }
   const out = Buffer.allocUnsafe(sizeMax);
   out[0] = 0xdd;
   let at = out.writeUInt32BE(values.length, 1);
-  for (const value of values) at = typeof value === 'string' ? writeText(out, at, value) : writeBytes(out, at, value);
+  for (const value of values) {
+    if (typeof value === 'number') at = writeInteger(out, at, value);
+    else at = typeof value === 'string' ? writeText(out, at, value) : writeBytes(out, at, value);
+  }
   return out.subarray(0, at);
+}
+
+function writeInteger(out: Buffer, at: number, value: number): number {
+  if (value < 0x80) {
+    out[at] = value;
+    return at + 1;
+  }
+  out[at] = 0xcf;
+  out.writeUInt32BE(Math.floor(value / 2 ** 32), at + 1);
+  return out.writeUInt32BE(value % 2 ** 32, at + 5);
 }
 
 function writeText(out: Buffer, at: number, text: string): number {

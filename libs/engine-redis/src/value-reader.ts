@@ -1,10 +1,27 @@
 import { invariant } from '@trunkline/kernel';
 
-/** Reads MessagePack strings as Lua's `cmsgpack` writes them, without copying. */
-export class StringReader {
-  #at = 0;
+/** Reads MessagePack strings, integers and arrays as Lua's `cmsgpack` writes them, without copying. */
+export class ValueReader {
+  #at: number;
 
-  constructor(readonly bytes: Buffer) {}
+  constructor(
+    readonly bytes: Buffer,
+    at = 0,
+  ) {
+    this.#at = at;
+  }
+
+  /** Whether the next value is a non-negative integer. */
+  get isAtInteger(): boolean {
+    const head = this.bytes[this.#at]!;
+    return head < 0x80 || (head >= 0xcc && head <= 0xcf);
+  }
+
+  /** Reads a non-negative integer. */
+  integer(): number {
+    const head = this.#uint(1);
+    return head < 0x80 ? head : this.#uint(1 << (head - 0xcc));
+  }
 
   string(): Buffer {
     return this.bytes.subarray(this.#pass(), this.#at);

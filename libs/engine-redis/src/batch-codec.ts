@@ -1,0 +1,116 @@
+import type { Dedupe, Delivery } from '@trunkline/bus/engine';
+import { FIXED_FIELDS } from './delivery.js';
+import { type Packable, packValues } from './pack-values.js';
+import { ValueReader } from './value-reader.js';
+
+/*
+ * A batch is the argument of `APPEND`, and a small one is also the content of its notification. It is never stored.
+ *
+ * It is a MessagePack array that starts with five values: the batch number, the sender, the retention in ms, the number
+ * of messages if the batch is pushed (else 0), and the keys of a pushed batch. Each message then has its field count,
+ * its due time, its dedupe window and ID, pairs of a field number and a field, and 0. Most headers repeat, so a message
+ * lists only the fields that differ from those of the previous message.
+ */
+
+/**
+ * Starts the notification of a pushed batch. Earlier releases decode another format, which starts with a byte of 0x80 or
+ * more. A reader that does not know a notification reads the stream.
+ */
+export const PUSH_MARKER = '+';
+const SENDER_VALUES = 3;
+
+export interface BatchHead {
+  readonly number: number;
+  readonly sender: string;
+  readonly retentionMs: number;
+  readonly isPushed: boolean;
+}
+
+export interface BatchMessage {
+  /** The result of `fieldsOf`. */
+  readonly fields: readonly (string | Uint8Array)[];
+  readonly notBeforeMs: number;
+  readonly dedupe: Dedupe | undefined;
+}
+
+export function encodeBatch(
+  { number, sender, retentionMs, isPushed }: BatchHead,
+  batch: readonly BatchMessage[],
+): Buffer {
+  const values: Packable[] = [String(number), sender, String(retentionMs)];
+  values.push(isPushed ? batch.length : 0, isPushed ? packKeys(batch) : '');
+  let previous: BatchMessage['fields'] = [];
+  for (const { fields, notBeforeMs, dedupe } of batch) {
+    values.push(fields.length, notBeforeMs === 0 ? '' : String(notBeforeMs));
+    values.push(dedupe === undefined ? '' : `${dedupe.windowMs} ${dedupe.id}`);
+    for (let at = 0; at < fields.length; at++) {
+      const field = fields[at]!;
+      // A handler may change its payload in place, so deliveries share only headers.
+      const isShared = field === previous[at] && (at >= FIXED_FIELDS || typeof field === 'string');
+      if (!isShared) values.push(at + 1, field);
+    }
+    values.push(0);
+    previous = fields;
+  }
+  return packValues(values);
+}
+
+/** A MessagePack array with each message's key, or 0 for a message without one. Empty if no message has a key. */
+function packKeys(batch: readonly BatchMessage[]): Packable {
+  const keys = batch.map(({ fields }) => (fields[2] === 'key' ? fields[3]! : 0));
+  return keys.every((key) => key === 0) ? '' : packValues(keys);
+}
+
+/** A batch that arrived inside a notification. */
+export interface PushedBatch {
+  /** The offset of its first message. */
+  readonly from: number;
+  readonly timestampMs: number;
+  readonly count: number;
+  /** Its encoded size. */
+  readonly bytes: number;
+  /** The result of `packKeys`, with which a claim can index the batch without reading it. */
+  readonly keys: Uint8Array;
+  /** Decodes the messages. Call it at most once. */
+  deliveries(channel: string, partition: number): readonly Delivery[];
+}
+
+/** Whether a notification contains a batch. */
+export function isBatch(notification: Buffer): boolean {
+  return notification[0] === PUSH_MARKER.charCodeAt(0);
+}
+
+/** Decodes what `APPEND` publishes: the marker, the offset and the time as MessagePack integers, and the batch. */
+export function pushedBatch(notification: Buffer): PushedBatch {
+  const reader = new ValueReader(notification, PUSH_MARKER.length);
+  const from = reader.integer();
+  const timestampMs = reader.integer();
+  reader.count();
+  for (let skipped = 0; skipped < SENDER_VALUES; skipped++) reader.skip();
+  const count = reader.integer();
+  const keys = reader.string();
+  const deliveries = (channel: string, partition: number): Delivery[] => {
+    const fields: (string | Buffer)[] = [];
+    const decoded: Delivery[] = [];
+    for (let offset = from; offset < from + count; offset++) {
+      const fieldCount = readFields(reader, fields);
+      const headers = new Map<string, Uint8Array>();
+      for (let at = FIXED_FIELDS; at < fieldCount; at += 2) headers.set(fields[at] as string, fields[at + 1] as Buffer);
+      const value = fields[0] === 'value' ? (fields[1] as Buffer) : null;
+      const key = fields[2] === 'key' ? (fields[3] as Buffer) : null;
+      decoded.push({ channel, partition, offset, timestampMs, value, key, headers, attempt: 1 });
+    }
+    return decoded;
+  };
+  return { from, timestampMs, count, bytes: notification.length, keys, deliveries };
+}
+
+/** Updates `fields`, which alternate between names and values, to those of the next message. Returns their number. */
+function readFields(reader: ValueReader, fields: (string | Buffer)[]): number {
+  const count = reader.integer();
+  reader.skip(); // A pushed message is neither delayed nor a duplicate.
+  reader.skip();
+  for (let number = reader.integer(); number > 0; number = reader.integer())
+    fields[number - 1] = number % 2 === 1 ? reader.text() : reader.string();
+  return count;
+}

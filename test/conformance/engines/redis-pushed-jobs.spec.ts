@@ -1,0 +1,159 @@
+import { expect, it } from '@jest/globals';
+import { type Deliver, type Delivery, type OutgoingMessage, RedeliverAfter } from '@trunkline/bus';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { ManualClock, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { RedisFixture, collect, numbered } from './redis-fixture.js';
+
+const LOG = 'tl:{jobs/0}:log';
+const END = 'tl:{jobs/0}:end';
+const valueOf = ({ value }: Delivery): string => fromUtf8(value!).trim();
+const LEASING = {
+  channels: ['jobs'],
+  mode: { kind: 'group', group: 'g', leases: true },
+  order: 'key',
+  concurrency: 50,
+  from: 'earliest',
+  isWork: true,
+} as const;
+
+/** A value of the form `key:rest` has a key. */
+function jobOf(value: string): OutgoingMessage {
+  const key = value.includes(':') && { key: utf8(value.split(':')[0]!) };
+  return { channel: 'jobs', value: utf8(value), headers: new Map(), ...key };
+}
+
+describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notifications', () => {
+  const fixture = new RedisFixture();
+
+  /** A paused member whose clock is stopped, so it never polls and keeps the batches that it receives. */
+  async function pausedMember() {
+    const server = await fixture.server();
+    const clock = new ManualClock();
+    const engine = await fixture.engine({ url: server.url, clock });
+    await engine.ensure([
+      { channel: 'jobs', isWork: true, partitions: 1 },
+      { channel: 'marks', partitions: 1 },
+    ]);
+    const seen: Delivery[] = [];
+    const member = await engine.subscribe({ ...LEASING, paused: true }, async (each) => void seen.push(each));
+    fixture.defer(() => member.close(0));
+    const marks = await collect(engine, 'marks', { kind: 'broadcast' });
+    /** Notifications share a connection, so the mark arrives after those of all earlier jobs. */
+    const catchUp = async (): Promise<void> => {
+      const before = marks.values.length;
+      await engine.publish([{ channel: 'marks', value: utf8('mark'), headers: new Map() }]);
+      await until('the mark has arrived', () => marks.values.length > before);
+    };
+    await catchUp();
+    await catchUp();
+    const send = (jobs: readonly OutgoingMessage[]) => engine.publish(jobs).then(catchUp);
+    const run = async (count: number): Promise<string[]> => {
+      member.resume();
+      await until(
+        `${count} jobs are finished`,
+        async () => seen.length >= count && (await engine.lag('jobs', 'g')) === 0,
+      );
+      return seen.map(({ value }) => fromUtf8(value ?? utf8('')).trim());
+    };
+    return { server, clock, member, seen, send, run };
+  }
+
+  it('are delivered intact without being read from the stream', async () => {
+    const { server, member, seen, send } = await pausedMember();
+    const [value, shared] = [Buffer.from('same'), Buffer.from([0, 255])];
+    const many = numbered('héader', 100).map((name) => [name, Buffer.from(name)] as const);
+    const jobs: OutgoingMessage[] = [
+      { channel: 'jobs', key: Buffer.from('a'), value, headers: new Map([['x', shared], ...many]) },
+      { channel: 'jobs', value, headers: new Map([['x', shared]]) },
+      { channel: 'jobs', key: Buffer.from(''), value: null, headers: new Map() },
+      {
+        channel: 'jobs',
+        key: Buffer.alloc(300, 'k'),
+        value: Buffer.from(''),
+        headers: new Map([['y', shared], ...many]),
+      },
+    ];
+    await send(jobs);
+    server.cli('config', 'set', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '10000');
+    member.resume();
+    await until('all have arrived', () => seen.length === jobs.length);
+    const starts = [...server.cli('slowlog', 'get', '-1').matchAll(/XRANGE\ntl:\{jobs\/0\}:log\n(.*)/g)].map(
+      (match) => match[1]!,
+    );
+    // A claim verifies a batch by a full id, and reads jobs from a bare seq.
+    expect(starts).toContain(`1-${seen[0]!.timestampMs}`);
+    expect(starts.filter((start) => /^[1-4]$/.test(start))).toEqual([]);
+    seen.sort((a, b) => a.offset - b.offset);
+    expect(seen.map((each) => [each.key, each.value, [...each.headers]])).toEqual(
+      jobs.map((job) => [job.key ?? null, job.value, [...job.headers]]),
+    );
+    seen[0]!.value!.fill(0);
+    expect(valueOf(seen[1]!)).toBe('same');
+  });
+
+  it('are ignored once other jobs have their offsets', async () => {
+    const { server, send, run } = await pausedMember();
+    await send(numbered('lost', 3).map(jobOf));
+    server.cli('del', LOG);
+    for (const seq of [1, 2, 3]) server.cli('xadd', LOG, `${seq}-1`, 'value', `new${seq}`, 'no-key', '');
+    expect(await run(3)).toEqual(['new1', 'new2', 'new3']);
+  });
+
+  it('are ignored once they are trimmed', async () => {
+    const { server, send, run } = await pausedMember();
+    await send(['trimmed', 'kept1', 'kept2'].map(jobOf));
+    server.cli('xtrim', LOG, 'minid', '2');
+    expect(await run(2)).toEqual(['kept1', 'kept2']);
+  });
+
+  it('do not hide the jobs before, between and after them', async () => {
+    const { send, run } = await pausedMember();
+    const batches = [['1'], ['2', '3', '4'], ['5'.padEnd(70_000)], ['6', '7', '8'], ['9'.padEnd(70_000)]];
+    for (const batch of batches) await send(batch.map(jobOf));
+    expect((await run(9)).join('')).toBe('123456789');
+  });
+
+  it('delay a later job whose notification was lost only until the next poll', async () => {
+    const { server, clock, seen, send, member } = await pausedMember();
+    await send(['1', '2', '3'].map(jobOf));
+    server.cli('xadd', LOG, `4-${Date.now()}`, 'value', '4', 'no-key', '');
+    server.cli('set', END, '4');
+    member.resume();
+    await until('the pushed jobs have run', () => seen.length >= 3);
+    clock.advance(1_000);
+    await until('the other job has run', () => seen.length === 4);
+  });
+
+  it('run once and in key order among several members that fail', async () => {
+    const server = await fixture.server();
+    const sender = await fixture.engine({ url: server.url });
+    await sender.ensure([{ channel: 'jobs', isWork: true, partitions: 2 }]);
+    const keys = ['hot', 'hot', '', 'x'.repeat(200), ...numbered('key', 146)];
+    const jobs = numbered('job', 3_000).map((job, at) =>
+      at % 7 < 2 ? job : `${keys[at % (at % 2 ? 5 : 150)]}:${job}`,
+    );
+    const done: string[] = [];
+    const running = new Set<string>();
+    const overlapping: string[] = [];
+    const deliver: Deliver = async (delivery) => {
+      const name = valueOf(delivery).split(':')[0]!;
+      if (running.has(name)) overlapping.push(name);
+      running.add(name);
+      await new Promise(setImmediate);
+      running.delete(name);
+      if (delivery.offset % 101 === 0 && delivery.attempt < 3) throw new RedeliverAfter(delivery.offset % 2);
+      done.push(valueOf(delivery));
+    };
+    for (let member = 0; member < 3; member++)
+      await (await fixture.engine({ url: server.url })).subscribe(LEASING, deliver);
+    for (let from = 0, size = 1; from < jobs.length; from += size, size = (size * 7) % 199)
+      await sender.publish(jobs.slice(from, from + size).map(jobOf));
+    await until('all are finished', async () => (await sender.lag('jobs', 'g')) === 0, 60_000);
+    expect([done.toSorted(), overlapping]).toEqual([jobs.toSorted(), []]);
+    for (const key of keys) {
+      const hasKey = (job: string): boolean => job.startsWith(`${key}:`);
+      expect(done.filter(hasKey)).toEqual(jobs.filter(hasKey));
+    }
+    expect(server.cli('keys', '*:queues:*').trim()).toBe('');
+  });
+});
