@@ -95,9 +95,9 @@ async function measure(systems, runs) {
   }
 }
 
-/** The headline set leaves out the peers that run alone, which take a minute each. */
+/** Each peer takes up to a minute, so the headline set has only the one that the goals refer to. */
 export async function callsSuite(report, runs, { headline }) {
-  const selected = PEERS.filter(({ runsAlone }) => !(headline && runsAlone));
+  const selected = PEERS.filter(({ goals }) => !headline || goals !== undefined);
   const peers = selected.filter(({ name, whyMissing }) => isAvailable(name, whyMissing?.()));
   const results = await measure([TRUNKLINE, ...peers.filter(({ runsAlone }) => !runsAlone)], runs);
   for (const peer of peers) if (peer.runsAlone) results.set(peer, (await measure([peer], runs)).get(peer));

@@ -32,6 +32,30 @@ import { timedJobsSuite } from './timed-jobs.mjs';
 /** The suites that run by default. Three runs of them must fit in five minutes on two cores. */
 export const HEADLINE = ['calls', 'job-latency', 'empty-jobs'];
 
+/** The suites behind docs/performance.md, with the number of runs of each. Slow suites whose results vary little run once. */
+export const DOCUMENTED = {
+  calls: 3,
+  'job-latency': 3,
+  'empty-jobs': 3,
+  'timed-jobs': 1,
+  'killed-worker': 1,
+  backlog: 1,
+  telemetry: 3,
+  'console-overview': 3,
+  'console-search': 3,
+  'librdkafka-failover': 3,
+  'many-partitions': 3,
+  footprint: 11,
+  'produce-fetch': 5,
+  overhead: 7,
+  'cluster-boot': 3,
+  tls: 1,
+  acls: 5,
+  transactions: 3,
+  compaction: 1,
+  tables: 3,
+};
+
 /** The suites by name. `--only` selects every suite whose name contains its value. */
 export const suites = {
   broker: brokerSuite,
