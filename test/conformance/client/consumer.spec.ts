@@ -5,6 +5,7 @@ import {
   type ConsumerOptions,
   FetchError,
   type FetchedRecord,
+  rangeAssignor,
 } from '@trunkline/client';
 import { until } from '@trunkline/testing';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
@@ -276,6 +277,20 @@ function describeConsumer(tested: TestedBroker): void {
         const second = await join(group, topic);
         expect(await read(second, 2)).toEqual(['b', 'c']);
       });
+
+      if (protocol === 'classic') {
+        it('keeps an explicit commit when its partition is revoked before the next poll', async () => {
+          const topic = await fixture.topic();
+          await fixture.writeValues(topic, 0, ['a']);
+          const group = { groupId: groupId(), topics: [topic], protocol, heartbeatMs: 50, assignors: [rangeAssignor] };
+          const first = consume();
+          await first.subscribe(group);
+          await read(first, 1);
+          await first.commit([{ topic, partition: 0, offset: 1 }]);
+          await consume().subscribe(group);
+          expect(await committed(group.groupId, topic)).toBe(1);
+        });
+      }
 
       it('does not commit when auto-commit is off', async () => {
         const topic = await fixture.topic();

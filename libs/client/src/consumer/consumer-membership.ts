@@ -54,6 +54,13 @@ export class ConsumerMembership {
     offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all),
     options?: CommitOptions,
   ): Promise<void> {
+    for (const { topic, partition, offset, leaderEpoch = -1 } of offsets) {
+      // Committed records count as processed, or an automatic commit on revocation would move the offset back.
+      const queue = this.partitions.find({ topic, partition });
+      if (queue === undefined || offset <= queue.processed || offset > queue.position) continue;
+      queue.processed = offset;
+      queue.processedEpoch = leaderEpoch;
+    }
     await this.member.commit(offsets, options);
     for (const { topic, partition, offset } of offsets) {
       const queue = this.partitions.find({ topic, partition });
