@@ -62,12 +62,18 @@ export interface ClientOptions extends DeprecatedClientOptions {
   readonly maxResponseBytes?: number;
   /** The memory that one decoded response may occupy, excluding views of the frame. Default: 128 MiB. */
   readonly maxDecodedBytes?: number;
+  /** The bytes that Trunkline's broker may push to one subscription before it waits for the client. Default: 1 MiB. */
+  readonly pushWindowBytes?: number;
   /** Callbacks for metrics and tracing. */
   readonly observer?: ClientObserver;
 }
 
 /** The options with defaults applied. */
-export interface ClientSettings extends Required<Omit<ClientOptions, 'bootstrap' | 'sasl' | 'observer'>> {
+export interface ClientSettings extends Required<
+  Omit<ClientOptions, 'bootstrap' | 'sasl' | 'observer' | 'pushWindowBytes'>
+> {
+  /** May be missing from settings that {@link clientConfig} did not build. */
+  readonly pushWindowBytes?: number;
   readonly bootstrap: readonly Address[];
   readonly sasl: SaslOptions | undefined;
   readonly observer: ClientObserver;
@@ -100,6 +106,7 @@ export const CLIENT_DEFAULTS = withFormerNames(
     maxQueuedRequests: 10_000,
     maxResponseBytes: 100 * MIB,
     maxDecodedBytes: 128 * MIB,
+    pushWindowBytes: MIB,
   } satisfies Partial<ClientOptions>,
   CLIENT_ALIASES,
 );
@@ -124,6 +131,7 @@ const MINIMUMS = {
   maxQueuedRequests: 1,
   maxResponseBytes: 1024,
   maxDecodedBytes: 1024,
+  pushWindowBytes: 1,
 } satisfies Partial<Record<keyof ClientOptions, number>>;
 
 /** Applies the defaults and freezes the result. Throws MISUSE with the option, its value and the allowed values. */

@@ -77,8 +77,8 @@ const FEATURES: EngineFeatures = Object.freeze({
   leases: false,
 });
 
-/** Replacements for Node's network, clock and random source. */
-export type EnginePorts = Partial<Pick<ClientPorts, 'network' | 'clock' | 'random'>>;
+/** Replacements for Node's network, clock, random source and `setImmediate`. */
+export type EnginePorts = Partial<Pick<ClientPorts, 'network' | 'clock' | 'random' | 'defer'>>;
 
 /** The state between `start` and `close`. */
 interface Running {
@@ -332,6 +332,7 @@ export class KafkaEngine implements Engine {
         compression,
         hashes: nodeScramHashes,
         ...(this.ports.network === undefined && { defer: (run: () => void) => void setImmediate(run) }),
+        ...(this.ports.defer !== undefined && { defer: this.ports.defer }),
         logger,
       },
     );

@@ -1,12 +1,11 @@
 import { type Address, type Link, type Timer, asError } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions, OpenPush } from '@trunkline/protocol';
 import type { BrokerResponse, BodyOf } from '../cluster/cluster.js';
-import type { ClientSettings } from '../config.js';
+import { CLIENT_DEFAULTS, type ClientSettings } from '../config.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
 import { formatAddress } from './address.js';
 import { Connection } from './connection.js';
-import { PUSH_WINDOW_BYTES } from './push-subscriptions.js';
 import { Request } from './request.js';
 import { authenticate } from './sasl/authenticate.js';
 import { type BrokerVersions, afterApiVersions } from './versions.js';
@@ -255,8 +254,11 @@ export class BrokerConnection {
   async #openPush(deadlineMs: number): Promise<void> {
     const version = this.versions.pick(OpenPush, 0, OpenPush.versions[1]);
     if (version === undefined) return;
-    const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes: PUSH_WINDOW_BYTES }, deadlineMs);
-    if (body.errorCode === 0) this.#connection.enterPushMode(body.maxSubscriptions, version >= BACKGROUND_SINCE);
+    const windowBytes = this.config.pushWindowBytes ?? CLIENT_DEFAULTS.pushWindowBytes;
+    const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes }, deadlineMs);
+    if (body.errorCode !== 0) return;
+    const hasBackground = version >= BACKGROUND_SINCE;
+    this.#connection.enterPushMode({ windowBytes, subscriptionsMax: body.maxSubscriptions, hasBackground });
   }
 
   async #authenticate(deadlineMs: number): Promise<void> {

@@ -14,7 +14,7 @@ import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
 import { DeferredFrames } from './deferred-frames.js';
 import { Fifo } from './fifo.js';
-import { type ControlMessage, PushSubscriptions } from './push-subscriptions.js';
+import { type ControlMessage, PushSubscriptions, type PushTerms } from './push-subscriptions.js';
 import type { Request } from './request.js';
 import { checkResponseSize, readCorrelationId, readResponse } from './response.js';
 import { SubscriptionRequest } from './subscription-request.js';
@@ -106,10 +106,8 @@ export class Connection {
   }
 
   /** Call when the broker has accepted OpenPush. */
-  enterPushMode(subscriptionsMax: number, hasBackground: boolean): void {
-    this.subscriptions = new PushSubscriptions(subscriptionsMax, hasBackground, (message, mayDefer) =>
-      this.#sendControl(message, mayDefer),
-    );
+  enterPushMode(terms: PushTerms): void {
+    this.subscriptions = new PushSubscriptions(terms, (message, mayDefer) => this.#sendControl(message, mayDefer));
   }
 
   /** Sends a request in the given version. Returns an error if the body cannot be encoded in that version. */

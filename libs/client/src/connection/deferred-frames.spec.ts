@@ -9,15 +9,15 @@ import {
   encodeResponse,
 } from '@trunkline/protocol';
 import { Connection } from './connection.js';
-import { PUSH_WINDOW_BYTES } from './push-subscriptions.js';
 import { Request } from './request.js';
 import { SubscriptionRequest } from './subscription-request.js';
 
+const WINDOW_BYTES = 8 * 1024;
 const LIMITS = {
   maxInFlightRequests: 5,
   maxInFlightRequestBytes: 10_000,
-  maxResponseBytes: PUSH_WINDOW_BYTES,
-  maxDecodedBytes: 64 * PUSH_WINDOW_BYTES,
+  maxResponseBytes: WINDOW_BYTES,
+  maxDecodedBytes: 64 * WINDOW_BYTES,
   maxThrottleMs: 60_000,
 };
 const TIMEOUT_MS = 30_000;
@@ -34,7 +34,7 @@ function subscribed() {
   };
   const identity = { nodeId: 1, about: 'broker 1', clientId: 'test' };
   const connection = new Connection(identity, LIMITS, { write, end() {}, capacityAvailable() {} }, {});
-  connection.enterPushMode(10, true);
+  connection.enterPushMode({ windowBytes: WINDOW_BYTES, subscriptionsMax: 10, hasBackground: true });
   const subscribe = (nowMs: number, isBackground: boolean) => {
     const listener = { response() {}, ended() {} };
     const body = { groupId: 'g', topics: [] };
@@ -81,7 +81,7 @@ describe('credit', () => {
 
   it('is written immediately when half of the window is used', () => {
     const { writes, push } = subscribed();
-    push(1, { kibibytes: 512 });
+    push(1, { kibibytes: 4 });
     expect(writes).toEqual([['PushControl']]);
   });
 });

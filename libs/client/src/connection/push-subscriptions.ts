@@ -1,13 +1,20 @@
 import { type Encodable, FRAME_SIZE_BYTES, type PushControl } from '@trunkline/protocol';
 import type { SubscriptionRequest } from './subscription-request.js';
 
-/** The credit with which each subscription starts. */
-export const PUSH_WINDOW_BYTES = 1024 * 1024;
 /** Credit is also returned after this time, which shows the broker that the client is alive. */
 const CREDIT_INTERVAL_MS = 250;
 /** A client that was throttled is likely to be throttled again, so it sends no background request for this long. */
 const AFTER_THROTTLE_MS = 60_000;
 const LOWEST_ID = -(2 ** 31);
+
+/** The result of OpenPush. */
+export interface PushTerms {
+  /** The credit with which each subscription starts. */
+  readonly windowBytes: number;
+  readonly subscriptionsMax: number;
+  /** Whether the broker accepts background requests. */
+  readonly hasBackground: boolean;
+}
 
 export type ControlMessage = Encodable<(typeof PushControl)['request']>;
 
@@ -23,11 +30,10 @@ export class PushSubscriptions {
   #held: ControlMessage[] | undefined;
 
   constructor(
-    private readonly subscriptionsMax: number,
-    hasBackground: boolean,
+    private readonly terms: PushTerms,
     private readonly send: (message: ControlMessage, mayDefer: boolean) => void,
   ) {
-    this.#backgroundFromMs = hasBackground ? -Infinity : Infinity;
+    this.#backgroundFromMs = terms.hasBackground ? -Infinity : Infinity;
   }
 
   get size(): number {
@@ -35,7 +41,7 @@ export class PushSubscriptions {
   }
 
   get hasCapacity(): boolean {
-    return this.#byId.size < this.subscriptionsMax;
+    return this.#byId.size < this.terms.subscriptionsMax;
   }
 
   /** Whether the broker supports background requests, and would start one without delay. */
@@ -66,7 +72,7 @@ export class PushSubscriptions {
     request.respondedMs = nowMs;
     request.owedBytes += FRAME_SIZE_BYTES + frameBytes;
     // Deferring the credit of a half-used window would limit throughput to one window per timer.
-    const isUrgent = request.owedBytes >= PUSH_WINDOW_BYTES / 2;
+    const isUrgent = request.owedBytes >= this.terms.windowBytes / 2;
     if (!isUrgent && nowMs - request.creditedMs < CREDIT_INTERVAL_MS) return;
     if (request.isStopping || request.isBackground) return;
     this.#control({ subscriptionId: request.correlationId, creditBytes: request.owedBytes, stop: false }, !isUrgent);
