@@ -92,6 +92,8 @@ export class Writer {
 export class Reader {
   readonly violations: string[] = [];
   readonly readings: readonly Reading[];
+  /** The fetches and subscriptions that have timed out. A reader recovers from these, so they can hide a stall. */
+  timeouts = 0;
   readonly #client: KafkaClient;
 
   constructor(
@@ -101,7 +103,11 @@ export class Reader {
   ) {
     const { name, partitions, first } = topic;
     this.readings = Array.from({ length: partitions }, (_, at) => history.reading(host.name, first + at, 'assign'));
-    this.#client = host.client();
+    this.#client = host.client({
+      requestFailed: (api, _nodeId, { code }) => {
+        if (api === 'Fetch' && code === 'TIMED_OUT') this.timeouts += 1;
+      },
+    });
     const { random } = host.sim;
     const consumer = this.#client.consumer({
       reset: 'none',

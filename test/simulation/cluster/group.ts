@@ -80,6 +80,8 @@ export class Member {
   readonly violations: string[] = [];
   readonly #consumer: Consumer;
   readonly #ownerships = new Map<number, Reading>();
+  /** Whether it mostly relies on automatic commits, which its own commits then meet in flight. */
+  readonly #isAuto: boolean;
   #isLeaving = false;
 
   constructor(
@@ -88,12 +90,14 @@ export class Member {
     private readonly history: History,
   ) {
     const { random } = host.sim;
+    this.#isAuto = random.chance(50);
     this.#consumer = host.client().consumer({
       reset: 'earliest',
       push: host.usesPush,
       maxWaitMs: 1 + random.below(300),
       requestTimeoutMs: 1_500,
       maxPollRecords: 1 + random.below(20),
+      ...(this.#isAuto && { autoCommitIntervalMs: 100 + random.below(500) }),
     });
     void this.#join();
   }
@@ -152,7 +156,7 @@ export class Member {
         const ownerships = new Map(this.#ownerships);
         const records = await this.#consumer.poll(POLL_MS);
         for (const record of records) this.#handle(record, ownerships);
-        await this.#commit(records);
+        if (!this.#isAuto || this.host.sim.random.chance(25)) await this.#commit(records);
       } catch (reason) {
         if (!(reason instanceof KafkaError) && !this.#isLeaving)
           this.violations.push(`${this.host.name} failed: ${String(reason)}`);

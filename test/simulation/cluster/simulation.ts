@@ -5,7 +5,8 @@ import { LEASES_CONFIG, LEASE_STATE, hasLeases } from '../leases/environment.js'
 import { JOBS } from '../leases/job-ledger.js';
 import { LeaseWorkload } from '../leases/lease-workload.js';
 import { CallWorkload } from '../push/call-workload.js';
-import { hasCalls } from '../push/settings.js';
+import { Committer } from '../push/committer.js';
+import { hasCalls, hasCommitter } from '../push/settings.js';
 import { SimHost } from '../system/host.js';
 import { committedOffsets } from '../system/raw-requests.js';
 import { SimTimeoutError, Lifetime, Simulator } from '../simulator.js';
@@ -80,6 +81,7 @@ class ClusterSimulation {
   #transactions: TransactionWorkload | undefined;
   #leases: LeaseWorkload | undefined;
   #calls: CallWorkload | undefined;
+  #committer: Committer | undefined;
   #creating = 0;
   #nextHostId = 0;
   #lastPartitionBase = 0;
@@ -191,6 +193,8 @@ class ClusterSimulation {
     this.#addMember();
     const host = (kind: string): SimHost => this.#host(kind);
     if (hasCalls(this.options.seed)) this.#calls = new CallWorkload(host);
+    if (hasCommitter(this.options.seed))
+      this.#committer = new Committer(this.#host('committer', true), this.#topics[0]!.name);
     if (!hasTransactions('cluster', this.options.seed)) return;
     this.#transactions = new TransactionWorkload({ sim: this.#sim, machines: this.#nodes, host });
     await this.#sim.settle('the workload setup', this.#transactions.setUp(), START_MS_MAX);
@@ -311,12 +315,18 @@ class ClusterSimulation {
   async #awaitRecovery(): Promise<void> {
     await this.#endFaults();
     if (this.#transactions !== undefined) await this.#checkTransactions(this.#transactions);
-    await this.#until('the end of the faults', () => this.#calls?.pendingWork() ?? [], RECOVERY_MS_MAX);
+    await this.#until(
+      'the end of the faults',
+      () => (this.#calls ?? this.#committer)?.pendingWork() ?? [],
+      RECOVERY_MS_MAX,
+    );
     const last = this.#topics.map((topic) => new Reader(this.#host('last'), topic, this.#history));
     this.#readers.push(...last);
     this.#addMember();
     for (const topic of this.#topics) this.#writers[0]!.act(topic);
     await this.#until('the end of the faults', () => this.#laggingClients(), RECOVERY_MS_MAX);
+    for (const { host, timeouts } of last)
+      if (timeouts > 0) this.#violations.push(`a fetch of ${host.name} timed out after the faults had stopped`);
     await this.#checkCommits();
     const names = new Set(last.map(({ host }) => host.name));
     this.#violations.push(...findAnomalies(this.#history, names).map(({ kind, partition, text }) => `${kind} in ${partition}: ${text}`)); // prettier-ignore
@@ -422,7 +432,8 @@ class ClusterSimulation {
   }
 
   #clients(): readonly { readonly host: SimHost; readonly violations: string[] }[] {
-    return [...this.#writers, ...this.#readers, ...this.#members, ...(this.#calls?.processes ?? [])];
+    const others = this.#committer === undefined ? (this.#calls?.processes ?? []) : [this.#committer];
+    return [...this.#writers, ...this.#readers, ...this.#members, ...others];
   }
 
   #hosts(): readonly string[] {
@@ -430,9 +441,9 @@ class ClusterSimulation {
     return [...hosts, ...((this.#transactions ?? this.#leases)?.hosts ?? [])].map(({ name }) => name);
   }
 
-  #host(kind: string): SimHost {
+  #host(kind: string, usesPush?: boolean): SimHost {
     const { sim, network, brokers } = this.#env;
-    return new SimHost(sim, network, `${kind}${this.#nextHostId++}`, bootstrapOf(brokers));
+    return new SimHost(sim, network, `${kind}${this.#nextHostId++}`, bootstrapOf(brokers), usesPush);
   }
 
   #pick<T>(all: readonly T[]): T | undefined {

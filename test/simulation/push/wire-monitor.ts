@@ -4,6 +4,7 @@ import {
   DEFERRABLE_BIT,
   type Decoded,
   Fetch,
+  OffsetCommit,
   OpenPush,
   PushControl,
   type ReceivedRequest,
@@ -16,8 +17,11 @@ import {
 } from '@trunkline/protocol';
 import { ReceivedFrames } from '../../../libs/testing/src/broker/received-frames.js';
 import type { Simulator } from '../simulator.js';
+import { CreditMonitor } from './credit-monitor.js';
+import { Findings } from './findings.js';
 
 const LEADER_CHANGES: readonly string[] = ['NOT_LEADER_OR_FOLLOWER', 'FENCED_LEADER_EPOCH'];
+const COORDINATOR_CHANGES: readonly string[] = ['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS'];
 /** The positions of fields in a record batch. Its length counts the bytes after that field. */
 const BATCH = { length: 8, lengthEnd: 12, lastOffsetDelta: 23 };
 
@@ -25,6 +29,7 @@ type PartitionData = Decoded<(typeof Fetch)['response']>['responses'][number]['p
 
 interface Subscription {
   readonly request: ReceivedRequest;
+  readonly credit: CreditMonitor;
   /** By topic and partition, the offset after the last batch that was pushed. */
   readonly nextOffsets: Map<string, number>;
   /** The number of responses that had records. */
@@ -42,7 +47,7 @@ export function monitorPush(network: Network, sim: Simulator, host: string): Net
     listen: (address, accept) => network.listen(address, accept),
     connect: async (address, timeoutMs) => {
       const link = await network.connect(address, timeoutMs);
-      new MonitoredConnection(sim, host, connections).watch(link);
+      new MonitoredConnection(new Findings(sim, host), connections).watch(link);
       return link;
     },
   };
@@ -53,12 +58,12 @@ class MonitoredConnection {
   /** The ApiVersions request, until its response. */
   #handshake: ReceivedRequest | undefined;
   #brokerHasPush = false;
+  #windowBytes = 0;
   #hasDeferred = false;
   #hasFetched = false;
 
   constructor(
-    private readonly sim: Simulator,
-    private readonly host: string,
+    private readonly findings: Findings,
     /** The open connections of the same client. */
     private readonly connections: Set<MonitoredConnection>,
   ) {}
@@ -68,7 +73,9 @@ class MonitoredConnection {
     const [sent, received] = [new ReceivedFrames(), new ReceivedFrames()];
     this.connections.add(this);
     link.write = (chunks): void => {
-      for (const frame of sent.take(Buffer.concat(chunks))) this.#onRequest(decodeRequestHeader(frame));
+      const requests = [...sent.take(Buffer.concat(chunks))].map((frame) => decodeRequestHeader(frame));
+      for (const request of requests) this.#onRequest(request);
+      if (requests.length > 1) this.#onSharedWrite(requests);
       write(chunks);
     };
     link.open = (events): void =>
@@ -80,7 +87,8 @@ class MonitoredConnection {
         drained: () => events.drained(),
         closed: (reason) => {
           this.connections.delete(this);
-          if (this.#isStreaming) this.#record('connection lost mid-stream');
+          if (this.#isStreaming) this.findings.record('connection lost mid-stream');
+          if (this.#isCommitting) this.findings.record('connection lost during a background commit');
           events.closed(reason);
         },
       });
@@ -90,21 +98,48 @@ class MonitoredConnection {
     return [...this.#subscriptions.values()].some(({ deliveries }) => deliveries > 0);
   }
 
+  get #isCommitting(): boolean {
+    return [...this.#subscriptions.values()].some(({ request }) => request.api.key === OffsetCommit.key);
+  }
+
+  #onSharedWrite(requests: readonly ReceivedRequest[]): void {
+    const apis = new Set(requests.map(({ api }) => api.key));
+    const hasCommit = apis.delete(OffsetCommit.key);
+    const hasControl = apis.delete(PushControl.key);
+    if (apis.size === 0) return;
+    if (hasCommit) this.findings.record('background commit sent with another request');
+    if (hasControl) this.findings.record('credit sent with another request');
+  }
+
+  #onControl({ stop, subscriptionId, creditBytes }: Decoded<(typeof PushControl)['request']>): void {
+    const subscription = this.#subscriptions.get(subscriptionId);
+    subscription?.credit.returned(creditBytes);
+    if (!stop || subscription === undefined) return;
+    if (subscription.request.api.key === OffsetCommit.key) this.findings.record('background commit expedited');
+    else if (subscription.deliveries > 0) this.findings.record('subscription stopped mid-stream');
+  }
+
   #onRequest(request: ReceivedRequest): void {
-    const { api, correlationId, body } = request;
+    const { api, apiVersion, correlationId, body } = request;
     if (api.key === ApiVersions.key) this.#handshake = request;
-    else if (api.key === PushControl.key) {
-      const { stop, subscriptionId } = decodeRequestBody(PushControl, 0, body);
-      if (stop && this.#subscriptions.get(subscriptionId)?.deliveries) this.#record('subscription stopped mid-stream');
-    } else if (correlationId < 0) {
-      if (!this.#brokerHasPush) this.#violate('subscribed on a broker without the push path');
-      this.#subscriptions.set(correlationId, { request, nextOffsets: new Map(), deliveries: 0, hasFailed: false });
+    else if (api.key === OpenPush.key) this.#windowBytes = decodeRequestBody(OpenPush, apiVersion, body).windowBytes;
+    else if (api.key === PushControl.key) this.#onControl(decodeRequestBody(PushControl, apiVersion, body));
+    else if (correlationId < 0) {
+      if (!this.#brokerHasPush) this.findings.violate('subscribed on a broker without the push path');
+      const credit = new CreditMonitor(this.#windowBytes, this.findings);
+      this.#subscriptions.set(correlationId, {
+        request,
+        credit,
+        nextOffsets: new Map(),
+        deliveries: 0,
+        hasFailed: false,
+      });
     } else if ((correlationId & DEFERRABLE_BIT) !== 0 && !this.#hasDeferred) {
       this.#hasDeferred = true;
-      this.#record('deferrable acknowledgement');
+      this.findings.record('deferrable acknowledgement');
     } else if (api.key === Fetch.key && !this.#brokerHasPush && !this.#hasFetched) {
       this.#hasFetched = [...this.connections].some((other) => other.#isStreaming);
-      if (this.#hasFetched) this.#record('pushed by one broker and fetching from another');
+      if (this.#hasFetched) this.findings.record('pushed by one broker and fetching from another');
     }
   }
 
@@ -117,13 +152,26 @@ class MonitoredConnection {
     }
     if (id >= 0) return;
     const subscription = this.#subscriptions.get(id);
-    if (subscription === undefined) this.#violate(`received a frame of subscription ${id}, which does not exist`);
+    if (subscription === undefined)
+      this.findings.violate(`received a frame of subscription ${id}, which does not exist`);
     else if (frame.byteLength === SUBSCRIPTION_END_BYTES) this.#subscriptions.delete(id);
-    else if (subscription.request.api.key === Fetch.key) this.#onPushedFetch(subscription, frame);
+    else {
+      subscription.credit.pushed(frame);
+      if (subscription.request.api.key === Fetch.key) this.#onPushedFetch(subscription, frame);
+      else if (subscription.request.api.key === OffsetCommit.key) this.#onCommitted(subscription, frame);
+    }
+  }
+
+  #onCommitted({ request }: Subscription, frame: Uint8Array): void {
+    const { topics } = decodeResponse(OffsetCommit, request.apiVersion, frame).body;
+    const error = errorName(topics[0]?.partitions[0]?.errorCode ?? 0);
+    if (error === 'NONE') this.findings.record('background commit');
+    else if (COORDINATOR_CHANGES.includes(error)) this.findings.record('coordinator change during a background commit');
   }
 
   #onPushedFetch(subscription: Subscription, frame: Uint8Array): void {
-    if (subscription.hasFailed) this.#violate('received a response of a subscription that had reported an error');
+    if (subscription.hasFailed)
+      this.findings.violate('received a response of a subscription that had reported an error');
     const { responses } = decodeResponse(Fetch, subscription.request.apiVersion, frame).body;
     let hasRecords = false;
     for (const { topic, topicId, partitions } of responses) {
@@ -132,26 +180,20 @@ class MonitoredConnection {
         this.#onPartition(subscription, `${topic || topicId}/${partition.partitionIndex}`, partition);
       }
     }
-    if (hasRecords && ++subscription.deliveries === 2) this.#record('records pushed without a new fetch');
+    if (hasRecords && ++subscription.deliveries === 2) this.findings.record('records pushed without a new fetch');
   }
 
   #onPartition(subscription: Subscription, name: string, { errorCode, records }: PartitionData): void {
     subscription.hasFailed ||= errorCode !== 0;
-    if (subscription.nextOffsets.has(name) && LEADER_CHANGES.includes(errorName(errorCode)))
-      this.#record('leader change mid-stream');
+    if (subscription.nextOffsets.has(name) && LEADER_CHANGES.includes(errorName(errorCode))) {
+      this.findings.record('leader change mid-stream');
+      if (subscription.credit.hasWaited) this.findings.record('leader change after exhausted credit');
+    }
     for (const lastOffset of lastOffsetsOf(records ?? new Uint8Array(0))) {
       if (lastOffset < (subscription.nextOffsets.get(name) ?? 0))
-        this.#violate(`was pushed offset ${lastOffset} of ${name} twice in one subscription`);
+        this.findings.violate(`was pushed offset ${lastOffset} of ${name} twice in one subscription`);
       subscription.nextOffsets.set(name, lastOffset + 1);
     }
-  }
-
-  #record(situation: string): void {
-    this.sim.recordFault(situation, this.host);
-  }
-
-  #violate(rule: string): void {
-    this.sim.violations.push(`${this.host} ${rule}`);
   }
 }
 

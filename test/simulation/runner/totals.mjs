@@ -27,6 +27,10 @@ const PUSH_EVENTS = [
   'deferrable acknowledgement',
   'subscription stopped mid-stream',
   'connection lost mid-stream',
+  'response delivered in two ticks',
+  'response after exhausted credit',
+  'credit sent with another request',
+  'background commit',
 ];
 
 /** Faults that depend on the state of a run, so that a change to the product could silently stop them from occurring. */
@@ -38,6 +42,8 @@ const REQUIRED_FAULTS = {
     ...LEASE_EVENTS,
     ...PUSH_EVENTS,
     'leader change mid-stream',
+    'background commit expedited',
+    'coordinator change during a background commit',
     'pushed by one broker and fetching from another',
   ],
   system: [
@@ -48,6 +54,7 @@ const REQUIRED_FAULTS = {
     'flipped bit in a closed segment',
     ...TRANSACTION_EVENTS,
     ...PUSH_EVENTS,
+    'background commit sent with another request',
   ],
 };
 const SEEDS_FOR_ALL_FAULTS = 100;

@@ -86,7 +86,7 @@ export class BusProcess {
 
   #createBus(): Bus {
     const { ports, sim, name, bootstrap, usesPush } = this.host;
-    const { network, random } = ports;
+    const { random } = ports;
     const engine = new KafkaEngine(
       {
         brokers: bootstrap.split(','),
@@ -104,7 +104,7 @@ export class BusProcess {
         metadataMaxAgeMs: 5_000,
         fetchWaitMs: 1 + sim.random.below(500),
       },
-      { network, random, clock: ports.clock },
+      ports,
     );
     const limits = { inboxPartitions: BUS_PARTITIONS, concurrency: 1 + sim.random.below(6) };
     return new Bus({ service: this.service, engine, clock: ports.clock, random, limits, logger: ports.logger });

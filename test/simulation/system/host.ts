@@ -8,7 +8,7 @@ import {
 } from '@trunkline/client';
 import { crc32c } from '@trunkline/platform';
 import { type SimNetwork, SimRandom } from '@trunkline/testing';
-import { clientUsesPush } from '../push/settings.js';
+import { clientPushConfig, clientUsesPush } from '../push/settings.js';
 import { monitorPush } from '../push/wire-monitor.js';
 import { Lifetime, type Simulator } from '../simulator.js';
 
@@ -24,6 +24,9 @@ const CLIENT = {
   metadataMaxAgeMs: 5_000,
 };
 
+/** Any I/O can come before the next real tick. A long delay makes that likely here. */
+const TICK_US_MAX = 20_000;
+
 /** A client process on its own machine. It can crash at any moment, and then does nothing more. */
 export class SimHost {
   readonly lifetime = new Lifetime();
@@ -36,13 +39,20 @@ export class SimHost {
     readonly network: SimNetwork,
     readonly name: string,
     readonly bootstrap = BOOTSTRAP,
+    usesPush = clientUsesPush(sim.seed, name),
   ) {
     const random = new SimRandom(sim.random.below(2 ** 31));
     const clock = sim.clockOf(this.lifetime);
-    this.usesPush = clientUsesPush(sim.seed, name);
+    this.usesPush = usesPush;
     const ownNetwork = this.usesPush ? monitorPush(network.of(name), sim, name) : network.of(name);
-    this.ports = { network: ownNetwork, clock, random, crc32c, logger: sim.loggerOf(name) };
+    this.ports = { network: ownNetwork, clock, random, crc32c, logger: sim.loggerOf(name), defer: this.#defer };
   }
+
+  readonly #defer = (run: () => void): void => {
+    const { sim, name, lifetime } = this;
+    sim.recordFault('response delivered in two ticks', name);
+    sim.schedule(sim.random.below(TICK_US_MAX), 'second tick', lifetime, run);
+  };
 
   get alive(): boolean {
     return this.lifetime.alive;
@@ -53,7 +63,9 @@ export class SimHost {
   }
 
   client(observer: ClientObserver = {}): KafkaClient {
-    return new KafkaClient({ ...CLIENT, bootstrap: this.bootstrap, clientId: this.name, observer }, this.ports);
+    const { bootstrap, name, sim } = this;
+    const options = { ...CLIENT, ...clientPushConfig(sim.seed, name), bootstrap, clientId: name, observer };
+    return new KafkaClient(options, this.ports);
   }
 
   /** A producer that, with the push path, lets the broker defer its acknowledgements. */

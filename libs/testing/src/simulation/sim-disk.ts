@@ -217,7 +217,7 @@ export class SimDisk implements Disk {
 
   /** A full disk writes what fits, and then fails. */
   #write(inode: SimInode, at: number, chunks: readonly Uint8Array[]): void {
-    const room = this.capacityBytes - this.#usedBytes();
+    const room = this.capacityBytes === Infinity ? Infinity : this.capacityBytes - this.#usedBytes();
     const more = Math.max(0, at + byteLength(chunks) - inode.size);
     let left = more <= room ? Number.POSITIVE_INFINITY : byteLength(chunks) - (more - room);
     for (const chunk of chunks) {
