@@ -97,7 +97,7 @@ async function run(args: readonly string[]): Promise<void> {
     ...settings.identity,
     resources: { heapBytes, sockets },
     disk: new NodeDisk({ descriptorsMax: files }),
-    network: new NodeNetwork(),
+    network: new NodeNetwork({ plainBytes: true }),
     security: loadNodeSecurity,
     clock: nodeClock,
     random: nodeRandom,

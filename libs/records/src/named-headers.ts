@@ -35,7 +35,7 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
       const nameAt = spans[at]!;
       if (spans[at + 1] !== wanted.length || !matchesAt(bytes, nameAt, wanted)) continue;
       const length = Math.max(0, reader.varintAt(nameAt + wanted.length));
-      return bytes.subarray(reader.at, reader.at + length);
+      return new Uint8Array(bytes.buffer, bytes.byteOffset + reader.at, length);
     }
     return undefined;
   }

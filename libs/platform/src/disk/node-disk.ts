@@ -51,7 +51,7 @@ class NodeDiskFile implements DiskFile {
       if (count === 0) break;
       done += count;
     }
-    return new Uint8Array(bytes.buffer, 0, done); // Not a Buffer, so that readers see one type of bytes.
+    return bytes.subarray(0, done);
   }
 
   #readOnce(into: Buffer, from: number, at: number): Promise<number> {

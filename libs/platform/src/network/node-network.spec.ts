@@ -250,3 +250,17 @@ describe('small chunks', () => {
     expect(merged[1]).toBe(chunks[2]);
   });
 });
+
+describe('the type of received bytes', () => {
+  it.each([
+    ['Buffer by default', {}, true],
+    ['plain with plainBytes', { plainBytes: true }, false],
+  ])('is %s', async (_, options, isBuffer) => {
+    const [left, right] = await pair(new NodeNetwork(options));
+    for (const side of [left, right]) side.link.write([pattern(10)]);
+    for (const side of [left, right]) {
+      await side.until(() => side.bytes === 10);
+      expect(Buffer.isBuffer(side.views[0])).toBe(isBuffer);
+    }
+  });
+});

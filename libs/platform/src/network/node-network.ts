@@ -2,7 +2,7 @@ import net from 'node:net';
 import type { Address, ConnectOptions, Link, Listener, Network } from '@trunkline/kernel';
 import { listenForSockets, remoteOf } from './listen.js';
 import { NodeLink } from './node-link.js';
-import { SharedSlab, Slab } from './slab.js';
+import { type CreateView, SharedSlab, Slab, bufferView, plainView } from './slab.js';
 import { adopt, receivesIntoSlabs } from './slab-receive.js';
 
 export interface NodeNetworkOptions {
@@ -10,26 +10,37 @@ export interface NodeNetworkOptions {
   readonly receive?: 'slab' | 'data';
   /** Outgoing connections send TCP keep-alive probes after being silent for this long. Default: no probes. */
   readonly keepAliveMs?: number | undefined;
+  /**
+   * Passes slabs on as plain `Uint8Array`s. Code that sees both types of bytes is slower, and V8 discards its optimized
+   * version when the second type first arrives. Default: `Buffer`s, on which users of a client may rely.
+   */
+  readonly plainBytes?: boolean;
 }
 
 /** TCP and Unix sockets. `localhost` listens on 127.0.0.1 and, where the machine has it, on ::1. */
 export class NodeNetwork implements Network {
   readonly #receive: 'slab' | 'data';
   readonly #keepAliveMs: number | undefined;
+  readonly #viewOf: CreateView;
 
   constructor(options: NodeNetworkOptions = {}) {
     this.#receive = options.receive ?? 'slab';
     this.#keepAliveMs = options.keepAliveMs;
+    this.#viewOf = options.plainBytes === true ? plainView : bufferView;
   }
 
   async listen(address: Address, accept: (link: Link) => void): Promise<Listener> {
     const slabs = this.#receive === 'slab' && (await receivesIntoSlabs());
-    return listenForSockets(address, (socket) => acceptSocket(socket, slabs, accept), slabs);
+    return listenForSockets(
+      address,
+      (socket) => acceptSocket(socket, slabs ? new Slab(this.#viewOf) : undefined, accept),
+      slabs,
+    );
   }
 
   connect(address: Address, timeoutMs: number, { borrows = false, room }: ConnectOptions = {}): Promise<Link> {
     return new Promise((resolve, reject) => {
-      const slab = borrows ? new SharedSlab(room) : new Slab();
+      const slab = borrows ? new SharedSlab(room) : new Slab(this.#viewOf);
       let link: NodeLink | undefined;
       const socket = net.connect({
         ...address,
@@ -62,9 +73,8 @@ export class NodeNetwork implements Network {
   }
 }
 
-function acceptSocket(accepted: net.Socket, slabs: boolean, accept: (link: Link) => void): void {
+function acceptSocket(accepted: net.Socket, slab: Slab | undefined, accept: (link: Link) => void): void {
   const remote = remoteOf(accepted);
-  const slab = slabs ? new Slab() : undefined;
   let link: NodeLink | undefined;
   const adopted =
     slab === undefined

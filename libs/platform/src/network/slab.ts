@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { type ConnectOptions, EMPTY_BYTES } from '@trunkline/kernel';
 
 /** The memory cost of an idle connection. */
@@ -7,15 +8,18 @@ const GROWTH = 8;
 /** The limit on one socket read, so that other sockets are not starved. */
 const READ_BYTES_MAX = 256 * 1024;
 
+export type CreateView = (memory: ArrayBuffer, at: number, length: number) => Uint8Array;
+
+export const plainView: CreateView = (memory, at, length) => new Uint8Array(memory, at, length);
+
+export const bufferView: CreateView = (memory, at, length) => Buffer.from(memory, at, length);
+
 /**
  * A buffer that a socket reads into, whose contents are passed on without copying.
  *
  * Each read follows the previous one in memory that has never been handed out, so receivers may keep views
  * indefinitely. An old slab is garbage collected once no view refers to it. Pooling slabs would save a few percent of a
  * busy receiver's time, but every holder of a view would have to release it.
- *
- * The views are plain `Uint8Array`s like all other bytes. Code that sees `Buffer`s too is slower, and V8 discards its
- * optimized version when the second type first arrives.
  */
 export class Slab {
   #memory = uninitializedMemory(SLAB_BYTES_MIN);
@@ -24,6 +28,8 @@ export class Slab {
   #wasFilled = false;
   #buffer = new Uint8Array(this.#memory);
 
+  constructor(private readonly viewOf: CreateView) {}
+
   /** Returns the buffer for the next read. */
   nextBuffer(): Uint8Array {
     return this.#buffer;
@@ -31,7 +37,7 @@ export class Slab {
 
   /** Returns the `count` bytes that were just read, and prepares the buffer for the next read. */
   take(count: number): Uint8Array {
-    const bytes = new Uint8Array(this.#memory, this.#at, count);
+    const bytes = this.viewOf(this.#memory, this.#at, count);
     if (count === this.#buffer.length) this.#wasFilled = true;
     this.#at += count;
     if (this.#size - this.#at < this.#size / 16) this.#renew();
@@ -67,7 +73,7 @@ export class SharedSlab {
   constructor(private readonly supplyBuffer: ConnectOptions['room']) {}
 
   nextBuffer(): Uint8Array {
-    this.#buffer = this.supplyBuffer?.() ?? (shared ??= new Uint8Array(uninitializedMemory(SHARED_BYTES)));
+    this.#buffer = this.supplyBuffer?.() ?? (shared ??= Buffer.allocUnsafeSlow(SHARED_BYTES));
     return this.#buffer;
   }
 
