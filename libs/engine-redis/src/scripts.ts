@@ -45,7 +45,8 @@ while at <= size do
     redis.call('ZADD', KEYS[3], due_ms, order .. cmsgpack.pack({ unpack(fields, 1, count) }))
   else
     seq = seq + 1
-    local entry = text(seq) .. time
+    -- An integer is faster to format than a float, but has only 32 bits on some platforms.
+    local entry = string.format(seq < 2147483648 and '%d%s' or '%.0f%s', seq, time)
     if not redis.call('XADD', KEYS[1], 'NOMKSTREAM', entry, unpack(fields, 1, count)) then
       restore_groups(KEYS[1], KEYS[6], seq - 1)
       redis.call('XADD', KEYS[1], entry, unpack(fields, 1, count))

@@ -91,6 +91,17 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
     expect(valueOf(seen[1]!)).toBe('same');
   });
 
+  it('keep their offsets beyond 32 bits', async () => {
+    const { server, seen, send, run } = await pausedMember();
+    const firsts = [2 ** 31 - 2, 2 ** 40];
+    for (const first of firsts) {
+      server.cli('set', END, String(first));
+      await send(['1', '2', '3'].map(jobOf));
+    }
+    expect((await run(6)).join('')).toBe('123123');
+    expect(seen.map(({ offset }) => offset)).toEqual(firsts.flatMap((first) => [first, first + 1, first + 2]));
+  });
+
   it('are ignored once other jobs have their offsets', async () => {
     const { server, send, run } = await pausedMember();
     await send(numbered('lost', 3).map(jobOf));
