@@ -309,6 +309,18 @@ describe('a shard whose log', () => {
     expect(runtime.unanswered).toBe(1);
   });
 
+  it('times out counts from the start of that append, not of an earlier one', async () => {
+    await commit(1);
+    clock.advance(3_000);
+    log.held = true;
+    const slow = commit(5);
+    await settle();
+    clock.advance(4_999);
+    expect(await isPending(slow)).toBe(true);
+    clock.advance(1);
+    await expect(slow).rejects.toMatchObject({ code: 'COORDINATOR_NOT_AVAILABLE' });
+  });
+
   it("times out also fails the followers that wait for the leader's assignment", async () => {
     const { memberId, generation } = await join('leader');
     await sync(memberId, generation);
