@@ -1,4 +1,4 @@
-import { type Consumer, type KafkaClient, KafkaError, type Producer } from '@trunkline/client';
+import { type Consumer, type KafkaClient, KafkaError, PUSH_CONNECTION, type Producer } from '@trunkline/client';
 import { fromUtf8 } from '@trunkline/kernel';
 import type { History, Reading } from '../../e2e/cluster/history.js';
 import type { SimHost } from '../system/host.js';
@@ -106,6 +106,10 @@ export class Reader {
     this.#client = host.client({
       requestFailed: (api, _nodeId, { code }) => {
         if (api === 'Fetch' && code === 'TIMED_OUT') this.timeouts += 1;
+      },
+      // An overdue subscription closes a silent connection, and then fails with DISCONNECTED.
+      disconnected: (_nodeId, name, { code }) => {
+        if (name === PUSH_CONNECTION && code === 'TIMED_OUT') this.timeouts += 1;
       },
     });
     const { random } = host.sim;
