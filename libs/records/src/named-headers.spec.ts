@@ -15,6 +15,16 @@ const value = fc.option(fc.uint8Array({ maxLength: 100, size: 'max' }));
 const headers = fc.array(fc.record({ key: name, value }));
 
 describe('headers by name', () => {
+  it('are plain Uint8Arrays also in a Buffer, so that `slice` copies them', () => {
+    const built = buildBatch([{ headers: [{ key: 'a', value: Uint8Array.of(1) }] }], { crc32c: () => 0 });
+    const batch = RecordBatch.parse(Buffer.from(built));
+    const cursor = new RecordCursor(batch, batch.recordBytes(undefined));
+    cursor.next();
+    const read = new NamedHeaders(cursor.bytes, cursor.headersAt, cursor.end);
+    read.get('a')!.slice().fill(0);
+    expect([...read.get('a')!]).toEqual([1]);
+  });
+
   it('behave like a Map, before and after iteration', () => {
     const property = fc.property(headers, fc.array(name), (written, others) => {
       const map = new Map(written.map((header) => [header.key, header.value ?? new Uint8Array()]));
