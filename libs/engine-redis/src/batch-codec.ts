@@ -6,10 +6,10 @@ import { ValueReader } from './value-reader.js';
 /*
  * A batch is the argument of `APPEND`, and a small one is also the content of its notification. It is never stored.
  *
- * It is a MessagePack array that starts with five values: the batch number, the sender, the retention in ms, the number
- * of messages if the batch is pushed (else 0), and the keys of a pushed batch. Each message then has its field count,
- * its due time, its dedupe window and ID, pairs of a field number and a field, and 0. Most headers repeat, so a message
- * lists only the fields that differ from those of the previous message.
+ * It is a MessagePack array that starts with six values: the batch number, the sender, the retention in ms, the
+ * database, the number of messages if the batch is pushed (else 0), and the keys of a pushed batch. Each message then
+ * has its field count, its due time, its dedupe window and ID, pairs of a field number and a field, and 0. Most headers
+ * repeat, so a message lists only the fields that differ from those of the previous message.
  */
 
 /**
@@ -23,6 +23,7 @@ export interface BatchHead {
   readonly number: number;
   readonly sender: string;
   readonly retentionMs: number;
+  readonly database: number;
   readonly isPushed: boolean;
 }
 
@@ -34,10 +35,10 @@ export interface BatchMessage {
 }
 
 export function encodeBatch(
-  { number, sender, retentionMs, isPushed }: BatchHead,
+  { number, sender, retentionMs, database, isPushed }: BatchHead,
   batch: readonly BatchMessage[],
 ): Buffer {
-  const values: Packable[] = [String(number), sender, String(retentionMs)];
+  const values: Packable[] = [String(number), sender, String(retentionMs), database];
   values.push(isPushed ? batch.length : 0, isPushed ? packKeys(batch) : '');
   let previous: BatchMessage['fields'] = [];
   for (const { fields, notBeforeMs, dedupe } of batch) {
@@ -75,18 +76,18 @@ export interface PushedBatch {
   deliveries(channel: string, partition: number): readonly Delivery[];
 }
 
-/** Whether a notification contains a batch. */
-export function isBatch(notification: Buffer): boolean {
-  return notification[0] === PUSH_MARKER.charCodeAt(0);
-}
-
-/** Decodes what `APPEND` publishes: the marker, the offset and the time as MessagePack integers, and the batch. */
-export function pushedBatch(notification: Buffer): PushedBatch {
+/**
+ * Decodes what `APPEND` publishes: the marker, the offset and the time as MessagePack integers, and the batch. Returns
+ * undefined for any other notification, and for a batch of another database: all databases share the pub/sub channels.
+ */
+export function pushedBatch(notification: Buffer, database: number): PushedBatch | undefined {
+  if (notification[0] !== PUSH_MARKER.charCodeAt(0)) return undefined;
   const reader = new ValueReader(notification, PUSH_MARKER.length);
   const from = reader.integer();
   const timestampMs = reader.integer();
   reader.count();
   for (let skipped = 0; skipped < SENDER_VALUES; skipped++) reader.skip();
+  if (reader.integer() !== database) return undefined;
   const count = reader.integer();
   const keys = reader.string();
   const deliveries = (channel: string, partition: number): Delivery[] => {

@@ -96,7 +96,14 @@ export class PartitionWriter {
     const { log, end, due, ids, groups, base } = this.keys;
     // In a cluster, every node receives every notification, so batches are not pushed.
     const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0;
-    const head = { number: this.#batchNumber, sender: this.sender, retentionMs: streamTtlMs(this.config), isPushed };
+    const { database } = writes;
+    const head = {
+      number: this.#batchNumber,
+      sender: this.sender,
+      retentionMs: streamTtlMs(this.config),
+      database,
+      isPushed,
+    };
     const append = this.config.isEssential ? APPEND_WHEN_FULL : APPEND;
     await writes.run(append, [log, end, due, `${base}:sender:${this.sender}`, ids, groups], [encodeBatch(head, batch)]);
     this.#backoff.reset();

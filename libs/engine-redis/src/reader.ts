@@ -6,7 +6,7 @@ import { type Cursor, reportTruncation } from './cursor.js';
 import { deliveryOf } from './delivery.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
-import { type PushedBatch, isBatch, pushedBatch } from './batch-codec.js';
+import { type PushedBatch, pushedBatch } from './batch-codec.js';
 import { PROMOTE_DELAYED, REWIND } from './scripts.js';
 
 /** The size of a read. It adapts to the size of the previous messages. */
@@ -116,8 +116,8 @@ export class PartitionReader {
   /** A notification is a batch, `delayed`, or empty if there are new messages to read. Undefined is a periodic poll. */
   #onNotification(notification: Buffer | undefined): void {
     const needsCheck = notification === undefined || notification.equals(DELAYED);
-    if (!needsCheck && isBatch(notification) && this.#pushed.length < MAX_PUSHED_BATCHES)
-      this.#pushed.push(pushedBatch(notification));
+    const batch = notification && pushedBatch(notification, this.context.reads.database);
+    if (batch !== undefined && this.#pushed.length < MAX_PUSHED_BATCHES) this.#pushed.push(batch);
     else if (!needsCheck) this.#hasMore = true;
     this.read(needsCheck);
   }

@@ -31,7 +31,7 @@ if not redis.acl_check_cmd('PUBLISH', KEYS[1], '') then
     .. string.match(KEYS[1], '^[^{]*') .. '*)')
 end
 local now, seq = now_ms(), end_of(KEYS[2])
-local before, delayed_count, at, size, time, fields = seq, 0, 6, #args, '-' .. text(now), {}
+local before, delayed_count, at, size, time, fields = seq, 0, 7, #args, '-' .. text(now), {}
 while at <= size do
   local count, due_ms, dedupe, window, id = args[at], args[at + 1], args[at + 2]
   at = at + 3
@@ -59,7 +59,7 @@ if seq > before then
   expire(KEYS[1], KEYS[3], args[3])
 end
 local notification = delayed_count > 0 and 'delayed' or ''
-if seq > before and seq - before == args[4] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
+if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
 redis.call('PUBLISH', KEYS[1], notification)
 return delayed_count`;
 

@@ -62,6 +62,22 @@ describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
     }
   });
 
+  it('do not reach the readers of another database', async () => {
+    await startReader('shared', { clock: new ManualClock() });
+    const other = redis({ url: `${server.url}/1` });
+    const messageOf = (value: string) => [{ channel: 'shared', value: Buffer.from(value), headers: new Map() }];
+    await other.start();
+    await other.ensure([{ channel: 'shared', partitions: 1 }]);
+    await other.publish(messageOf('foreign'));
+    await engine.publish(messageOf('first'));
+    await until('one message has arrived', () => seen.length === 1);
+    await other.publish(messageOf('foreign'));
+    await other.close();
+    await engine.publish(messageOf('second'));
+    await until('another has arrived', () => seen.length === 2);
+    expect(seen.map(({ value }) => String(value))).toEqual(['first', 'second']);
+  });
+
   it('are fetched once and in order when their notification is lost', async () => {
     await startReader('lossy');
     const count = 3_000;

@@ -28,6 +28,11 @@ export class Connection {
     this.client.on('close', () => (this.#lastError ??= 'the connection was closed'));
   }
 
+  /** The number of the selected database. A cluster has only one. */
+  get database(): number {
+    return 'nodes' in this.client ? 0 : (this.client.options.db ?? 0);
+  }
+
   /** Why the connection is unusable, if it is. */
   get lastError(): string | undefined {
     return this.#lastError === undefined ? undefined : `Redis at ${this.settings.where}: ${this.#lastError}`;

@@ -1,5 +1,6 @@
 import { type Settlement, TrunklineError } from '@trunkline/bus/engine';
 import { type Timer, asError } from '@trunkline/kernel';
+import { pushedBatch } from '../batch-codec.js';
 import { type ChannelConfig, streamTtlMs } from '../channels.js';
 import { type RedisContext, partitionName } from '../context.js';
 import { type Cursor, reportTruncation } from '../cursor.js';
@@ -89,13 +90,13 @@ export class LeasedPartition {
 
   /** Resolves once it is subscribed to notifications. */
   async start(): Promise<void> {
-    const { notifications } = this.context;
+    const { notifications, reads } = this.context;
     const onAppend = (notification: Buffer | undefined): void => {
       if (notification === undefined) {
         this.#pushed.clear(); // A busy or paused member must not keep jobs that others have long finished.
         return this.#schedule({ delays: true, index: true, claims: true });
       }
-      this.#pushed.notified(notification);
+      this.#pushed.notified(pushedBatch(notification, reads.database));
       if (notification.equals(DELAYED)) this.#schedule({ delays: true });
       this.#announce();
     };

@@ -1,6 +1,6 @@
 import type { Delivery } from '@trunkline/bus/engine';
 import { invariant } from '@trunkline/kernel';
-import { type PushedBatch, isBatch, pushedBatch } from '../batch-codec.js';
+import type { PushedBatch } from '../batch-codec.js';
 import { type Packable, packValues } from '../pack-values.js';
 
 /** A claim reads one stream entry to verify a batch, so a smaller batch saves too little. */
@@ -44,9 +44,9 @@ export class PushedJobs {
     private readonly partition: number,
   ) {}
 
-  /** Must be called for every notification about new jobs. */
-  notified(notification: Buffer): void {
-    const batch = (this.#latest = isBatch(notification) ? pushedBatch(notification) : undefined);
+  /** Must be called for every notification about new jobs, with its batch if it has one. */
+  notified(batch: PushedBatch | undefined): void {
+    this.#latest = batch;
     if (batch === undefined) return;
     const last = this.#kept.at(-1)?.batch;
     if (last !== undefined && batch.from < last.from + last.count) this.clear(); // The log was truncated.
