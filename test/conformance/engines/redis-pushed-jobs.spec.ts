@@ -55,7 +55,7 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
       );
       return seen.map(({ value }) => fromUtf8(value ?? utf8('')).trim());
     };
-    return { server, clock, member, seen, send, run };
+    return { server, engine, clock, member, seen, send, run };
   }
 
   it('are delivered intact without being read from the stream', async () => {
@@ -89,6 +89,22 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
     );
     seen[0]!.value!.fill(0);
     expect(valueOf(seen[1]!)).toBe('same');
+  });
+
+  it('are retried with their original bytes', async () => {
+    const { engine, send } = await pausedMember();
+    const values: string[] = [];
+    const deliver: Deliver = async (delivery) => {
+      values.push(valueOf(delivery));
+      delivery.value!.fill(0x78);
+      if (values.length === 1) throw new RedeliverAfter(0);
+    };
+    const member = await engine.subscribe({ ...LEASING, concurrency: 1, paused: true }, deliver);
+    fixture.defer(() => member.close(0));
+    await send(['1', '2', '3', '4', '5'].map(jobOf));
+    member.resume();
+    await until('all have run', () => values.length === 6);
+    expect(values.toSorted().join('')).toBe('112345');
   });
 
   it('keep their offsets beyond 32 bits', async () => {

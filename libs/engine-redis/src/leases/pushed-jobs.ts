@@ -84,6 +84,8 @@ export class PushedJobs {
     invariant(kept !== undefined && offset >= kept.batch.from, 'a claim omits only the jobs that it was offered');
     kept.deliveries ??= kept.batch.deliveries(this.channel, this.partition);
     kept.unclaimed -= 1;
-    return kept.deliveries[offset - kept.batch.from]!;
+    const delivery = kept.deliveries[offset - kept.batch.from]!;
+    // A handler may change its payload in place, and a retry may take the job from this batch again.
+    return { ...delivery, value: delivery.value && Buffer.from(delivery.value) };
   }
 }
