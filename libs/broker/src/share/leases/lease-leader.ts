@@ -251,7 +251,7 @@ export class LeaseLeader implements PartitionWatcher {
     this.#isWaking = true;
     soon(() => {
       this.#isWaking = false;
-      for (const wake of [...this.#waiters.keys()]) if (this.#waiters.get(wake) === true && this.#hasRecords()) wake();
+      for (const [wake, wantsRecords] of Array.from(this.#waiters)) if (wantsRecords && this.#hasRecords()) wake();
     });
   }
 
