@@ -40,11 +40,19 @@ async function startEngine(network = new HoldingNetwork()): Promise<KafkaEngine>
 function rejectCommits(engine: KafkaEngine): () => void {
   const { cluster } = engine.native();
   const ask = cluster.ask.bind(cluster);
+  const push = cluster.push!;
+  const { sendInBackground } = push;
+  const error = new KafkaError('GROUP_AUTHORIZATION_FAILED', 'not authorized');
   cluster.ask = (target, api, ...rest) =>
-    api.key === OffsetCommit.key
-      ? Promise.reject(new KafkaError('GROUP_AUTHORIZATION_FAILED', 'not authorized'))
-      : ask(target, api, ...rest);
-  return () => void (cluster.ask = ask);
+    api.key === OffsetCommit.key ? Promise.reject(error) : ask(target, api, ...rest);
+  push.sendInBackground = (_nodeId, _api, _body, _options, listener) => {
+    queueMicrotask(() => listener.ended(error));
+    return { stop() {} };
+  };
+  return () => {
+    cluster.ask = ask;
+    push.sendInBackground = sendInBackground;
+  };
 }
 
 it('a rejected commit is reported while it keeps messages from starting', async () => {

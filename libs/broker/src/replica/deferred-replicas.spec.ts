@@ -106,6 +106,8 @@ describe('a broker that opens logs after it has started', () => {
     client.close();
     await valuesOf(send, 'orders', 0);
     disk.release();
+    // Nothing acknowledges the record, so a fetch may be served before it is written.
+    await until('the record is readable', async () => (await valuesOf(send, 'slow', 0)).length === 3);
     expect(await valuesOf(send, 'slow', 0)).toEqual(['a', 'b', 'c']);
   });
 
