@@ -41,7 +41,7 @@ function rejectCommits(engine: KafkaEngine): () => void {
   const { cluster } = engine.native();
   const ask = cluster.ask.bind(cluster);
   const push = cluster.push!;
-  const { sendInBackground } = push;
+  const sendInBackground = push.sendInBackground.bind(push);
   const error = new KafkaError('GROUP_AUTHORIZATION_FAILED', 'not authorized');
   cluster.ask = (target, api, ...rest) =>
     api.key === OffsetCommit.key ? Promise.reject(error) : ask(target, api, ...rest);
