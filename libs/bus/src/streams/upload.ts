@@ -115,13 +115,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     headers.set(HEADER.deadline, utf8(String(Math.ceil(clock.nowMs() + spec.timeoutMs))));
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
     const key = keyBytes(spec.options.key);
-    const message = {
-      channel: call.name,
-      ...(key !== undefined && { key }),
-      value,
-      headers,
-      deferAck: mayDeferAck(value),
-    };
+    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
     checkMessage(message, this.deps.limits);
     this.deps.flowIds.addTo(message, this.#cause);
     this.#isRequestSent = true;

@@ -114,7 +114,7 @@ export interface ClusterPush {
     listener: PushListener<A>,
   ): PushSubscription;
   /**
-   * Sends a request that nobody is waiting for, as a subscription that runs once. Brokers accept only OffsetCommit.
+   * Sends a request that no caller waits for, as a subscription that runs once. Brokers accept only OffsetCommit.
    *
    * The request and a successful response each wait briefly for another frame on the connection; `stop` ends that wait.
    * If the subscription ends without a response or an error, the request has not run.
