@@ -31,11 +31,15 @@ export class TokenCheck {
     return `${cookieName(request, mountPath)}=${this.#session}; Path=/; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`;
   }
 
-  require(request: IncomingMessage, mountPath: string): void {
+  accepts(request: IncomingMessage, mountPath: string): boolean {
     const bearer = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1];
-    if (bearer !== undefined && isEqual(bearer, this.token)) return;
+    if (bearer !== undefined && isEqual(bearer, this.token)) return true;
     const expected = `${cookieName(request, mountPath)}=${this.#session}`;
-    if (request.headers.cookie?.split(';').some((cookie) => isEqual(cookie.trim(), expected))) return;
+    return request.headers.cookie?.split(';').some((cookie) => isEqual(cookie.trim(), expected)) ?? false;
+  }
+
+  require(request: IncomingMessage, mountPath: string): void {
+    if (this.accepts(request, mountPath)) return;
     throw new HttpError(401, "Open the console's login link, or send its token as Authorization: Bearer <token>.");
   }
 }

@@ -42,6 +42,7 @@ export class Api {
   readonly #monitor: BrokerMonitor;
   #routes: readonly Route[] | undefined;
   #openStreams = 0;
+  #isPrefetching = false;
 
   constructor(
     private readonly context: ConsoleContext,
@@ -53,7 +54,7 @@ export class Api {
   /** Rejects if it has not responded. */
   async respond(exchange: ApiExchange): Promise<void> {
     const { request, response, path, query } = exchange;
-    const { target, isReadOnly, createRoutes } = this.settings;
+    const { target, isReadOnly } = this.settings;
     const { method = 'GET' } = request;
     if (method === 'POST' && isReadOnly) throw new HttpError(403, 'The console is read-only.');
     const aborted = new AbortController();
@@ -72,8 +73,7 @@ export class Api {
       }
       if (outage !== null) throw unreachable(outage, false);
       stopWatching = this.#monitor.onOutage((next) => aborted.abort(unreachable(next, method === 'POST')));
-      // The routes are created only now, because they need a connected engine.
-      const { route, params } = matchRoute((this.#routes ??= createRoutes(this.context)), method, path);
+      const { route, params } = this.#match(method, path);
       const input = { params, query, body: undefined, signal };
       if (route.kind === 'stream') await this.#stream(route, input, response);
       else if (route.kind === 'query') sendJson(response, 200, await this.#query(route, input, aborted));
@@ -82,6 +82,27 @@ export class Api {
       stopWatching();
       this.context.signal.removeEventListener('abort', close);
     }
+  }
+
+  /** Runs a query and discards its result, so that a request that follows finds the data loaded. Never rejects. */
+  async prefetch(path: string): Promise<void> {
+    if (this.#isPrefetching) return;
+    this.#isPrefetching = true;
+    try {
+      const { signal } = this.context;
+      if ((await this.#monitor.outage()) !== null || signal.aborted) return;
+      const { route, params } = this.#match('GET', path);
+      await route.handle({ params, query: new URLSearchParams(), body: undefined, signal });
+    } catch {
+      // The request that follows reports the error.
+    } finally {
+      this.#isPrefetching = false;
+    }
+  }
+
+  /** The routes are created on first use, because they need a connected engine. */
+  #match(method: string, path: string): ReturnType<typeof matchRoute> {
+    return matchRoute((this.#routes ??= this.settings.createRoutes(this.context)), method, path);
   }
 
   async #query(route: QueryRoute, input: RouteRequest, aborted: AbortController): Promise<unknown> {

@@ -200,3 +200,19 @@ it('fails waiting and new requests while the broker is unreachable, and recovers
   isDown = false;
   await until('requests succeed', async () => (await served.request('/queues/a')).ok);
 });
+
+it('loads the overview while a logged-in browser loads the first page, and for nobody else', async () => {
+  const loads: ((reason: Error) => void)[] = [];
+  const handle = () => new Promise((_, reject) => loads.push(reject));
+  await start({ routes: () => [{ kind: 'query', path: '/overview', handle }] });
+  const statuses = [await statusOf('/'), await statusOf('/queues', bearer()), await statusOf('/api/status', bearer())];
+  expect([statuses, loads.length]).toEqual([[200, 200, 200], 0]);
+
+  await Promise.all([send('/', bearer()), send('/', bearer())]);
+  await send('/api/status', bearer());
+  expect(loads).toHaveLength(1);
+
+  loads[0]!(new Error('denied'));
+  expect(await statusOf('/', bearer())).toBe(200);
+  await until('a second load', () => loads.length === 2);
+});

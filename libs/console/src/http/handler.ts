@@ -120,7 +120,11 @@ export class ConsoleHandler {
     if (method !== 'GET' && method !== 'HEAD')
       throw new HttpError(405, `This path does not accept ${method} requests.`);
     if (this.#tokens === undefined || !query.has('token')) {
-      return await this.#page.send(request, response, mountPath, path);
+      await this.#page.send(request, response, mountPath, path);
+      const isFirstPage = path === '' || path === '/';
+      // The browser takes about as long to start the page as the server takes to check a large cluster.
+      if (isFirstPage && (this.#tokens?.accepts(request, mountPath) ?? true)) void this.#api.prefetch('/overview');
+      return;
     }
     logIn(query.get('token'));
     query.delete('token');

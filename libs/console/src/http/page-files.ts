@@ -1,10 +1,9 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { gzip } from 'node:zlib';
+import { gzipSync } from 'node:zlib';
 import { HttpError } from '../core/route.js';
 
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
@@ -49,7 +48,7 @@ export class PageFiles {
       response.end(html.replaceAll('"./assets/', `"${root}assets/`));
       return;
     }
-    const { plain, compressed } = await this.#asset(directory, path);
+    const { plain, compressed } = this.#asset(directory, path);
     const isCompressed = /\bgzip\b(?!;q=0(?![.\d]))/.test(String(request.headers['accept-encoding']));
     const body = isCompressed ? compressed : plain;
     response.writeHead(200, {
@@ -62,12 +61,16 @@ export class PageFiles {
     response.end(body);
   }
 
-  async #asset(directory: string, path: string): Promise<Asset> {
+  /**
+   * Each file is read and compressed once, in a few milliseconds. The asynchronous calls take dozens of event-loop ticks,
+   * and each of them would wait for the checks that start with the first page.
+   */
+  #asset(directory: string, path: string): Asset {
     const cached = this.#assets.get(path);
     if (cached !== undefined) return cached;
     if (!ASSET_PATH.test(path) || !existsSync(join(directory, path))) throw new HttpError(404, 'No such file.');
-    const plain = await readFile(join(directory, path));
-    const asset = { plain, compressed: await promisify(gzip)(plain, { level: 4 }) };
+    const plain = readFileSync(join(directory, path));
+    const asset = { plain, compressed: gzipSync(plain, { level: 4 }) };
     this.#assets.set(path, asset);
     return asset;
   }

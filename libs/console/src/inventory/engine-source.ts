@@ -2,7 +2,15 @@ import { type Delivery, type InspectedChannel, busTopics, readHistory } from '@t
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
-import { type ClusterState, type DelayedJobs, type LogRange, type Source, sum } from './source.js';
+import {
+  type ClusterState,
+  type DelayedJobs,
+  type EndOffsets,
+  type LogRange,
+  type Source,
+  sum,
+  sumEnds,
+} from './source.js';
 
 /** The source for engines without brokers, such as Redis and the memory engine. */
 export class EngineSource implements Source {
@@ -31,6 +39,10 @@ export class EngineSource implements Source {
 
   async withOffsets(topics: readonly TopicView[]): Promise<readonly TopicView[]> {
     return topics;
+  }
+
+  async endOffsets({ takenAtMs, topics }: ClusterState): Promise<EndOffsets> {
+    return { takenAtMs, ends: sumEnds(topics.values(), (_, { end }) => end) };
   }
 
   async *read(ranges: readonly LogRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {

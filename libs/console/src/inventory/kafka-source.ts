@@ -5,6 +5,7 @@ import {
   type GroupPosition,
   type KafkaClient,
   KafkaError,
+  type TopicPartition,
   groupMembers,
   groupPositions,
   lagAt,
@@ -12,8 +13,8 @@ import {
   readRecords,
 } from '@trunkline/client';
 import type { Clock } from '@trunkline/kernel';
-import type { BrokerView, GroupView, TopicView } from '../cluster/api-types.js';
-import { type ClusterState, type LogRange, type Source, isOffline, sum } from './source.js';
+import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
+import { type ClusterState, type EndOffsets, type LogRange, type Source, isOffline, sum, sumEnds } from './source.js';
 
 const TIMEOUT_MS = 8_000;
 /** A read of fewer offsets than this fetches little ahead, because most of a full response would be discarded. */
@@ -65,12 +66,7 @@ export class KafkaSource implements Source {
   }
 
   async withOffsets(topics: readonly TopicView[]): Promise<readonly TopicView[]> {
-    // A request for a partition without a leader would be retried until the timeout.
-    const wanted = topics.flatMap(({ name: topic, partitions }) =>
-      partitions
-        .filter((each) => each.end === undefined && !isOffline(each))
-        .map(({ partition }) => ({ topic, partition })),
-    );
+    const wanted = onlinePartitions(topics, ({ end }) => end === undefined);
     const [starts, ends] = await Promise.all([
       partitionOffsets(this.admin, wanted, 'earliest'),
       partitionOffsets(this.admin, wanted, 'latest', 'read_committed'),
@@ -82,6 +78,12 @@ export class KafkaSource implements Source {
       });
       return { ...topic, partitions };
     });
+  }
+
+  async endOffsets({ topics }: ClusterState): Promise<EndOffsets> {
+    const takenAtMs = this.clock.nowMs();
+    const ends = await partitionOffsets(this.admin, onlinePartitions([...topics.values()]), 'latest', 'read_committed');
+    return { takenAtMs, ends: sumEnds(topics.values(), (topic, { partition }) => ends.get(`${topic}/${partition}`)) };
   }
 
   async *read(ranges: readonly LogRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
@@ -129,6 +131,16 @@ export class KafkaSource implements Source {
       return { name, type, state, members, memberCount: members.length, positions: positions?.value ?? [], error };
     });
   }
+}
+
+/** A request for a partition without a leader would be retried until the timeout. */
+function onlinePartitions(
+  topics: readonly TopicView[],
+  isWanted: (partition: PartitionView) => boolean = () => true,
+): TopicPartition[] {
+  return topics.flatMap(({ name: topic, partitions }) =>
+    partitions.filter((each) => isWanted(each) && !isOffline(each)).map(({ partition }) => ({ topic, partition })),
+  );
 }
 
 function withLag({ positions, ...group }: PositionedGroup, topics: ReadonlyMap<string, TopicView>): GroupView {

@@ -30,12 +30,20 @@ export interface LogRange {
   readonly end: number;
 }
 
+/** The sum of the end offsets of each topic at one time. A topic is left out if any of its offsets is unknown. */
+export interface EndOffsets {
+  readonly takenAtMs: number;
+  readonly ends: ReadonlyMap<string, number>;
+}
+
 /** Reads the state and the stored messages of an engine. It never creates or changes anything. */
 export interface Source {
   /** `needsOffsets` selects topics whose offsets are required although no group reads them. */
   state(needsOffsets: (topic: string) => boolean): Promise<ClusterState>;
   /** Adds the offsets to topics that lack them. */
   withOffsets(topics: readonly TopicView[]): Promise<readonly TopicView[]>;
+  /** The end offsets of all topics in `state`. */
+  endOffsets(state: ClusterState): Promise<EndOffsets>;
   /** Yields the committed messages of each partition in order. It ends early if `signal` is aborted. */
   read(ranges: readonly LogRange[], signal: AbortSignal): AsyncIterable<Delivery>;
 }
@@ -58,6 +66,19 @@ export function unfinishedRanges(
     if (known === undefined) return { ...range, lag: range.end - range.start };
     return { ...range, start: known.lag === 0 ? range.end : Math.max(range.start, known.position), lag: known.lag };
   });
+}
+
+/** Sums the end offsets by topic, as {@link EndOffsets} holds them. */
+export function sumEnds(
+  topics: Iterable<TopicView>,
+  endOf: (topic: string, partition: PartitionView) => number | undefined,
+): Map<string, number> {
+  const totals = new Map<string, number>();
+  for (const { name, partitions } of topics) {
+    const ends = partitions.map((partition) => endOf(name, partition));
+    if (ends.every((end) => end !== undefined)) totals.set(name, sum(ends));
+  }
+  return totals;
 }
 
 export function sizeOf(ranges: readonly LogRange[]): number {

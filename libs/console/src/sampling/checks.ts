@@ -1,8 +1,7 @@
-import type { Clock } from '@trunkline/kernel';
-import type { TopicView } from '../cluster/api-types.js';
+import { type Clock, sleep } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { type ClusterState, sum } from '../inventory/source.js';
+import type { ClusterState } from '../inventory/source.js';
 import type { QueueList } from '../queues/api-types.js';
 import type { UncheckedArea } from '../services/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -10,6 +9,12 @@ import { buildCatalog } from './catalog.js';
 import { OffsetRates } from './offset-rates.js';
 import { Probe, type Reading } from './probe.js';
 import type { Sample } from './sample.js';
+
+/**
+ * The offsets of all topics are the most expensive check, and no problem depends on them. They are read between two
+ * samples, so that they delay neither.
+ */
+const OFFSETS_AFTER_MS = 1_000;
 
 /** The checks that the overview, the map and the calls are computed from. */
 export class Checks {
@@ -39,8 +44,9 @@ export class Checks {
       this.#queues.refresh(() => inventory.queues()),
       this.#deadLetters.refresh(() => inventory.deadLetters()),
     ]);
-    // The offsets of all topics are the most expensive check, and no problem depends on them.
-    void done.then(() => this.#offsets.refresh(() => this.#measureOffsets()));
+    void done
+      .then(() => sleep(this.clock, OFFSETS_AFTER_MS))
+      .then(() => this.#offsets.refresh(() => this.#measureOffsets()));
     return { listed, done };
   }
 
@@ -68,15 +74,10 @@ export class Checks {
   }
 
   async #measureOffsets(): Promise<void> {
-    const { topics, takenAtMs } = await this.inventory.cluster();
-    const measured = await this.inventory.source.withOffsets([...topics.values()]);
-    this.#offsetRates.add(new Map(measured.flatMap(endOf)), takenAtMs);
+    const state = this.#cluster.reading.value ?? (await this.inventory.cluster());
+    const { ends, takenAtMs } = await this.inventory.source.endOffsets(state);
+    this.#offsetRates.add(ends, takenAtMs);
   }
-}
-
-function endOf({ name, partitions }: TopicView): (readonly [string, number])[] {
-  const ends = partitions.flatMap(({ end }) => end ?? []);
-  return ends.length === partitions.length ? [[name, sum(ends)]] : [];
 }
 
 function unlessRead(area: string, { value, error }: Reading<object>): readonly UncheckedArea[] {
