@@ -32,7 +32,7 @@ it('is part of trunkline dev', async () => {
 });
 
 it.each(['file', 'environment'])('prints one line with a link, and takes its token from the %s', async (source) => {
-  writeFileSync(join(directory, 'token'), `${TOKEN}\n`);
+  writeFileSync(join(directory, 'token'), `\uFEFF${TOKEN}\r\n`, 'utf16le'); // As Windows PowerShell writes it.
   const flags = source === 'file' ? ['--token-file', join(directory, 'token')] : [];
   const env = { TRUNKLINE_CONSOLE_TOKEN: source === 'file' ? 'the-file-takes-precedence' : TOKEN };
   const command = cli.start(['console', '--port', '0', '--read-only', ...flags], { env });
@@ -42,11 +42,29 @@ it.each(['file', 'environment'])('prints one line with a link, and takes its tok
   expect(await command.interrupt()).toMatchObject({ code: 0, stdout, stderr: '' });
 });
 
+it.each([
+  ['', 'is empty'],
+  ['short\n', 'has 5 characters'],
+  [`# the console's token\n${TOKEN}\n`, 'has several lines'],
+  [`token: ${TOKEN}`, 'has a space or a non-ASCII character at position 7'],
+  [`TRUNKLINE_CONSOLE_TOKEN=${TOKEN}`, 'is a variable assignment'],
+  [`"${TOKEN}" \r\n`, 'is in quotes'],
+])('names the file and the cause if a token file holds %j', async (content, cause) => {
+  const file = join(directory, 'invalid');
+  writeFileSync(file, content);
+  const { code, stderr } = await cli.run(['console', '--port', devLink().port, '--token-file', file]);
+  expect(stderr).toContain(`${file}: the token ${cause}`);
+  expect(stderr).not.toContain(TOKEN);
+  expect(code).toBe(1);
+});
+
 it('explains invalid options', async () => {
   const failure = async (flags: string[], env = {}) =>
     (await cli.run(['console', '-p', '0', ...flags], { env })).stderr;
   expect(await failure(['--port', devLink().port])).toContain('is in use; choose another with --port');
-  expect(await failure([], { TRUNKLINE_CONSOLE_TOKEN: 'short' })).toContain('must have 16 to 512');
+  expect(await failure([], { TRUNKLINE_CONSOLE_TOKEN: 'short' })).toContain(
+    'TRUNKLINE_CONSOLE_TOKEN: the token has 5 characters',
+  );
   expect(await failure(['--host', ''])).toContain('Expected an IP address or a host name');
   expect(await failure(['--allowed-host', 'https://bus.example'])).toContain('without a scheme or port');
 });

@@ -1,9 +1,10 @@
 import { once } from 'node:events';
 import { type ConsoleServer, type ConsoleServerOptions, startConsoleServer } from '@trunkline/console';
-import { readTextFile, stderrLogger } from '@trunkline/platform';
+import { stderrLogger } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { withoutCredentials } from '../core/target.js';
+import { tokenFromEnvironment, tokenFromFile } from './token.js';
 
 export interface ConsoleOptions {
   readonly port: number;
@@ -18,7 +19,7 @@ export async function serveConsole(session: Session, options: ConsoleOptions): P
   const { shutdown, print, signal } = session;
   const { port, host, allowedHost: allowedHosts, readOnly, tokenFile, sharedTopicPrefix } = options;
   shutdown.interruptedCode = 0; // Ctrl-C is the normal way to stop.
-  const token = tokenFile === undefined ? undefined : (await readTextFile(tokenFile)).trim();
+  const token = tokenFile === undefined ? undefined : await tokenFromFile(tokenFile);
   const { brokers } = await session.target();
   const { loginUrl } = await listen(session, '--port', {
     bus: await session.bus(),
@@ -42,7 +43,7 @@ export async function listen(
   portOption: string,
   options: ConsoleServerOptions,
 ): Promise<ConsoleServer> {
-  const token = options.token ?? (session.host.env['TRUNKLINE_CONSOLE_TOKEN'] || undefined);
+  const token = options.token ?? tokenFromEnvironment(session.host.env);
   const logger = stderrLogger('info', session.host.stderr);
   try {
     const server = await startConsoleServer({ ...options, token, logger });
