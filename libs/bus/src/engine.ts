@@ -1,6 +1,6 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
-export { DEFAULT_MAX_REDRIVES } from './admin/dead-letter-box.js';
+export { DEFAULT_MAX_REDRIVES, deadLetterChannels } from './admin/dead-letter-box.js';
 export { JobInspector, type InspectedJob, type FailedAttempt } from './jobs/job-inspector.js';
 export { JobOperator } from './jobs/job-operator.js';
 export { manualTick } from './queues/manual-tick.js';

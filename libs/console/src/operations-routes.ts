@@ -17,9 +17,9 @@ import type { ServiceDirectory } from './services/directory.js';
 export function operationsRoutes(context: ConsoleContext, directory: ServiceDirectory, inventory: Inventory): Route[] {
   const decoder = new PayloadDecoder(directory);
   const reader = new DeadLetterReader(inventory, decoder, context.clock);
-  const deadLetters = new DeadLetterActions(context.bus, inventory, reader);
-  const queues = new QueueDirectory(inventory, directory);
+  const deadLetters = new DeadLetterActions(context, inventory, reader);
   const inspectors = new JobInspectors(context);
+  const queues = new QueueDirectory(inventory, directory, inspectors);
   const messages = new QueueMessages(inventory, decoder);
   return [
     ...queueQueryRoutes({ queues, inspectors, messages, decoder, directory }),

@@ -106,7 +106,10 @@ function jobTests(fixture: OperationsFixture) {
     expect(clicks.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
     const { result } = await fixture.job('reports', 'later', 'completed');
     expect(result).toMatchObject({ text: JSON.stringify('long'.repeat(100)) });
-    await fixture.stats('reports', ({ unfinished }) => unfinished === 0);
+    // The record of the job that was run early stays in the delay log.
+    const stats = await fixture.stats('reports', ({ unfinished }) => unfinished === 0);
+    const listed = (await api.get<QueueList>('/queues')).queues.find(({ name }) => name === 'reports');
+    expect([stats.delayed, stats.nextDueAtMs, listed?.delayed]).toEqual([0, undefined, 0]);
     expect(started).toEqual(['a/b?c', 'later']);
     expect(app.contracts.filter(({ name }) => name === 'reports')).toEqual([Reports]);
     expect(await app.job(Reports, 'a/b?c').status()).toMatchObject({ state: 'cancelled' });

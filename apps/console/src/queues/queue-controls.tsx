@@ -18,13 +18,14 @@ export function recurrenceOf({ when }: ScheduleStats): string | undefined {
 }
 
 export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNode {
-  const { isPaused, workers, unfinished } = stats;
+  const { isPaused, workers, unfinished = 0, groupError } = stats;
   if (isPaused)
     return (
       <Badge dot tone="warning">
         Paused
       </Badge>
     );
+  if (groupError !== undefined) return <Badge title={groupError}>Unknown</Badge>;
   if (workers === 0)
     return (
       <Badge dot tone={unfinished > 0 ? 'danger' : 'warning'}>
@@ -40,7 +41,7 @@ export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNod
 
 /** The time to drain, or why there is none. */
 export function drainText({ unfinished, drainMs, finishedPerSecond, isPaused, workers }: QueueStats): string {
-  if (unfinished === 0) return '–';
+  if (!unfinished) return '–';
   if (isPaused || workers === 0) return 'Stopped';
   if (drainMs !== undefined) return formatDuration(drainMs);
   return finishedPerSecond === undefined ? 'Measuring' : 'Not shrinking';

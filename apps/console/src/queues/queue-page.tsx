@@ -115,6 +115,11 @@ function describe(stats: QueueStats | ScheduleStats): string {
 function Details({ stats, workers }: QueueDetails): ReactNode {
   return (
     <>
+      {stats.groupError !== undefined && (
+        <Notice tone="warning" title="The backlog and the number of workers are unknown">
+          {stats.groupError}
+        </Notice>
+      )}
       {stats.deadLetters > 0 && (
         <Notice
           tone="warning"
@@ -130,7 +135,7 @@ function Details({ stats, workers }: QueueDetails): ReactNode {
       )}
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
       {stats.isTracked && <JobBrowser queue={stats.name} />}
-      {!stats.isTracked && !isSchedule(stats) && <Backlog queue={stats.name} />}
+      {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && <Backlog queue={stats.name} />}
       <Card title="Workers" flush>
         <DataTable
           label="Workers"
@@ -141,7 +146,11 @@ function Details({ stats, workers }: QueueDetails): ReactNode {
             stats.workers === 0 ? (
               <EmptyState title="No worker is running">Jobs wait until a service with a worker starts.</EmptyState>
             ) : (
-              <EmptyState title={`${plural(stats.workers, 'worker')} connected`}>
+              <EmptyState
+                title={
+                  stats.workers === undefined ? 'No worker is known' : `${plural(stats.workers, 'worker')} connected`
+                }
+              >
                 Details appear here for processes that announce themselves.
               </EmptyState>
             )

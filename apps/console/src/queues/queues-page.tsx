@@ -30,6 +30,7 @@ const WORKERS: Column<QueueStats> = {
   header: 'Workers',
   numeric: true,
   value: ({ workers }) => workers,
+  cell: ({ workers }) => formatCount(workers),
 };
 const DEAD_LETTERS: Column<QueueStats> = {
   id: 'dead',
@@ -185,7 +186,11 @@ function Totals({ queues }: Pick<QueueList, 'queues'>): ReactNode {
   const isPartial = queues.some(({ delayed }) => delayed === undefined);
   return (
     <Stats>
-      <Stat label="Unfinished jobs" value={formatCount(total(({ unfinished }) => unfinished))} />
+      <Stat
+        label="Unfinished jobs"
+        value={formatCount(total(({ unfinished }) => unfinished))}
+        hint={queues.some(({ unfinished }) => unfinished === undefined) && 'Some queues are unknown'}
+      />
       <Stat
         label="Delayed jobs"
         value={formatCount(total(({ delayed }) => delayed))}

@@ -1,4 +1,5 @@
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
+import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { type ClusterState, sum } from '../inventory/source.js';
@@ -51,6 +52,9 @@ export async function applyReset(inventory: Inventory, name: string, moves: read
   try {
     (await (group.type === 'share' ? admin.shareGroups : admin.groups).alterOffsets(name, offsets)).check();
   } catch (reason) {
+    if (reason instanceof KafkaError && reason.is('GROUP_AUTHORIZATION_FAILED')) {
+      throw missingRight(`grant Read on the group ${name}.`, { cause: reason });
+    }
     if (!(reason instanceof KafkaError && reason.is('UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP'))) throw reason;
     throw new HttpError(409, activeGroupText(name), { cause: reason });
   } finally {

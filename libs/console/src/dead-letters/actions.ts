@@ -1,4 +1,7 @@
-import type { Bus, DeadLetterBox, DiscardOptions } from '@trunkline/bus';
+import type { DeadLetterBox, DiscardOptions } from '@trunkline/bus';
+import { deadLetterChannels } from '@trunkline/bus/engine';
+import type { ConsoleContext } from '../core/context.js';
+import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { DeadLetterSelection, DiscardResult, RedriveResult } from './api-types.js';
@@ -10,7 +13,7 @@ export class DeadLetterActions {
   readonly #running = new Map<string, Promise<unknown>>();
 
   constructor(
-    private readonly bus: Bus,
+    private readonly context: Pick<ConsoleContext, 'bus' | 'engine'>,
     private readonly inventory: Inventory,
     private readonly reader: DeadLetterReader,
   ) {}
@@ -18,6 +21,7 @@ export class DeadLetterActions {
   /** `isForced` includes the dead letters that have reached the limit of redrives. */
   async redrive(selection: DeadLetterSelection, isForced: boolean, signal: AbortSignal): Promise<RedriveResult> {
     const options = { ...(await this.#optionsOf(selection, signal)), ...(isForced && { maxRedrives: Infinity }) };
+    await this.requireMarkable(selection.group);
     const { redriven, quarantined } = await this.exclusively(selection.group, (box) => box.redrive(options));
     return { redriven, skipped: quarantined };
   }
@@ -27,9 +31,27 @@ export class DeadLetterActions {
     return { discarded: await this.exclusively(selection.group, (box) => box.discardAll(options)) };
   }
 
+  /**
+   * Rejects if the console may not mark the dead letters of a group. A message is sent before its dead letter is marked,
+   * so without this right it would be sent again by every attempt.
+   */
+  async requireMarkable(group: string): Promise<void> {
+    const { admin } = this.inventory;
+    const { markers } = deadLetterChannels(group);
+    await this.context.engine.ensure([markers]);
+    const described = await admin?.topics.describe([markers.channel], { includeAuthorizedOperations: true });
+    // The list always includes `describe`, unless the cluster does not report rights.
+    const allowed = described?.get(markers.channel)?.value?.authorizedOperations ?? [];
+    if (allowed.length > 0 && !allowed.includes('write')) {
+      throw missingRight(`grant Write on the topic ${markers.channel}. Nothing was sent.`);
+    }
+  }
+
   /** Runs `action` after the earlier ones on this group. */
   async exclusively<T>(group: string, action: (box: DeadLetterBox) => Promise<T>): Promise<T> {
-    const result = (this.#running.get(group) ?? Promise.resolve()).then(() => action(this.bus.deadLetters(group)));
+    const result = (this.#running.get(group) ?? Promise.resolve()).then(() =>
+      action(this.context.bus.deadLetters(group)),
+    );
     const settled = result.catch(() => {});
     this.#running.set(group, settled);
     try {

@@ -2,6 +2,7 @@ import { TrunklineError } from '@trunkline/bus';
 import { KafkaError } from '@trunkline/client';
 import { type Logger, asError, printable } from '@trunkline/kernel';
 import type { ErrorBody } from '../core/api-types.js';
+import { asMissingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 
 const STATUS_BY_CODE: readonly (readonly [RegExp, number])[] = [
@@ -17,8 +18,9 @@ const STATUS_BY_CODE: readonly (readonly [RegExp, number])[] = [
 
 /** Describes a failure for the client. An unexpected one is logged with its stack, which the client does not get. */
 export function toErrorBody(reason: unknown, logger: Logger): ErrorBody {
-  if (reason instanceof HttpError) {
-    const { status, message } = reason;
+  const explained = reason instanceof HttpError ? reason : asMissingRight(reason);
+  if (explained !== undefined) {
+    const { status, message } = explained;
     return { status, message, ...(status === 401 && { code: 'TOKEN_REQUIRED' }) };
   }
   if (reason instanceof TrunklineError || reason instanceof KafkaError) {

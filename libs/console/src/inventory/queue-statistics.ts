@@ -67,18 +67,22 @@ export class QueueStatistics {
       const unfinished = exact.get(name) ?? sum(backlog.map(({ lag }) => lag));
       const delayed = channelsOf(state, name).map(delayedOf);
       const added = sum(backlog.map(({ end }) => end));
-      return {
+      const known: QueueStats = {
         name,
         group,
         isTracked: state.topics.has(`${name}.tl-jobs`),
-        unfinished,
-        oldestAtMs: unfinished === 0 ? undefined : earliest(backlog.map(oldestOf)),
         delayed: delayed.includes(undefined) ? undefined : sum(delayed.map((each) => each?.count ?? 0)),
         nextDueAtMs: earliest(delayed.map((each) => each?.nextMs)),
-        workers: workers?.memberCount ?? 0,
         isPaused: paused.has(group),
         sharing: workers && (workers.type === 'share' || workers.type === 'leases' ? 'leases' : 'partitions'),
         deadLetters: openLetters.get(group) ?? 0,
+      };
+      if (workers?.error !== undefined) return { ...known, groupError: workers.error };
+      return {
+        ...known,
+        unfinished,
+        oldestAtMs: unfinished === 0 ? undefined : earliest(backlog.map(oldestOf)),
+        workers: workers?.memberCount ?? 0,
         ...this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished }),
       };
     };

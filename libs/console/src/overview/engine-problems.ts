@@ -44,7 +44,7 @@ export function queueProblems({
 
 export function scheduleProblems({ queues }: Sample): readonly Problem[] {
   return (queues?.schedules ?? [])
-    .filter(({ workers, unfinished }) => workers === 0 && unfinished > 0)
+    .filter(({ workers, unfinished = 0 }) => workers === 0 && unfinished > 0)
     .map(({ name, title }) => ({
       id: `workers ${name}`,
       kind: 'queue-without-workers',

@@ -87,7 +87,7 @@ function queueSummary(
   const { perSecond, trend } = writeRate(sample, queue, steps);
   const workers = consumerCount(queue);
   const running = workers === 0 ? 0 : sum(queue.handlers.map(({ handler }) => handler.inFlight));
-  const waiting = statistics && Math.max(0, statistics.unfinished - running);
+  const waiting = statistics?.unfinished === undefined ? undefined : Math.max(0, statistics.unfinished - running);
   const oldestAtMs = waiting === 0 ? undefined : statistics?.oldestAtMs;
   return {
     name: queue.name,

@@ -5,15 +5,17 @@ export interface QueueStats {
   /** The group of its workers, which also names its dead letters. */
   readonly group: string;
   readonly isTracked: boolean;
+  /** Why the group could not be described. The backlog, its rates and the workers are then absent. */
+  readonly groupError?: string | undefined;
   /** Jobs that are waiting, running or retrying. Delayed ones are not included. */
-  readonly unfinished: number;
+  readonly unfinished?: number | undefined;
   /** When the oldest unfinished job became available, in milliseconds since the epoch. */
   readonly oldestAtMs?: number | undefined;
   /** Absent if there are too many to count. */
   readonly delayed?: number | undefined;
   readonly nextDueAtMs?: number | undefined;
   /** The number of worker processes. */
-  readonly workers: number;
+  readonly workers?: number | undefined;
   readonly isPaused: boolean;
   /** Absent until a worker has started. */
   readonly sharing?: 'leases' | 'partitions' | undefined;

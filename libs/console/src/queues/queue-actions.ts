@@ -1,5 +1,6 @@
 import { type DeadLetter, bytes, queue } from '@trunkline/bus';
 import { type InspectedJob, JobOperator, manualTick, sharedChannels } from '@trunkline/bus/engine';
+import { asError } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
@@ -69,13 +70,14 @@ export class QueueActions {
     const { inventory, deadLetters } = this.deps;
     return deadLetters.exclusively(group, async (box) => {
       const [range] = await inventory.currentRanges(group + LETTERS_SUFFIX);
+      if (range !== undefined && job?.status.state === 'failed') await deadLetters.requireMarkable(group);
       if (!(await operator.retry(id))) return false;
       if (range === undefined) return true;
       const fromOffset = Math.max(range.start, range.end - LETTERS_SEARCHED);
-      await box.discardAll({
-        fromOffset,
-        untilOffset: range.end,
-        where: (letter) => jobIdOf(letter) === id && positionOf(letter) === job?.position,
+      const where = (letter: DeadLetter): boolean => jobIdOf(letter) === id && positionOf(letter) === job?.position;
+      await box.discardAll({ fromOffset, untilOffset: range.end, where }).catch((cause: unknown) => {
+        const outcome = 'The job was retried, but its dead letter is still open and should be discarded';
+        throw new HttpError(502, `${outcome}: ${asError(cause).message}`, { cause });
       });
       return true;
     });

@@ -2,18 +2,20 @@ import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { QueueDetails, QueueList, QueueStats, ScheduleStats, WorkerView } from './api-types.js';
+import { allWithTrackedDelays, withTrackedDelays } from './delayed-counts.js';
+import type { JobInspectors } from './job-inspectors.js';
 
 /** Combines the statistics of queues with what their workers announce. */
 export class QueueDirectory {
   constructor(
     private readonly inventory: Inventory,
     private readonly services: ServiceDirectory,
+    private readonly inspectors: JobInspectors,
   ) {}
 
   async list(): Promise<QueueList> {
-    await this.services.ready();
-    const { queues, schedules } = await this.inventory.queues();
-    return { queues, schedules: schedules.map((schedule) => this.#withRecurrence(schedule)) };
+    const { queues, schedules } = await this.#measured();
+    return { queues: await allWithTrackedDelays(this.inspectors, await this.inventory.cluster(), queues), schedules };
   }
 
   /** Responds with 404 unless `name` is a queue or a schedule. */
@@ -28,7 +30,7 @@ export class QueueDirectory {
   }
 
   async details(name: string): Promise<QueueDetails> {
-    const stats = await this.stats(name);
+    const stats = await withTrackedDelays(this.inspectors, await this.stats(name));
     const hosts = new Map(this.services.processes().map(({ announcement: { instance, host } }) => [instance, host]));
     const workers = this.services.handlers(name).map(({ service, instance, handler, rate }): WorkerView => {
       const { state, reason, inFlight: running, settings } = handler;
@@ -45,8 +47,14 @@ export class QueueDirectory {
     throw new HttpError(409, `${name} is not a tracked queue. Define it with tracked: true to address its jobs by id.`);
   }
 
+  async #measured(): Promise<QueueList> {
+    await this.services.ready();
+    const { queues, schedules } = await this.inventory.queues();
+    return { queues, schedules: schedules.map((schedule) => this.#withRecurrence(schedule)) };
+  }
+
   async #find(name: string): Promise<QueueStats | ScheduleStats | undefined> {
-    const { queues, schedules } = await this.list();
+    const { queues, schedules } = await this.#measured();
     return [...queues, ...schedules].find((each) => each.name === name);
   }
 
