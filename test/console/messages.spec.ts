@@ -20,6 +20,10 @@ it('follows an order to its e-mail', async () => {
   const page = await openConsole('/messages');
   await page.getByRole('link', { name: 'Flow' }).first().waitFor();
   await screenshot(page, 'messages');
+  await page.getByRole('button', { name: 'Send a message' }).click();
+  await page.getByLabel('Topic, queue or call').waitFor();
+  expect(await page.getByRole('dialog').innerText()).toContain('Choose where to send');
+  await page.keyboard.press('Escape');
 
   await page.getByLabel('Payload field').fill(`id=${id}`);
   await page.getByRole('button', { name: 'Search', exact: true }).click();

@@ -44,6 +44,7 @@ it('finds a dead letter, redrives it after a dry run, and its e-mail is delivere
   const drawer = dialog(page, /^Dead letter \d+$/);
   await drawer.getByText(/at .*\.js/).waitFor();
   expect(await drawer.textContent()).toContain('554');
+  expect(await drawer.getByRole('link', { name: 'Show flow' }).count()).toBe(1);
   await screenshot(page, 'dead-letter');
   await button(drawer, 'Redrive…').click();
   await page.getByText('Dry run: 1 dead letter would be redriven').waitFor();

@@ -19,6 +19,10 @@ it('lists the contracts of the demo, and leads from a call to its charts and to 
   await placeOrder('overview-1');
   const page = await openConsole('/');
   await page.getByRole('table', { name: 'Queues' }).getByRole('link', { name: 'email.send' }).waitFor();
+  await page.setViewportSize({ width: 420, height: 860 });
+  const unread = page.getByRole('row').filter({ hasText: 'never read' }).getByRole('link', { name: 'email.sent' });
+  expect(await unread.evaluate((link) => link.scrollWidth - link.clientWidth)).toBe(0); // The badge must not hide the name.
+  await page.setViewportSize({ width: 1360, height: 860 });
   const internal = page.getByRole('link', { name: 'trunkline.announcements' });
   await page.getByLabel('Filter by name').fill('announce');
   await page.getByText('No topics match the filter.').waitFor();

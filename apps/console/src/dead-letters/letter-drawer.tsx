@@ -44,7 +44,7 @@ export function LetterDrawer({ group, offset, onResolve, onClose }: LetterDrawer
   const footer = message && (
     <>
       <ButtonLink icon={Workflow} href={flowHref(message)}>
-        View flow
+        Show flow
       </ButtonLink>
       <span className="grow" />
       <Button variant="danger" icon={Trash2} disabled={disabled} onClick={() => resolve('discard')}>

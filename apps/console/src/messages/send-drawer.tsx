@@ -61,6 +61,11 @@ export function SendDrawer({
             })}
           </select>
         </Field>
+        {contract === undefined && (
+          <EmptyState icon={Send} title="Choose where to send">
+            The list has the contracts that running services announce.
+          </EmptyState>
+        )}
         {contract?.unsupported !== undefined && <Notice tone="warning">{contract.unsupported}</Notice>}
         {contract && contract.unsupported === undefined && <SendForm key={contract.name} contract={contract} />}
       </>

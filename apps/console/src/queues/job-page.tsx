@@ -88,7 +88,7 @@ export function JobPage(): ReactNode {
           <>
             {message?.id !== undefined && (
               <ButtonLink icon={Workflow} href={flowHref(message)}>
-                View flow
+                Show flow
               </ButtonLink>
             )}
             <JobActions queue={name} job={job} />
