@@ -1,5 +1,4 @@
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,9 +8,9 @@ import { TRANSACTIONS_WORK } from '../new-features.mjs';
 import { SourceTree } from '../release.mjs';
 import { whyNoPostgres, whyNoRedis } from '../requirements.mjs';
 import { runProgram } from './program.mjs';
+import { unpackFixture } from './unpack.mjs';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
-const VERSIONS = readdirSync(HERE).filter((name) => /^v\d+$/.test(name));
 const MINUTE_MS = 60_000;
 
 const FIRST = { text: 'Grüße 🚚', key: 'a', attempt: 1, tenant: 'north' };
@@ -58,12 +57,10 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true });
 });
 
-describe.each(VERSIONS)('data in format %s', (version) => {
+describe('data in format v1', () => {
   function unpack(store) {
-    const directory = mkdtempSync(join(scratch, `${store}-`));
-    execFileSync('tar', ['-xzf', join(HERE, version, `${store}.tar.gz`), '--no-same-owner', '-C', directory]);
-    const read = (input) => runProgram(reader, { store, ...input }, directory);
-    return { ...JSON.parse(readFileSync(join(directory, 'fixture.json'), 'utf8')), directory, read };
+    const fixture = unpackFixture('v1', store, scratch);
+    return { ...fixture, read: (input) => runProgram(reader, { store, ...input }, fixture.directory) };
   }
 
   /** Compares every handler call with the expected ones, so finished work that runs again is a failure too. */

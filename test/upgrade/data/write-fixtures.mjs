@@ -1,10 +1,10 @@
 // Writes the fixtures of one format version with the code of the commit that released it:
-// `node test/upgrade/data/write-fixtures.mjs v1 90d6716`. Needs redis-server and PostgreSQL.
+// `node test/upgrade/data/write-fixtures.mjs v2 eb576675`. Needs redis-server and PostgreSQL.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SourceTree } from '../release.mjs';
+import { REPOSITORY, SourceTree } from '../release.mjs';
 import { runProgram } from './program.mjs';
 
 const HOUR_MS = 3_600_000;
@@ -15,19 +15,22 @@ if (existsSync(output)) throw new Error(`${output} exists; released fixtures are
 
 const release = SourceTree.released(commit);
 const scratch = mkdtempSync(join(tmpdir(), 'trunkline-fixtures-'));
-const testSupport = async (file) => import(await release.bundle(join(release.root, 'libs/testing/src', file)));
+const testSupport = async (file) => import(await release.bundle(join(REPOSITORY, 'libs/testing/src', file)));
 try {
-  const writer = await release.bundle(join(import.meta.dirname, 'writer.mjs'));
-  const stores = { 'single-node': writeBroker, cluster: writeBroker, redis: writeRedis, postgres: writePostgres };
-  for (const [store, write] of Object.entries(stores)) {
+  const writer = await release.bundle(join(import.meta.dirname, version === 'v1' ? '' : 'additions', 'writer.mjs'));
+  const writers = { 'single-node': writeBroker, cluster: writeBroker, redis: writeRedis, postgres: writePostgres };
+  const stores = Object.keys(version === 'v1' ? writers : await storesOf(version));
+  for (const store of stores) {
     const directory = join(scratch, store);
     mkdirSync(directory);
-    const times = await write(directory, (input) => runProgram(writer, { store, ...input }, directory));
+    const runWriter = (input) => runProgram(writer, { version, store, ...input }, directory);
+    const times = await writers[store](directory, runWriter);
     writeFileSync(join(directory, 'fixture.json'), JSON.stringify({ commit, ...times }));
+    rejectLocalPaths(directory);
   }
   // An archive keeps empty directories, and hides `*.log` segments from .gitignore and from line-ending conversion.
   mkdirSync(output);
-  for (const store of Object.keys(stores)) {
+  for (const store of stores) {
     const cwd = join(scratch, store);
     const options = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner'];
     execFileSync('tar', [...options, '-czf', join(output, `${store}.tar.gz`), ...readdirSync(cwd)], { cwd });
@@ -37,6 +40,21 @@ try {
   rmSync(scratch, { recursive: true, force: true });
 }
 
+async function storesOf(name) {
+  const { VERSIONS } = await import(await release.bundle(join(import.meta.dirname, 'additions/versions.mjs')));
+  if (!Object.hasOwn(VERSIONS, name)) throw new Error(`additions/versions.mjs has no scenarios for ${name}`);
+  return VERSIONS[name].stores;
+}
+
+function rejectLocalPaths(directory) {
+  for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue;
+    const file = join(entry.parentPath, entry.name);
+    const path = [scratch, release.root, REPOSITORY].find((each) => readFileSync(file).includes(each));
+    if (path !== undefined) throw new Error(`${file} contains the local path ${path}`);
+  }
+}
+
 function writeBroker(_directory, runWriter) {
   return runWriter({ delayMs: HOUR_MS });
 }
@@ -44,14 +62,14 @@ function writeBroker(_directory, runWriter) {
 /** Redis decides by its own clock what is due, so the delay is short: it has passed whenever a test loads the dump. */
 async function writeRedis(directory, runWriter) {
   const { startRedis } = await testSupport('redis-server.ts');
-  const server = await startRedis('--appendonly', 'no', '--dir', directory);
+  const server = await startRedis('--appendonly', 'no', '--rdbcompression', 'no', '--dir', directory);
   try {
     const times = await runWriter({ url: server.url, delayMs: 15_000 });
     // Short-lived keys expire now, so that the dump loads the same today as in ten years.
     for (const key of server.cli('keys', '*').trim().split('\n')) {
       const ttlSeconds = Number(server.cli('ttl', key));
       if (ttlSeconds < 0 || ttlSeconds > 50 * 365 * 86_400) continue;
-      if (!/:(sender|members):/.test(key)) throw new Error(`${key} expires in ${ttlSeconds} s`);
+      if (!/:(sender|members|heartbeats):/.test(key)) throw new Error(`${key} expires in ${ttlSeconds} s`);
       server.cli('del', key);
     }
     server.cli('save');
@@ -62,7 +80,7 @@ async function writeRedis(directory, runWriter) {
 }
 
 async function writePostgres(directory, runWriter) {
-  const { startPostgres } = await testSupport('postgres-server.ts');
+  const { startPostgres } = await testSupport('servers/postgres-server.ts');
   const server = await startPostgres();
   try {
     const times = await runWriter({ url: server.url, delayMs: HOUR_MS });

@@ -1,0 +1,35 @@
+// What each format version after the first added, as scenarios for each store. A scenario exports `write(store)`, which
+// runs with the code of that version, `read(store)`, which runs with the current code, and `expected(store)`.
+import * as compaction from './scenarios/compaction.mjs';
+import * as consumerGroups from './scenarios/consumer-groups.mjs';
+import * as flows from './scenarios/flows.mjs';
+import * as inbox from './scenarios/inbox.mjs';
+import * as leases from './scenarios/leases.mjs';
+import * as limits from './scenarios/limits.mjs';
+import * as migratedQueue from './scenarios/migrated-queue.mjs';
+import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
+import * as schedule from './scenarios/schedule.mjs';
+import * as security from './scenarios/security.mjs';
+import * as shareGroups from './scenarios/share-groups.mjs';
+import * as trackedJobs from './scenarios/tracked-jobs.mjs';
+import * as transactions from './scenarios/transactions.mjs';
+
+const onBrokers = (scenarios) => ({ 'single-node': scenarios, cluster: scenarios });
+
+export const VERSIONS = {
+  v2: {
+    stores: {
+      ...onBrokers({ transactions, consumerGroups, shareGroups, compaction, partitionedQueue, schedule }),
+      redis: { compaction, partitionedQueue, schedule },
+      postgres: { inbox },
+    },
+  },
+  v3: {
+    brokerSettings: security.BROKER_SETTINGS,
+    stores: {
+      ...onBrokers({ leases, migratedQueue, trackedJobs, limits, security }),
+      redis: { leases, migratedQueue, trackedJobs },
+    },
+  },
+  v4: { stores: { 'single-node': { flows }, redis: { flows } } },
+};

@@ -1,0 +1,13 @@
+// Runs the `write` half of a fixture's scenarios, and stops with their work unfinished. See ../write-fixtures.mjs.
+import { openStore } from './store.mjs';
+import { VERSIONS } from './versions.mjs';
+
+const { version, ...target } = JSON.parse(process.argv[2]);
+// Dead letters store the stack trace, whose frames would name this machine's paths.
+Error.stackTraceLimit = 0;
+const { stores, brokerSettings } = VERSIONS[version];
+const store = await openStore(target, brokerSettings);
+await Promise.all(Object.values(stores[store.name]).map((scenario) => scenario.write(store)));
+// A single node shuts down cleanly. A cluster and all clients crash.
+if (store.name === 'single-node') await store.host.close();
+process.stdout.write(JSON.stringify({ writtenAtMs: Date.now() }), () => process.exit());
