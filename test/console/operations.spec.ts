@@ -72,6 +72,14 @@ it('cancels a running job', async () => {
     await button(page, 'Cancel job').click();
     await region(page, 'Attempts').getByText('Cancelled').waitFor();
     expect(await fetchJson(`${demo.queryUrl}/queries/${id}`)).toMatchObject({ step: 'CANCELLED' });
+    // The queries of one caller run in order, so this one starts only if the handler of the first has stopped.
+    const next = await fetchJson<{ id: string }>(`${demo.queryUrl}/queries`, {
+      sql: 'SELECT 1',
+      caller: 'cancel-test',
+    });
+    const isDone = async () =>
+      (await fetchJson<{ step: string }>(`${demo.queryUrl}/queries/${next.id}`)).step === 'DONE';
+    await until('the next query has run', isDone, WAIT_MS);
   } finally {
     await fetch(`${demo.queryUrl}/queries/${id}`, { method: 'DELETE' });
   }
