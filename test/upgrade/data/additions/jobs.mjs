@@ -38,3 +38,10 @@ export async function waitForLag(engine, { name }, count) {
     async () => (lag = await engine.lag(name, `${name}.workers`)) === count,
   );
 }
+
+export function waitUntilUp(bus) {
+  return waitFor(
+    () => `the status up: ${JSON.stringify(bus.health())}`,
+    () => bus.health().status === 'up',
+  );
+}

@@ -38,14 +38,17 @@ export async function read(store) {
   let receipt;
   bus.work(Receipts, (_job, message) => void (receipt = message));
   await waitFor('the receipt', () => receipt !== undefined);
+  let service;
+  await waitFor('the last announcement', async () => {
+    service = JSON.parse(await get('/services/checkout'));
+    return service.handlers?.filter(({ handled }) => handled > 0).length === 2;
+  });
 
   const events = (await get(`/flow?id=${receipt.id}&channel=receipts`))
     .match(/(?<=^data: ).*/gm)
     .map((text) => JSON.parse(text));
   const { nodes } = events.findLast((event) => event?.phase === 'done');
   const channelOf = (messageId) => nodes.find(({ id }) => id === messageId)?.channel;
-  let service;
-  await waitFor('the announced service', async () => (service = JSON.parse(await get('/services/checkout'))).instances);
   return {
     receipt: { root: channelOf(receipt.rootId), cause: channelOf(receipt.causeId) },
     flow: nodes.map(({ channel, depth, steps }) => {

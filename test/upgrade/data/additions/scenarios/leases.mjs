@@ -2,7 +2,7 @@
 import { RetryLater, json, queue } from '@trunkline/bus';
 import { waitFor } from '../../../wait.mjs';
 import { retryPolicy } from '../../application.mjs';
-import { DELAY_MS, HOUR_MS, forever, recordRuns, waitForLag } from '../jobs.mjs';
+import { DELAY_MS, HOUR_MS, forever, recordRuns, waitForLag, waitUntilUp } from '../jobs.mjs';
 
 const Parcels = queue('parcels', json(), { partitions: 1, priorities: true });
 const OPTIONS = { concurrency: 3, retry: retryPolicy(DELAY_MS) };
@@ -52,12 +52,12 @@ export async function read(store) {
   });
   const runs = await until(expected().runs);
   await waitForLag(engine, Parcels, postponedJobs(store).length);
+  await waitUntilUp(bus);
   return {
     wasPaused,
     sharing: worker.health().sharing,
     runs,
     deadAfterAttempts: await Array.fromAsync(bus.deadLetters('parcels.workers').list(), ({ attempts }) => attempts),
-    status: bus.health().status,
   };
 }
 
@@ -81,5 +81,4 @@ export const expected = () => ({
   },
   // The stored failure counts, so a second one exhausts the retry policy.
   deadAfterAttempts: [2],
-  status: 'up',
 });

@@ -1,7 +1,7 @@
 // A queue from before leases, with its own delay log and a dead letter's stack trace.
 import { Reject, json, queue } from '@trunkline/bus';
 import { waitFor } from '../../../wait.mjs';
-import { DELAY_MS, recordRuns } from '../jobs.mjs';
+import { DELAY_MS, recordRuns, waitUntilUp } from '../jobs.mjs';
 
 const Invoices = queue('invoices', json(), { partitions: 1 });
 const RUNS = { waiting: [['waiting', 1]], delayed: [['delayed', 1]] };
@@ -23,11 +23,12 @@ export async function write(store) {
 export async function read(store) {
   const { bus } = await store.startBus('invoices');
   const { worker, until } = recordRuns(bus, Invoices);
+  const runs = await until(RUNS);
+  await waitUntilUp(bus);
   return {
-    runs: await until(RUNS),
+    runs,
     sharing: worker.health().sharing,
     stacks: await Array.fromAsync(bus.deadLetters('invoices.workers').list(), ({ error }) => error.stack),
-    status: bus.health().status,
   };
 }
 
@@ -35,5 +36,4 @@ export const expected = () => ({
   runs: RUNS,
   sharing: 'partitions',
   stacks: ['Reject: unknown customer'],
-  status: 'up',
 });

@@ -2,7 +2,7 @@
 import { Reject, json, queue, topic } from '@trunkline/bus';
 import { waitFor } from '../../../wait.mjs';
 import { retryPolicy } from '../../application.mjs';
-import { DELAY_MS, HOUR_MS, forever, recordRuns, waitForLag } from '../jobs.mjs';
+import { DELAY_MS, HOUR_MS, forever, recordRuns, waitForLag, waitUntilUp } from '../jobs.mjs';
 
 const Reports = queue('reports', json(), { partitions: 1, tracked: true, result: json() });
 const Snapshots = topic('reports.tl-snapshots', json(), { partitions: 1, compact: true, tombstones: true });
@@ -60,7 +60,8 @@ export async function read(store) {
   const results = {};
   for (const id of Object.keys(expected().results)) results[id] = await bus.job(Reports, id).result();
   await waitForLag(engine, Reports, 0);
-  return { statuses, hasTimes, runs, results, status: bus.health().status };
+  await waitUntilUp(bus);
+  return { statuses, hasTimes, runs, results };
 }
 
 export const expected = () => ({
@@ -80,7 +81,6 @@ export const expected = () => ({
     ...['failed', 'retrying', 'running', 'waiting', 'delayed'].map((name) => [`${place}-${name}`, `${name} ran`]),
     [`${place}-replaced`, 'replacement ran'],
   ]),
-  status: 'up',
 });
 
 async function addJobs(bus, place) {

@@ -8,7 +8,9 @@ const FEATURES = ['transaction.version', 'group.version', 'share.version'];
 
 export async function write(store) {
   const client = store.newClient();
-  (await client.admin().topics.create([{ name: LEDGER.topic, partitions: 1 }])).check();
+  // Short segments put the aborted transaction in the index of a closed one.
+  const topic = { name: LEDGER.topic, partitions: 1, configs: { 'segment.ms': '1' } };
+  (await client.admin().topics.create([topic])).check();
   await (await begin(client, 'aborted')).abortTransaction();
   await (await begin(client, 'committed')).commitTransaction();
   await waitForState(client, 'aborted', 'CompleteAbort');
