@@ -58,6 +58,11 @@ describe('trunkline dev', () => {
     expect((await cli.run(['dead', 'retry', 'sample.jobs', '9'])).stderr).toContain('no dead letter at offset 9');
   });
 
+  it('records the attempts of the sample in the journal, for the flows in the console', async () => {
+    const journal = async () => (await cli.run(['consume', 'trunkline.journal', '--value-only'])).stdout;
+    expect(await until('the journal is written', journal)).toContain('sample');
+  });
+
   it('lists queues with and without "list"', async () => {
     for (const args of [['queues'], ['queues', 'list']]) {
       expect(await cli.json(...args)).toMatchObject([[{ queue: 'sample.jobs', workers: 1 }]]);
