@@ -27,6 +27,7 @@ it('works under the path of a Nest app, opens deep links, and disables actions i
   await page.getByRole('link', { name: 'reports' }).click();
   await page.getByRole('link', { name: id }).click();
   await page.waitForURL(`${root}/queues/reports/jobs/${encodeURIComponent(id)}`);
+  expect(await page.evaluate("document.querySelector('link[rel=icon]').href")).toContain(`${root}/assets/`);
   await page.reload();
   await page.getByText('Read-only', { exact: true }).waitFor();
   expect(await page.getByRole('heading', { level: 1 }).textContent()).toContain(id);

@@ -152,6 +152,7 @@ it('shows markup in group and client names as text, and resets a group only once
     await consumer.close();
     await page.getByLabel('Move to').selectOption('latest');
     await page.getByText('Skips 1').waitFor();
+    expect(await page.getByText('The group permanently skips up to 1 message.').count()).toBe(1);
     await button(page, 'Reset 1 partition').click();
     await dialog(page, /^Reset the offsets/).waitFor({ state: 'detached' });
     const offsets = (await admin.groups.listOffsets([{ groupId: MARKUP }])).value(MARKUP);

@@ -128,4 +128,8 @@ it('goes from a problem to the map, keeps a map of 30 services still, and render
   expect(await page.getByRole('table', { name: 'Failures' }).textContent()).toContain(`${MARKUP}40`);
   expect(await page.getByRole('heading', { level: 1 }).textContent()).toBe(MARKUP);
   await page.getByText('This call has no responders').waitFor();
+
+  await page.goto(`${server.origin}/messages?channel=trunkline.announcements`); // These messages name no sender.
+  await page.getByRole('link', { name: 'Flow' }).first().click();
+  expect(await page.getByRole('group', { name: 'Messages' }).textContent()).toBe('Messages1');
 });

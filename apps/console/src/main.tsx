@@ -13,6 +13,10 @@ import './styles/controls.css';
 import './styles/data.css';
 import './styles/overlays.css';
 
+// A browser resolves the icon's relative address again after each navigation, so it is made absolute.
+const icon = document.querySelector<HTMLLinkElement>('[rel=icon]')!;
+icon.setAttribute('href', icon.href);
+
 createRoot(document.getElementById('root')!).render(
   <QueryClientProvider client={queryClient}>
     <Router base={MOUNT_PATH} hook={useEscapedLocation}>

@@ -110,7 +110,7 @@ export function ResetDialog({ group, topics, onClose }: ResetDialogProps): React
 function Preview({ moves, replayed, skipped, blocker }: ResetPreview): ReactNode {
   const effects = [
     replayed > 0 && `The group reads up to ${plural(replayed, 'message')} again.`,
-    skipped > 0 && `The group never receives up to ${plural(skipped, 'message')}.`,
+    skipped > 0 && `The group permanently skips up to ${plural(skipped, 'message')}.`,
   ];
   return (
     <>

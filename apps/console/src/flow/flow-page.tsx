@@ -151,7 +151,11 @@ function Summary({ nodes }: { readonly nodes: readonly FlowNode[] }): ReactNode 
           value={formatDuration(endMs - startMs)}
           hint={endMs > Date.now() ? 'Until its delayed job is due' : 'From the first step to the last'}
         />
-        <Stat label="Messages" value={formatCount(nodes.length)} hint={`Across ${plural(services.size, 'service')}`} />
+        <Stat
+          label="Messages"
+          value={formatCount(nodes.length)}
+          hint={services.size > 0 && `Across ${plural(services.size, 'service')}`}
+        />
         <Stat
           label="Attempts"
           value={formatCount(attempts.length || undefined)}
