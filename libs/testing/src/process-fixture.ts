@@ -22,12 +22,13 @@ export interface TestProcess {
 
 /**
  * Runs a script of the repository with Node, and waits for a line that starts with `ready`. Rejects with its output if
- * it exits first or takes longer than 60 s.
+ * it exits first or takes longer than 60 s. `onSpawn` receives the process immediately, even one that never gets ready.
  */
 export async function startProcess(
   script: string,
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
+  onSpawn?: (spawned: TestProcess) => void,
 ): Promise<TestProcess> {
   const { NODE_OPTIONS: _ours, ...inherited } = process.env;
   const child = spawn(process.execPath, [script, ...args], {
@@ -45,6 +46,8 @@ export async function startProcess(
     return ended;
   };
   const kill = stop('SIGKILL');
+  const spawned: TestProcess = { child, lines, ended, stop: stop('SIGTERM'), kill: async () => void (await kill()) };
+  onSpawn?.(spawned);
   await new Promise<void>((resolve, reject) => {
     const late = setTimeout(() => {
       child.kill('SIGKILL');
@@ -62,7 +65,7 @@ export async function startProcess(
       resolve();
     });
   });
-  return { child, lines, ended, stop: stop('SIGTERM'), kill: async () => void (await kill()) };
+  return spawned;
 }
 
 /** Starts the broker app on a port and a data directory. */

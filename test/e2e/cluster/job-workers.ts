@@ -24,6 +24,7 @@ interface Worker {
   readonly runs: { readonly attempt: Attempt; readonly run: LeasedRun }[];
   readLines: number;
   killedAtMs: number;
+  isReady: boolean;
 }
 
 /** The worker processes of the queue workload. It kills and freezes them, and turns their output into histories. */
@@ -42,12 +43,12 @@ export class JobWorkers {
 
   /** Whether the workers lease their jobs. On Apache Kafka they own partitions. */
   get useLeases(): boolean {
-    return this.#all.every(({ process }) => process.lines.includes('ready leases'));
+    return this.#all.every(({ process, isReady }) => !isReady || process.lines.includes('ready leases'));
   }
 
   /** Describes the workers that exited by themselves. */
   get crashes(): string[] {
-    const exited = this.#all.filter(({ process }) => process.child.exitCode !== null);
+    const exited = this.#all.filter(({ process, isReady }) => isReady && process.child.exitCode !== null);
     return exited.map(({ name, process }) => `${name} exited:\n${process.lines.slice(-20).join('\n')}`);
   }
 
@@ -61,7 +62,9 @@ export class JobWorkers {
     for (let index = 0; machineMs() < lastStartMs; index++) {
       await sleep(random(BETWEEN_FAULTS_MS));
       const fault = FAULTS[index % FAULTS.length]!;
-      const worker = this.#all.filter(({ killedAtMs }) => killedAtMs === Infinity)[random(WORKERS)]!;
+      const worker = this.#all.filter(({ isReady, killedAtMs }) => isReady && killedAtMs === Infinity)[
+        random(WORKERS)
+      ]!;
       if (fault === 'kill') await this.#replace(worker);
       else await this.#freeze(worker, random(LEASE_MS / 2) + (fault === 'long-freeze' ? LEASE_MS : 0));
       this.injected.set(fault, (this.injected.get(fault) ?? 0) + 1);
@@ -109,11 +112,24 @@ export class JobWorkers {
     if (event.kind === 'done' || attempt.number >= MAX_ATTEMPTS) run.finishedMs = event.atMs;
   }
 
-  /** A start fails while the cluster is unavailable, so it is repeated, as under a supervisor. */
+  /**
+   * A start fails while the cluster is unavailable, so it is repeated, as under a supervisor. A process that fails to
+   * start is recorded too, because one of its handlers may already have completed jobs.
+   */
   async #startOne(): Promise<void> {
     const script = await this.#script;
-    const process = await until('a worker has started', () => startProcess(script, [this.address]), START_TIMEOUT_MS);
-    this.#all.push({ name: `worker-${this.#all.length + 1}`, process, runs: [], readLines: 0, killedAtMs: Infinity });
+    const spawn = (): Promise<TestProcess> => startProcess(script, [this.address], {}, (process) => this.#add(process));
+    const started = await until('a worker has started', spawn, START_TIMEOUT_MS);
+    this.#all.find(({ process }) => process === started)!.isReady = true;
+  }
+
+  #add(process: TestProcess): void {
+    const name = `worker-${this.#all.length + 1}`;
+    const worker: Worker = { name, process, runs: [], readLines: 0, killedAtMs: Infinity, isReady: false };
+    this.#all.push(worker);
+    process.child.once('exit', () => {
+      if (!worker.isReady) worker.killedAtMs = machineMs();
+    });
   }
 
   async #replace(worker: Worker): Promise<void> {
