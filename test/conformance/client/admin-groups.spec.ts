@@ -281,7 +281,11 @@ for (const broker of kafkaBrokersWith('shareGroups'))
       const [topic, group] = [await share.topic(), share.name('set')];
       await share.produce(topic, ['a', 'b', 'c']);
       const key = { topic, partition: 0 };
-      (await admin.shareGroups.alterOffsets(group, [{ ...key, startOffset: 1 }])).check();
+      // Apache Kafka's coordinator learns of a new topic later than the partition's leader.
+      await until('the offset is set', async () => {
+        (await admin.shareGroups.alterOffsets(group, [{ ...key, startOffset: 1 }])).check();
+        return true;
+      });
       const describeOffsets = async () =>
         (await admin.shareGroups.describeOffsets([{ groupId: group, partitions: [key] }])).value(group);
       expect((await describeOffsets()).value(key).startOffset).toBe(1);
