@@ -18,7 +18,8 @@ import { sleep } from './nemesis.js';
 const EVERY_MS = 25;
 const MAX_PENDING_JOBS = 500;
 const DRAIN_TIMEOUT_MS = 20_000;
-const FINISH_TIMEOUT_MS = 60_000;
+/** A busy machine needs minutes for the backlog, so this limits the time without a finished job. */
+const STALL_TIMEOUT_MS = 60_000;
 
 /** A tracked job whose state or result contradicts what its handler did, or a worker that exited by itself. */
 interface StateAnomaly {
@@ -73,11 +74,7 @@ export class RecordedJobs {
   async check(): Promise<JobsResult> {
     const { history, workers } = this;
     await this.#stopEnqueuing();
-    const isDone = async (): Promise<boolean> => {
-      workers.collect();
-      return unfinished(history).length === 0 && (await this.#wrongStates()).length === 0;
-    };
-    await until('all jobs are done', isDone, FINISH_TIMEOUT_MS).catch(() => {}); // The checks report what is left.
+    await this.#waitForJobs().catch(() => {}); // The checks report what is left.
     const { useLeases, injected, crashes } = workers;
     // The next owner of a partition repeats whatever was finished after the last commit.
     const leaseAnomalies = findLeaseAnomalies(workers.collect()).filter(
@@ -101,6 +98,18 @@ export class RecordedJobs {
   async close(): Promise<void> {
     await this.#stopEnqueuing();
     await Promise.all([this.workers.close(), this.#bus.drain(DRAIN_TIMEOUT_MS)]);
+  }
+
+  async #waitForJobs(): Promise<void> {
+    const countLeft = (): number => {
+      this.workers.collect();
+      return unfinished(this.history).length;
+    };
+    for (let left = countLeft(); left > 0; left = countLeft()) {
+      const before = left;
+      await until('another job is done', () => countLeft() < before, STALL_TIMEOUT_MS);
+    }
+    await until('all states are final', async () => (await this.#wrongStates()).length === 0, STALL_TIMEOUT_MS);
   }
 
   async #stopEnqueuing(): Promise<void> {
