@@ -62,9 +62,8 @@ export class JobWorkers {
     for (let index = 0; machineMs() < lastStartMs; index++) {
       await sleep(random(BETWEEN_FAULTS_MS));
       const fault = FAULTS[index % FAULTS.length]!;
-      const worker = this.#all.filter(({ isReady, killedAtMs }) => isReady && killedAtMs === Infinity)[
-        random(WORKERS)
-      ]!;
+      const running = this.#all.filter(({ isReady, killedAtMs }) => isReady && killedAtMs === Infinity);
+      const worker = running[random(WORKERS)]!;
       if (fault === 'kill') await this.#replace(worker);
       else await this.#freeze(worker, random(LEASE_MS / 2) + (fault === 'long-freeze' ? LEASE_MS : 0));
       this.injected.set(fault, (this.injected.get(fault) ?? 0) + 1);

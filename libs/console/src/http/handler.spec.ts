@@ -201,7 +201,7 @@ it('fails waiting and new requests while the broker is unreachable, and recovers
   await until('requests succeed', async () => (await served.request('/queues/a')).ok);
 });
 
-it('loads the overview while a logged-in browser loads the first page, and for nobody else', async () => {
+it('loads the overview while a logged-in browser loads the first page, but not for other requests', async () => {
   const loads: ((reason: Error) => void)[] = [];
   const handle = () => new Promise((_, reject) => loads.push(reject));
   await start({ routes: () => [{ kind: 'query', path: '/overview', handle }] });
