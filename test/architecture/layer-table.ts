@@ -35,6 +35,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   records: { imports: ['kernel'], pure: PURE },
   protocol: { imports: ['kernel'], pure: PURE },
   raft: { imports: ['kernel'], pure: PURE },
+  jobs: { imports: ['kernel'], pure: PURE },
   platform: { imports: ['kernel'], pure: false, thirdParty: ['@node-rs/crc32', 'snappy', 'lz4-napi', 'node-forge'] },
 
   log: { imports: ['kernel', 'records'], pure: PURE },
@@ -43,17 +44,17 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
 
   // The single-voter metadata log is a file of record batches. It needs `records`, and `log` for atomic file writes.
   metadata: { imports: ['kernel', 'records', 'protocol', 'raft', 'log'], pure: PURE },
-  bus: { imports: ['kernel'], pure: PURE, thirdParty: ['@standard-schema/spec'] },
+  bus: { imports: ['kernel', 'jobs'], pure: PURE, thirdParty: ['@standard-schema/spec'] },
 
   broker: {
-    imports: ['kernel', 'records', 'protocol', 'raft', 'log', 'metadata', 'coordinator'],
+    imports: ['kernel', 'records', 'protocol', 'raft', 'jobs', 'log', 'metadata', 'coordinator'],
     pure: PURE,
     thirdParty: ['re2js', 'jose'],
   },
   claims: { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['aws4fetch'] },
   'schema-registry': { imports: ['kernel', 'bus'], pure: false, thirdParty: ['@bufbuild/protobuf', 'ajv', 'avsc'] },
   postgres: { imports: ['kernel', 'bus', 'platform'], pure: false },
-  'engine-memory': { imports: ['kernel', 'bus', 'platform'], pure: false },
+  'engine-memory': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false },
   'engine-redis': { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
   'engine-kafka': { imports: ['kernel', 'bus', 'client', 'platform'], pure: false },
   streams: { imports: ['kernel', 'bus'], pure: false, thirdParty: ['lmdb'] },

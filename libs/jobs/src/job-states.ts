@@ -1,0 +1,5 @@
+/** The index of a state in this list is its code in journals and on the wire. */
+export const JOB_STATES = ['delayed', 'waiting', 'running', 'retrying', 'completed', 'failed', 'cancelled'] as const;
+
+/** A job is finished when it is `completed`, `failed` or `cancelled`. */
+export type JobState = (typeof JOB_STATES)[number];
