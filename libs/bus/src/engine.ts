@@ -80,3 +80,16 @@ export type {
 export type { JournalEntry } from './core/journal-entry.js';
 export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './core/shared-channels.js';
 export { FlowIds } from './telemetry/flow-ids.js';
+export type * from './core/job-store.js';
+export { JOB_HEADER, JOB_LIMITS, JOB_STATES, DEFAULT_JOB_RETENTION, jobOptionsOf } from '@trunkline/jobs';
+export type {
+  JobChange,
+  JobDemand,
+  JobInfo,
+  JobLease,
+  JobQuery,
+  JobRenewal,
+  JobRetention,
+  JobSettlement,
+  JobStats,
+} from '@trunkline/jobs';

@@ -1,0 +1,123 @@
+import type {
+  JobChange,
+  JobDemand,
+  JobInfo,
+  JobLease,
+  JobQuery,
+  JobRenewal,
+  JobRetention,
+  JobSettlement,
+  JobStats,
+} from '@trunkline/jobs';
+import type { ChannelSpec, Delivery } from './engine.js';
+
+/**
+ * The capability of an engine whose server owns each job of a queue, from its record to its end.
+ *
+ * There is no operation that adds a job. A job is a record in the queue's channel, with its options in headers
+ * (`JOB_HEADER`), so it is sent with `publish`, by a transaction, or by any other producer. Every operation sees the
+ * records whose `publish` had resolved when it was called. While the store is full, `publish` rejects.
+ *
+ * The bus sends to partition 0, where ids are unique and priorities exact. Records in other partitions run too.
+ */
+export interface JobStore {
+  /**
+   * Creates the channel as a queue of the store if it does not exist, with one partition unless the spec names more.
+   * Resolves with undefined if the channel exists and does not belong to the store.
+   */
+  open(spec: ChannelSpec): Promise<StoredQueue | undefined>;
+  /** Like `open`, but never creates anything. */
+  find(channel: string): Promise<StoredQueue | undefined>;
+  /**
+   * Turns a queue into a plain channel, for workers that own partitions, and resolves with true if it is one now. That
+   * is possible only until a job has been leased, changed, replaced or skipped, because the records then no longer tell
+   * the whole state. The operations of its `StoredQueue` afterwards reject with `UNSUPPORTED`.
+   */
+  disown(channel: string): Promise<boolean>;
+}
+
+/** The record of a job. */
+export type JobRecord = Pick<
+  Delivery,
+  'channel' | 'partition' | 'offset' | 'key' | 'value' | 'headers' | 'timestampMs'
+>;
+
+export interface StoredJob extends JobInfo {
+  /** On request. A completed or cancelled job no longer has its record. */
+  readonly record?: JobRecord;
+  /** On request: the bytes of its `complete` settlement. */
+  readonly result?: Uint8Array;
+}
+
+export interface QueueStats extends JobStats {
+  /** The workers that have joined, in all processes. */
+  readonly workers: number;
+}
+
+/** One queue of a store. It holds no state of jobs, and needs no closing. */
+export interface StoredQueue {
+  /** Adds a worker of the group `<channel>.workers`. */
+  join(options: JobWorkerOptions): Promise<JobWorker>;
+  lookup(id: string, options?: { readonly withRecord?: boolean }): Promise<StoredJob | undefined>;
+  /**
+   * Waits until the job with this id has finished, and resolves with it and its result. It follows a job that replaces
+   * it, and outlasts outages. Resolves with undefined if the id is unknown. Rejects with the signal's reason, or with
+   * `CLOSED`. Any number of waits share a constant number of connections.
+   */
+  finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined>;
+  list(query: JobQuery): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }>;
+  /** The record of a listed job, unless the store has freed it. */
+  record(offset: number): Promise<JobRecord | undefined>;
+  stats(): Promise<QueueStats>;
+  /** Resolves with false if the job is not in a state that the change applies to. */
+  change(id: string, change: JobChange): Promise<boolean>;
+  /** Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. */
+  purge(options: { readonly includesDelayed: boolean }): Promise<number>;
+}
+
+export interface JobWorkerOptions {
+  /** Replaces the queue's. */
+  readonly retention?: JobRetention | undefined;
+  /** The job of this lease was cancelled or replaced. The worker must still settle it. It may be reported again. */
+  readonly onRevoked: (partition: number, token: number) => void;
+}
+
+export interface ClaimedJob extends JobLease {
+  readonly record: JobRecord;
+}
+
+/** Tokens are unique within a partition. */
+export interface LeaseReference {
+  readonly partition: number;
+  readonly token: number;
+}
+
+/**
+ * A worker's connection to a queue. At most one `claim`, one `settle` and one `renew` are in flight. The caller repeats
+ * a rejected call, and decides alone when to claim and renew.
+ */
+export interface JobWorker {
+  /** How long a claim or a renewal lasts. */
+  readonly leaseMs: number;
+  /**
+   * Waits, without polling, until it has leased at least one job or the signal is aborted; the result may then be empty.
+   * The jobs of one key are in order. `sinceMs` is a time on the engine's monotonic clock, shortly before the leases
+   * were granted. It rejects while the server is unreachable, and the leases of a lost response are given back.
+   */
+  claim(
+    demand: JobDemand,
+    signal: AbortSignal,
+  ): Promise<{ readonly jobs: readonly ClaimedJob[]; readonly sinceMs: number }>;
+  /** Applies settlements in order, skips those whose lease has ended, and resolves once they are durable. */
+  settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void>;
+  renew(leases: readonly LeaseReference[]): Promise<Record<keyof JobRenewal, readonly LeaseReference[]>>;
+  /** Stores JSON. It has no effect after the lease has ended. */
+  progress(lease: LeaseReference, progress: string): Promise<void>;
+  /**
+   * Gives an id to a leased job that has none. Resolves with false if an unfinished job has the id, or if the lease has
+   * ended.
+   */
+  adopt(lease: LeaseReference, id: string): Promise<boolean>;
+  /** Leaves the group. Leases that were not settled expire. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,49 @@
+import { fromUtf8 } from '@trunkline/kernel';
+import { JOB_LIMITS } from './limits.js';
+import type { JobOptions } from './types.js';
+
+/** The headers in which a record carries the options of its job. Numbers are decimal strings. */
+export const JOB_HEADER = {
+  id: 'tl-job-id',
+  /** `replace`, or absent. */
+  ifExists: 'tl-if-exists',
+  /** In milliseconds since the epoch. */
+  dueAt: 'tl-not-before',
+  priority: 'tl-priority',
+  kind: 'tl-kind',
+  /** Marks a redriven dead letter, which never replaces a job. */
+  redrives: 'tl-redrives',
+} as const;
+
+const DIGITS_MAX = 15;
+const ZERO = 0x30;
+
+/** Reads a job's options. Headers are untrusted: an unusable one is ignored, so that the job still runs. */
+export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | undefined }): JobOptions {
+  const id = bounded(headers.get(JOB_HEADER.id), JOB_LIMITS.idBytesMax);
+  const ifExists = id && bounded(headers.get(JOB_HEADER.ifExists), 'replace'.length);
+  const priority = decimal(headers.get(JOB_HEADER.priority)) ?? 0;
+  const kind = bounded(headers.get(JOB_HEADER.kind), JOB_LIMITS.kindBytesMax);
+  return {
+    id,
+    replaces: ifExists !== undefined && fromUtf8(ifExists) === 'replace' && !headers.get(JOB_HEADER.redrives),
+    dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),
+    priority: priority >= 1 && priority <= JOB_LIMITS.priorityLevels ? priority : undefined,
+    kind: kind && fromUtf8(kind),
+  };
+}
+
+function bounded(value: Uint8Array | null | undefined, bytesMax: number): Uint8Array | undefined {
+  return value && value.length > 0 && value.length <= bytesMax ? value : undefined;
+}
+
+function decimal(value: Uint8Array | null | undefined): number | undefined {
+  const digits = bounded(value, DIGITS_MAX);
+  if (digits === undefined) return undefined;
+  let result = 0;
+  for (const byte of digits) {
+    if (byte < ZERO || byte > ZERO + 9) return undefined;
+    result = 10 * result + (byte - ZERO);
+  }
+  return result;
+}

@@ -1,0 +1,167 @@
+import type { JobState } from './job-states.js';
+
+/** Due times follow the wall clock. Leases follow the monotonic clock, so a step of the wall clock cannot end one. */
+export interface Now {
+  readonly wallMs: number;
+  readonly monotonicMs: number;
+}
+
+/** What the headers of a record say about its job. */
+export interface JobOptions {
+  /** UTF-8. A job with an id is tracked: it can be looked up and changed, and is kept after it has finished. */
+  readonly id?: Uint8Array | undefined;
+  /** An unfinished job with this id is discarded. Otherwise the new one is. */
+  readonly replaces?: boolean | undefined;
+  readonly dueAtMs?: number | undefined;
+  /** From 1, the highest, to `JOB_LIMITS.priorityLevels`. Default: the lowest. */
+  readonly priority?: number | undefined;
+  /** Only a claim that names this kind gets the job. Default: `''`. */
+  readonly kind?: string | undefined;
+}
+
+/** A record of the queue's log. */
+export interface NewJob extends JobOptions {
+  /** Identifies the job, and is the first handle of its payload. Offsets must increase. */
+  readonly offset: number;
+  /** The size of its key and value. */
+  readonly bytes: number;
+  readonly timestampMs: number;
+  readonly key: Uint8Array | null;
+}
+
+/** How long, and how many, finished jobs are kept. */
+export interface JobRetention {
+  readonly keepFinishedMs: number;
+  readonly keepFinishedCount: number;
+}
+
+/** What a worker can take. */
+export interface JobDemand {
+  /** The maximum number of jobs. */
+  readonly count: number;
+  /** No further job is added once their keys and values have reached this size. */
+  readonly bytes: number;
+  /** The maximum number of consecutive jobs of one key. The key stays closed until all their leases have ended. */
+  readonly runMax: number;
+  /** Default: `['']`. */
+  readonly kinds?: readonly string[] | undefined;
+  /** The claimed jobs permanently leave the order of their keys. */
+  readonly ignoresKeys?: boolean | undefined;
+}
+
+export interface JobClaim extends JobDemand {
+  readonly worker: string;
+  /** Distinguishes the claims of one worker, so that one whose response was lost can be undone. */
+  readonly number: number;
+  readonly leaseMs: number;
+}
+
+/** The failed attempts that count against a retry policy. */
+export interface JobFailures {
+  readonly count: number;
+  readonly firstMs: number;
+}
+
+/** Why an attempt failed. */
+export interface JobError {
+  /** The code of a `TrunklineError`, or `REJECTED`, `EXPIRED` or `HANDLER_FAILED`. */
+  readonly code: string;
+  /** The error's message, truncated to 500 characters. */
+  readonly text: string;
+}
+
+/** A lease, and what the job's earlier deliveries have left. */
+export interface JobLease {
+  /** Identifies the lease. It exceeds every earlier token of the queue, and is at least the wall time in microseconds. */
+  readonly token: number;
+  readonly id: string | undefined;
+  readonly kind: string;
+  /** The `attempt` and `failures` of its last `retry` settlement. Before one, `attempt` is 1. */
+  readonly attempt: number;
+  readonly failures: JobFailures | undefined;
+  /** How many of its leases have expired since then. */
+  readonly crashes: number;
+  /** It had failed, and was enqueued again on request. */
+  readonly isRestarted: boolean;
+}
+
+/** The end of a lease. If the job was cancelled or replaced meanwhile, every kind only ends the lease. */
+export type JobSettlement<Result = Uint8Array> = { readonly token: number } & (
+  | { readonly kind: 'complete'; readonly result?: Result | undefined }
+  | { readonly kind: 'fail'; readonly error: JobError }
+  /** The job is `retrying` for `delayMs`, and later jobs with its key wait for it. */
+  | {
+      readonly kind: 'retry';
+      readonly delayMs: number;
+      readonly attempt: number;
+      readonly failures?: JobFailures | undefined;
+      readonly error?: JobError | undefined;
+    }
+  /** The job is available again, and keeps its turn. Unless it has started, the lease does not count as a start. */
+  | { readonly kind: 'release'; readonly hasStarted: boolean }
+  /** Like the expiry of the lease: the job is available again, keeps its turn, and has one more crash. */
+  | { readonly kind: 'expire' }
+);
+
+/** The leases that a renewal could not simply extend. */
+export interface JobRenewal {
+  /** They have ended. */
+  readonly lost: readonly number[];
+  /** Their jobs were cancelled or replaced. They were extended, and keep their keys closed until they are settled. */
+  readonly revoked: readonly number[];
+}
+
+export interface FailedAttempt {
+  readonly attempt: number;
+  readonly startedAtMs: number;
+  readonly failedAtMs: number;
+  readonly error: JobError;
+}
+
+/** A job as the store knows it. Absent times are 0. */
+export interface JobInfo {
+  readonly id: string | undefined;
+  /** The offset of its record. */
+  readonly offset: number;
+  readonly state: JobState;
+  readonly priority: number;
+  readonly kind: string;
+  /** How often it has started. */
+  readonly starts: number;
+  readonly enqueuedAtMs: number;
+  readonly dueAtMs: number;
+  readonly startedAtMs: number;
+  readonly finishedAtMs: number;
+  /** The JSON that its latest attempt reported last. */
+  readonly progress: string | undefined;
+  /** Present while a tracked job is `retrying` or `failed`. */
+  readonly error: JobError | undefined;
+  /** The latest attempts of a tracked job that were followed by a retry, oldest first. */
+  readonly failedAttempts: readonly FailedAttempt[];
+}
+
+/** Selects a page of jobs. */
+export interface JobQuery {
+  /** `id` lists only tracked jobs, by the UTF-8 bytes of their ids. The others list all jobs by offset. */
+  readonly order: 'id' | 'oldest' | 'newest';
+  readonly state?: JobState | undefined;
+  readonly kind?: string | undefined;
+  /** At most `JOB_LIMITS.pageSizeMax`. */
+  readonly limit: number;
+  /** The id, or for the other orders the offset, of the previous page's last job. */
+  readonly after?: string | number | undefined;
+}
+
+/**
+ * - `cancel` finishes an unfinished job.
+ * - `runNow` makes a `delayed` job available.
+ * - `retry` enqueues a `failed` job again, with all its attempts.
+ */
+export type JobChange = 'cancel' | 'runNow' | 'retry';
+
+export interface JobStats {
+  /** Untracked jobs count while they are unfinished. */
+  readonly counts: Readonly<Record<JobState, number>>;
+  /** How long the longest-waiting job that a worker could start has been available. 0 if there is none. */
+  readonly oldestWaitingMs: number;
+}
