@@ -7,24 +7,26 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-export const RELEASED_COMMIT = '90d6716';
+export const FIRST_RELEASE = '90d6716';
+export const SECOND_RELEASE = '73c9e56a';
 export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The reason why `commit` cannot be read, as in a shallow clone; undefined if it can. */
-export function whyUnavailable(commit = RELEASED_COMMIT) {
+export function whyUnavailable(commit = FIRST_RELEASE) {
   const { status } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: REPOSITORY });
   return status === 0 ? undefined : `commit ${commit} is not in this clone: git fetch --unshallow`;
 }
 
-/** Maps each package entry under `root/libs`, such as `@trunkline/nest/testing`, to its source file. */
+/** Maps each package entry, such as `@trunkline/nest/testing` or `trunkline/redis`, to its source file. */
 export function packageEntries(root) {
   const entries = new Map();
-  for (const folder of readdirSync(join(root, 'libs')).sort()) {
-    const manifest = join(root, 'libs', folder, 'package.json');
+  const libs = readdirSync(join(root, 'libs')).sort();
+  for (const folder of [...libs.map((name) => join(root, 'libs', name)), root]) {
+    const manifest = join(folder, 'package.json');
     if (!existsSync(manifest)) continue;
     const { name, exports = {} } = JSON.parse(readFileSync(manifest, 'utf8'));
     for (const [subpath, { 'trunkline-source': source }] of Object.entries(exports)) {
-      if (source !== undefined) entries.set(name + subpath.slice(1), join(root, 'libs', folder, source));
+      if (source !== undefined) entries.set(name + subpath.slice(1), join(folder, source));
     }
   }
   return entries;
@@ -45,7 +47,7 @@ export class SourceTree {
     return new SourceTree();
   }
 
-  static released(commit = RELEASED_COMMIT) {
+  static released(commit = FIRST_RELEASE) {
     const reason = whyUnavailable(commit);
     if (reason !== undefined) throw new Error(reason);
     const tree = new SourceTree();
@@ -66,12 +68,21 @@ export class SourceTree {
 
   /** Bundles this version's `trunkline-broker` command and returns the path of the script. */
   bundleBroker() {
-    const contents = `import { main } from './apps/broker/src/main.ts'; main();`;
-    return this.#build({ stdin: { contents, resolveDir: this.root } });
+    return this.#bundleApp('broker');
+  }
+
+  /** Bundles this version's `trunkline` command and returns the path of the script. */
+  bundleCli() {
+    return this.#bundleApp('cli');
   }
 
   close() {
     rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  #bundleApp(name) {
+    const contents = `import { main } from './apps/${name}/src/main.ts'; main();`;
+    return this.#build({ stdin: { contents, resolveDir: this.root } });
   }
 
   async #build(input) {

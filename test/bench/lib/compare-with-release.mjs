@@ -1,5 +1,5 @@
 // Measures the working tree and the released commit alternately. They take turns going first.
-import { RELEASED_COMMIT, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
+import { FIRST_RELEASE, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
 import { median } from './measure.mjs';
 
 /**
@@ -23,10 +23,10 @@ export async function compareWithRelease(report, runs, { bundle, measure, rows }
   for (const [name, unit, field, goal] of rows) {
     const samples = versions.map(({ results }) => results.map((result) => result[field]));
     const [ours, yardstick] = samples.map(median);
-    report.add({ name, mode: 'os', unit, ours, yardstickName: RELEASED_COMMIT, yardstick, goal });
+    report.add({ name, mode: 'os', unit, ours, yardstickName: FIRST_RELEASE, yardstick, goal });
     const [current, released] = samples.map(
       (values) => `${Math.round(Math.min(...values))} to ${Math.round(Math.max(...values))}`,
     );
-    console.log(`  range: ${current}; ${RELEASED_COMMIT}: ${released}`);
+    console.log(`  range: ${current}; ${FIRST_RELEASE}: ${released}`);
   }
 }

@@ -1,7 +1,7 @@
 // The broker's start and idle memory against the released commit. Both must be real builds, because the way they are
 // bundled decides the result: TRUNKLINE_RELEASE_DIR names a checkout of that commit after `npm ci && npm run build`.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RELEASED_COMMIT } from '../../upgrade/release.mjs';
+import { FIRST_RELEASE } from '../../upgrade/release.mjs';
 import { median, residentMb } from '../lib/measure.mjs';
 import { startBroker } from '../lib/servers.mjs';
 
@@ -26,6 +26,6 @@ export async function footprintSuite(report, runs) {
     ['idle resident memory', 'MB', 'residentMb'],
   ]) {
     const [ours, yardstick] = versions.map(({ all }) => median(all.map((result) => result[key])));
-    report.add({ name, unit, ours, yardstickName: RELEASED_COMMIT, yardstick, goal: { atMost: 1.15, aim: 1 } });
+    report.add({ name, unit, ours, yardstickName: FIRST_RELEASE, yardstick, goal: { atMost: 1.15, aim: 1 } });
   }
 }

@@ -1,6 +1,6 @@
 // A restart after SIGKILL with 10,000 partitions that all hold records, against the released commit.
 // TRUNKLINE_RELEASE_DIR names a checkout of that commit after `npm ci && npm run build`.
-import { RELEASED_COMMIT } from '../../upgrade/release.mjs';
+import { FIRST_RELEASE } from '../../upgrade/release.mjs';
 import { CrashingBroker } from '../lib/crashing-broker.mjs';
 import { batchOf, createTopic, request } from '../lib/kafka-wire.mjs';
 import { cpuUs, median, nowMs } from '../lib/measure.mjs';
@@ -82,6 +82,6 @@ export async function manyPartitionsSuite(report, runs) {
     ['10,000 partitions, restart after SIGKILL: time until every partition has acknowledged', 'allMs', undefined],
   ]) {
     const [ours, yardstick] = subjects.map(({ results }) => median(results.map((result) => result[key])));
-    report.add({ name, unit: 'ms', ours, yardstickName: RELEASED_COMMIT, yardstick, goal });
+    report.add({ name, unit: 'ms', ours, yardstickName: FIRST_RELEASE, yardstick, goal });
   }
 }

@@ -1,7 +1,7 @@
 // Transactions on Trunkline's broker against Apache Kafka, and transactional handlers against the released commit. The
 // servers stay up for all runs, so that the JVM is warm.
 import { fileURLToPath } from 'node:url';
-import { RELEASED_COMMIT, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
+import { FIRST_RELEASE, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
 import { median, runRole } from '../lib/measure.mjs';
 import { hasApacheKafka, startApacheKafka, startBroker } from '../lib/servers.mjs';
 
@@ -53,7 +53,7 @@ async function compareReleases(report, runs, { port }) {
     }
     const [ours, yardstick] = await medianRates(runs, measurements);
     const row = { name: 'transactional handler, 4 partitions', mode: 'Apache Kafka', unit: 'messages/s' };
-    report.add({ ...row, ours, yardstickName: RELEASED_COMMIT, yardstick, goal: { atLeast: 10, aim: 50 } });
+    report.add({ ...row, ours, yardstickName: FIRST_RELEASE, yardstick, goal: { atLeast: 10, aim: 50 } });
   } finally {
     for (const tree of Object.values(trees)) tree.close();
   }

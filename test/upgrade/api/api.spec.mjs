@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it } from '@jest/globals';
 import { breakingChanges } from './check.mjs';
+import { missingItems } from './programs.mjs';
 import { snapshotOf } from './snapshot.mjs';
+import { TypeGraph } from './type-graph.mjs';
 
 const scratch = mkdtempSync(join(tmpdir(), 'trunkline-api-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -19,7 +21,7 @@ function treeWith(source) {
   return root;
 }
 
-it('keeps every item of the released API', () => {
+it('keeps every export, command, flag and HTTP route of the releases', () => {
   // The compiler is much faster outside Jest's sandbox.
   const script = fileURLToPath(new URL('check.mjs', import.meta.url));
   const { stdout, stderr, status } = spawnSync(process.execPath, [script], { encoding: 'utf8' });
@@ -47,7 +49,7 @@ it('names each kind of break, and accepts aliases and optional additions', () =>
     export interface Health { status: string; reason: string }
     export interface WorkOptions { order?: 'key'; retry?: { tries?: number }; name: string; added?: number }
     export function connect(url: string, port: number) {}`;
-  expect(breakingChanges(snapshotOf(treeWith(before)), treeWith(after))).toEqual([
+  expect(breakingChanges(snapshotOf(treeWith(before)), new TypeGraph(treeWith(after)))).toEqual([
     'a: type Bus lacks the member lane',
     'a: type Bus/send/(0) lacks the member key',
     'a: type Engine has a new required member stop',
@@ -58,5 +60,28 @@ it('names each kind of break, and accepts aliases and optional additions', () =>
     'a: value TypeOnly is not exported',
     'a: value connect can no longer be called with 1 argument(s)',
     'a: value removed is not exported',
+  ]);
+});
+
+it('names each break of a command or a route, and accepts optional additions', () => {
+  const before = {
+    'app get': ['1 argument(s)', '--all', '-a', '--output VALUE', '--output=json'],
+    'app put': ['0 argument(s)', 'requires --key'],
+    'app remove': [],
+    'HTTP app': ['GET /health', 'POST /jobs/:'],
+  };
+  const after = {
+    'app get': ['2 argument(s)', '--all', '--output VALUE', '--output=table', 'requires --region'],
+    'app put': ['0 argument(s)', '1 argument(s)', '--force'],
+    'app list': ['requires --region'],
+    'HTTP app': ['GET /health', 'GET /jobs/:'],
+  };
+  expect(missingItems(before, after)).toEqual([
+    'app get: no longer accepts 1 argument(s)',
+    'app get: no longer accepts -a',
+    'app get: no longer accepts --output=json',
+    'app get: now requires --region',
+    'app remove: is missing',
+    'HTTP app: no longer accepts POST /jobs/:',
   ]);
 });

@@ -2,12 +2,12 @@
 // With filters it prints only the lines that contain one of them. The exit code is 1 if it printed anything.
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import { REPOSITORY } from '../release.mjs';
+import { FIRST_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree } from '../release.mjs';
+import { missingItems, programsOf } from './programs.mjs';
 import { TypeGraph } from './type-graph.mjs';
 
-/** Compares the source tree at `root` with a snapshot (see snapshot.mjs) and returns one line for each break. */
-export function breakingChanges(snapshot, root) {
-  const graph = new TypeGraph(root);
+/** Compares a `TypeGraph` with a snapshot (see snapshot.mjs) and returns one line for each break. */
+export function breakingChanges(snapshot, graph) {
   return Object.entries(snapshot).flatMap(([entry, paths]) => {
     if (!graph.entries.has(entry)) return [`${entry}: the entry is missing`];
     const exports = graph.exportsOf(entry);
@@ -53,10 +53,26 @@ function compare(graph, types, tokens) {
   return problems;
 }
 
+const readSnapshot = (name) => JSON.parse(readFileSync(new URL(`released/${name}.json`, import.meta.url), 'utf8'));
+
+/** One line for each item of a release that the working tree breaks. */
+async function checkReleases() {
+  const graph = new TypeGraph(REPOSITORY);
+  const lines = [FIRST_RELEASE, SECOND_RELEASE].flatMap((commit) =>
+    breakingChanges(readSnapshot(commit), graph).map((line) => `${commit}: ${line}`),
+  );
+  const tree = SourceTree.current();
+  try {
+    const missing = missingItems(readSnapshot(`${SECOND_RELEASE}-programs`), await programsOf(tree));
+    return [...lines, ...missing.map((line) => `${SECOND_RELEASE}: ${line}`)];
+  } finally {
+    tree.close();
+  }
+}
+
 if (import.meta.url === pathToFileURL(process.argv[1]).href) {
-  const snapshot = JSON.parse(readFileSync(new URL('released.json', import.meta.url), 'utf8'));
   const filters = process.argv.slice(2);
-  const lines = breakingChanges(snapshot, REPOSITORY).filter(
+  const lines = (await checkReleases()).filter(
     (line) => filters.length === 0 || filters.some((filter) => line.includes(filter)),
   );
   for (const line of lines) console.log(line);

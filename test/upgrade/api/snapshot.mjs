@@ -1,12 +1,10 @@
-// Writes the public API of a commit as JSON: `node test/upgrade/api/snapshot.mjs [COMMIT] > FILE`.
+// Describes the exports of a source tree.
 //
 // The result maps entry -> path -> tokens. A path is an export and its steps (see TypeGraph), joined by `/`.
 //   name, name?   a required or an optional member
 //   'text         a member of a string union, URI-encoded
 //   (2)           the function can be called with two arguments
 //   !             users supply values of this type, so it must not gain a required member
-import { pathToFileURL } from 'node:url';
-import { SourceTree } from '../release.mjs';
 import { TypeGraph } from './type-graph.mjs';
 
 const MAX_DEPTH = 4;
@@ -18,14 +16,16 @@ const IMPLEMENTED_TYPES = new Set(
   `Engine EngineFeatures Subscription Delivery DedupeStore Claim ClaimCheck ClaimTicket PayloadStore BusVerbs HandlerLane
    BusObserver Codec Recurrence Backoff RateLimit Logger Clock Random Network Link Listener Disk DiskFile
    LinkEvents Timer Sql PgPool PgClient MetricsRegistry Assignor GroupListener ConsumerListener ClientObserver ClientPorts
-   HandlerSettings ScramHashes OauthToken S3Credentials OutgoingMessage ProducerRecord NewTopic MessageHeaders SubscriptionStatus`.split(
+   HandlerSettings ScramHashes OauthToken S3Credentials OutgoingMessage ProducerRecord NewTopic MessageHeaders SubscriptionStatus
+   DeliveryTransaction FinishingDeliveries RatePlace LeaseSource Lease DispatcherEvents ListedChannel PartitionRange`.split(
     /\s+/,
   ),
 );
 
-export function snapshotOf(root) {
+/** `isPublic` selects the package entries by name. */
+export function snapshotOf(root, isPublic = () => true) {
   const graph = new TypeGraph(root);
-  const exports = [...graph.entries.keys()].map((entry) => [entry, graph.exportsOf(entry)]);
+  const exports = [...graph.entries.keys()].filter(isPublic).map((entry) => [entry, graph.exportsOf(entry)]);
   const exported = new Set(exports.flatMap(([, found]) => [...found.values()].map(({ symbol }) => symbol)));
   // An exported type is described under its own name. Of the others, only inline types and options are public.
   const isOpaque = (type) => {
@@ -91,13 +91,4 @@ function describe(context, path, types, { isSupplied, isCalled }) {
   if (arity === undefined) return;
   for (let index = 0; index < arity.max; index++) follow(`(${index})`, { isSupplied: isCalled, isCalled: false });
   follow('()', { isSupplied, isCalled: false });
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1]).href) {
-  const release = SourceTree.released(process.argv[2]);
-  try {
-    console.log(JSON.stringify(snapshotOf(release.root), undefined, 2));
-  } finally {
-    release.close();
-  }
 }
