@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import { TrunklineError } from '../core/error.js';
+import { RetryLater, TrunklineError } from '../core/error.js';
 import type { BatchHandler, BatchOptions } from '../core/handler-options.js';
-import type { Message } from '../core/message.js';
+import { type Message, isAborted } from '../core/message.js';
 import { caught, propertyOf } from '../core/thrown-value.js';
 
 /**
@@ -85,11 +85,19 @@ export class BatchCollector {
     });
   }
 
-  async #run(batch: readonly PendingItem[]): Promise<void> {
+  async #run(collected: readonly PendingItem[]): Promise<void> {
+    const batch: PendingItem[] = [];
+    for (const item of collected) {
+      if (isAborted(item.message)) item.reject(item.message.signal.reason);
+      else batch.push(item);
+    }
+    if (batch.length === 0) return;
     try {
       const payloads = batch.map(({ payload }) => payload);
       const messages = batch.map(({ message }) => message);
       await (this.handler as BatchHandler<unknown>)(payloads, messages);
+      // The handler may have stopped the whole batch on the signal of one message.
+      if (messages.some(isInterrupted)) throw new RetryLater(0, 'a message of its batch was interrupted');
       for (const { resolve } of batch) resolve();
     } catch (thrown) {
       const reason = checkedFailure(caught(thrown), batch.length);
@@ -100,6 +108,11 @@ export class BatchCollector {
       }
     }
   }
+}
+
+/** A cancellation concerns only its own job. */
+function isInterrupted(message: Message): boolean {
+  return isAborted(message) && propertyOf(message.signal.reason, 'code') !== 'JOB_CANCELLED';
 }
 
 /** Replaces a `BatchFailed` whose keys match no message, because the failed messages would be acknowledged. */

@@ -15,7 +15,7 @@ import { caught } from '../core/thrown-value.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 import type { HandlerConsumer } from './handler-consumer.js';
-import { type Handle, type Handler, withInterceptors } from './intercepted-handler.js';
+import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
 import type { RateLimiter } from './rate-limiter.js';
 
 /** The per-handler settings of a pipeline. */
@@ -75,20 +75,28 @@ export class DeliveryPipeline {
   constructor(deps: PipelineDependencies, options: PipelineOptions) {
     this.#deps = deps;
     this.#options = options;
-    this.#handle = withInterceptors(options.by, [...deps.interceptors, ...options.interceptors], options.handler);
+    this.#handle = interruptible(options.by, [...deps.interceptors, ...options.interceptors], options.handler);
   }
 
-  deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
+  /** The message is tracked from the start, so that a lease that is lost before the handler starts aborts it too. */
+  async deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
     const { tracker } = this.#options;
-    const admitted = tracker === undefined || this.#isForOtherGroup(delivery) || tracker.admit(delivery);
-    if (admitted === true) return this.#deliver(delivery, consumer);
-    return admitted.then(
-      (isAdmitted) => (isAdmitted ? this.#deliver(delivery, consumer) : this.#drop(delivery, consumer, 'cancelled')),
-      (reason: unknown) => this.#failed(delivery, reason, new DeliveredMessage(delivery), consumer),
-    );
+    const message = new DeliveredMessage(delivery);
+    consumer.track(message);
+    try {
+      const admitted = tracker === undefined || this.#isForOtherGroup(delivery) || tracker.admit(delivery);
+      if (admitted === true) return await this.#deliver(message, consumer);
+      await admitted.then(
+        (isAdmitted) => (isAdmitted ? this.#deliver(message, consumer) : this.#drop(delivery, consumer, 'cancelled')),
+        (reason: unknown) => this.#failed(delivery, reason, message, consumer),
+      );
+    } finally {
+      consumer.untrack(message);
+    }
   }
 
-  async #deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
+  async #deliver(message: DeliveredMessage, consumer: HandlerConsumer): Promise<void> {
+    const { delivery } = message;
     const { tracker } = this.#options;
     const memory = memoryOf(delivery);
     if (memory?.failure !== undefined) return await this.#deadLetter(delivery, memory.failure, consumer);
@@ -109,7 +117,6 @@ export class DeliveryPipeline {
       return await this.#giveUp(delivery, reason, crashes, consumer);
     }
     if (this.#isExpired(delivery)) return await this.#expire(delivery, consumer);
-    const message = new DeliveredMessage(delivery);
     let payload: unknown;
     try {
       const decoded = this.#decode(delivery);
@@ -127,7 +134,6 @@ export class DeliveryPipeline {
       return await this.#failed(delivery, caught(reason), message, consumer); // `rate.by` is application code.
     }
     if (postponement !== undefined) throw postponement;
-    consumer.track(message);
     const startedMs = this.#deps.clock.monotonicMs();
     try {
       if (tracker === undefined) {
@@ -142,8 +148,6 @@ export class DeliveryPipeline {
       consumer.outcomes.add(startedMs, reason);
       const failure = reason instanceof CodecUnavailable ? this.#outageRetry(delivery, reason) : reason;
       return await this.#failed(delivery, failure, message, consumer, startedMs);
-    } finally {
-      consumer.untrack(message);
     }
     consumer.counters.handled += 1;
     consumer.journal?.record(consumer, delivery, 'succeeded', startedMs);
@@ -198,7 +202,7 @@ export class DeliveryPipeline {
     if (message.aborted !== undefined) {
       consumer.journal?.record(consumer, delivery, 'retried', startedMs, message.aborted);
       consumer.failureLog.interrupted(message, reason);
-      throw message.aborted; // The handler is closing; the message is redelivered with its remaining attempts.
+      throw message.aborted; // The message is redelivered with its remaining attempts.
     }
     const { retry } = this.#options;
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;

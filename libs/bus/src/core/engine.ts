@@ -83,6 +83,11 @@ export interface Delivery {
    * revoked.
    */
   readonly memory?: unknown;
+  /**
+   * With leases: a safe integer above that of every earlier lease of a message with this key, also across restarts. It
+   * is at most the server's time in microseconds, unless leases outpace that. Absent if the engine cannot issue one.
+   */
+  readonly fencingToken?: number;
   /** Set for a transactional subscription. It is open until `deliver` settles. */
   readonly transaction?: DeliveryTransaction;
 }

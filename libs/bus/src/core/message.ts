@@ -23,6 +23,11 @@ export interface Message {
    * After a crash it restarts at 1 on engines that do not store it.
    */
   readonly attempt: number;
+  /**
+   * For a leased job: a safe integer that rises with every lease of the job's key. Store it with each write to your own
+   * database, and reject writes with a lower one. Undefined where the engine cannot issue one.
+   */
+  readonly fencingToken?: number | undefined;
   /** When the message was written, in milliseconds since the epoch. */
   readonly timestampMs: number;
   /** The raw headers. They are untrusted, and bounded in number and size. */
@@ -31,7 +36,8 @@ export interface Message {
   header(name: string): string | undefined;
   /**
    * Aborted when a request is cancelled or reaches its deadline, when a graceful shutdown reaches its deadline, or when
-   * the partition of a job or event is revoked, so that another process runs the message again.
+   * the lease or partition of a job or event is lost. A run whose signal was aborted never counts as a success, even if
+   * the handler returns.
    */
   readonly signal: AbortSignal;
   /** The undecoded value. */
@@ -51,6 +57,11 @@ export interface UploadMessage<Part> extends Message {
 export function headerText(headers: MessageHeaders, name: string): string | undefined {
   const found = headers.get(name);
   return found === undefined ? undefined : fromUtf8(found);
+}
+
+/** Like `message.signal.aborted`, without creating the signal. */
+export function isAborted(message: Message): boolean {
+  return message instanceof DeliveredMessage ? message.isAborted : message.signal.aborted;
 }
 
 /** Compares bytes with an ASCII string without decoding them. */
@@ -121,6 +132,10 @@ export class DeliveredMessage implements Message, Placed {
     return this.delivery.attempt;
   }
 
+  get fencingToken(): number | undefined {
+    return this.delivery.fencingToken;
+  }
+
   get timestampMs(): number {
     return this.delivery.timestampMs;
   }
@@ -169,9 +184,14 @@ export class DeliveredMessage implements Message, Placed {
     };
   }
 
-  /** Why the signal is aborted; undefined while it is not. */
+  /** Why `abort` was called; undefined while it was not. */
   get aborted(): TrunklineError | undefined {
     return this.#aborted;
+  }
+
+  /** Like `signal.aborted`, without creating the signal. */
+  get isAborted(): boolean {
+    return this.#aborted !== undefined || this.#signal?.aborted === true;
   }
 
   abort(reason: TrunklineError): void {
