@@ -142,6 +142,7 @@ export class DeliveryPipeline {
       } else if (!(await tracker.run(message, () => this.#handle(payload, message)))) {
         return this.#drop(delivery, consumer, 'cancelled', startedMs);
       }
+      if (consumer.ignored?.delete(delivery) === true) return consumer.blockers.clear(positionOf(delivery));
       consumer.outcomes.add(startedMs);
     } catch (thrown) {
       const reason = caught(thrown);

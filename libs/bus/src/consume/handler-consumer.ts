@@ -20,6 +20,7 @@ import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { Blockers } from './blockers.js';
 import { FailureLog } from './failure-log.js';
+import type { SkippedRuns } from './skipped-runs.js';
 
 /** Describes the subscription of a consumer. */
 export interface ConsumerSpec {
@@ -88,6 +89,10 @@ export class HandlerConsumer implements RegisteredHandler {
   name: string;
   /** Set if it runs a schedule. */
   recurrence: { readonly text: string; next(afterMs: number): number | undefined } | undefined;
+  /** Set if it runs a schedule. */
+  skippedRuns: SkippedRuns | undefined;
+  /** Deliveries that its handler acknowledges without running application code. They do not count as handled. */
+  ignored: WeakSet<Delivery> | undefined;
   readonly journal: Journal | undefined;
   readonly counters: HandlerCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
   /** The durations and outcomes of its handler. */
@@ -261,6 +266,7 @@ export class HandlerConsumer implements RegisteredHandler {
       assigned: status?.assigned ?? [],
       ...(status !== undefined && this.spec.isWork === true && { sharing: status.sharing ?? 'partitions' }),
       ...this.counters,
+      ...this.skippedRuns?.health(),
     };
   }
 

@@ -23,6 +23,8 @@ export interface HandlerHealth {
   readonly deadLettered: number;
   /** Messages that were dropped without running, because they had expired or were cancelled. */
   readonly expired: number;
+  /** For a schedule: the times that were skipped because the previous run was still in progress. */
+  readonly skipped?: number;
 }
 
 /** The health of a bus. */

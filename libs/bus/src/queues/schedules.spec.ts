@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import { json } from '../core/codec.js';
 import { queue } from '../core/contract.js';
 import type { Interceptor, SendInterceptor } from '../core/interceptor.js';
@@ -87,6 +87,49 @@ describe('a schedule', () => {
     finish();
     await harness.pass(MINUTE_MS);
     expect(attempts.at(-1)).toEqual([firstMs + 3 * MINUTE_MS, 1]);
+    await harness.close();
+  });
+
+  it('reports the times that it skips behind a hung run, and counts only runs as handled', async () => {
+    const harness = new BusWorld();
+    const logger = new RecordingLogger();
+    const bus = harness.bus('reports', { logger });
+    let finish = (): void => {};
+    const hung = new Promise<void>((resolve) => (finish = resolve));
+    const handler = bus.schedule('minutely', every(MINUTE_MS), () => hung);
+    await bus.start();
+    const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;
+    await harness.pass(firstMs - harness.clock.nowMs() + 3.5 * MINUTE_MS);
+    expect(handler.health()).toMatchObject({ handled: 0, skipped: 3, notice: expect.stringContaining('3 scheduled') });
+    expect(handler.health().stalledMs).toBeGreaterThan(2 * MINUTE_MS);
+    expect(logger.messages('warn')).toEqual(
+      [1, 2].map((minute) => expect.stringContaining(new Date(firstMs + minute * MINUTE_MS).toISOString())),
+    );
+    finish();
+    await harness.pass(MINUTE_MS);
+    expect(handler.health()).toMatchObject({ handled: 2, skipped: 3, stalledMs: 0 });
+    expect(handler.health().notice).toBeUndefined();
+    await harness.close();
+  });
+
+  it('gives a missed time its late run after the run that a stopped process left unacknowledged', async () => {
+    const harness = new BusWorld();
+    const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;
+    const stopped = harness.bus('reports');
+    const interrupted = stopped.schedule('minutely', every(MINUTE_MS), () => new Promise(() => {}));
+    await stopped.start();
+    await harness.pass(firstMs - harness.clock.nowMs() + 1_000);
+    await Promise.all([interrupted.close(0), harness.pass(2_000)]);
+    await harness.pass(MINUTE_MS);
+    const minutes: number[] = [];
+    const bus = harness.bus('reports');
+    const handler = bus.schedule('minutely', every(MINUTE_MS), ({ atMs }) => {
+      minutes.push((atMs - firstMs) / MINUTE_MS);
+      return new Promise<void>((resolve) => harness.clock.after(5_000, resolve));
+    });
+    await bus.start();
+    await harness.pass(30_000);
+    expect({ minutes, skipped: handler.health().skipped }).toEqual({ minutes: [0, 1], skipped: 0 });
     await harness.close();
   });
 

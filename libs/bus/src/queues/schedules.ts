@@ -1,6 +1,8 @@
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import { SkippedRuns } from '../consume/skipped-runs.js';
 import { json } from '../core/codec.js';
 import { type Queue, queue } from '../core/contract.js';
+import type { Delivery } from '../core/engine.js';
 import { RetryLater } from '../core/error.js';
 import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../core/handler-options.js';
 import { HEADER } from '../core/headers.js';
@@ -34,7 +36,12 @@ export class Schedule {
   /** The time of the newest tick that this process has sent. */
   #sentMs = 0;
   #consumer: HandlerConsumer | undefined;
-  #isRunning = false;
+  /** When the run in progress started. */
+  #runningSinceMs: number | undefined;
+  /** The offsets of ticks that were already due when the run in progress started, and wait for it to end. */
+  readonly #missed = new Set<number>();
+  /** The newest time that has started or waits as a missed one. Its run makes up for earlier missed times. */
+  #newestMs = 0;
   /** The offsets of ticks that have not run, and will be redelivered, because their successor could not be sent. */
   readonly #withoutSuccessor = new Set<number>();
 
@@ -54,7 +61,11 @@ export class Schedule {
 
   createConsumer(options: ScheduleOptions): HandlerConsumer {
     const all = { ...options, order: 'none', concurrency: TICK_CONCURRENCY } as const;
-    const tick: ScheduleHandler = (run, message) => this.#tick(run, message);
+    const ignored = new WeakSet<Delivery>();
+    const tick: ScheduleHandler = async (run, message) => {
+      const hasRun = await this.#tick(run, message);
+      if (!hasRun && message instanceof DeliveredMessage) ignored.add(message.delivery);
+    };
     const consumer: HandlerConsumer = createWorker(this.deps, this.#ticks, tick, all, async () => {
       await this.#sendNext(this.deps.clock.nowMs());
       watchdog.start();
@@ -62,6 +73,8 @@ export class Schedule {
     const watchdog = new ScheduleWatchdog(this.#watched(consumer), this.deps.clock);
     consumer.onClose(() => watchdog.stop());
     consumer.recurrence = this.recurrence;
+    consumer.skippedRuns = new SkippedRuns(this.deps, consumer.name);
+    consumer.ignored = ignored;
     this.#consumer = consumer;
     return consumer;
   }
@@ -115,23 +128,43 @@ export class Schedule {
     return new RetryLater(attempt * RETRY_STEP_MS, `${this.name}: ${reason}`, options);
   }
 
-  async #tick(run: ScheduledRun, message: Message): Promise<void> {
+  /** Resolves with whether the handler ran. */
+  async #tick(run: ScheduledRun, message: Message): Promise<boolean> {
     const { atMs } = run;
+    const isMissed = this.#missed.delete(message.offset);
+    if (isMissed && atMs < this.#newestMs) return false;
     const mayHaveRun = !this.#withoutSuccessor.delete(message.offset) && message.attempt > 1;
     const hasFailed = mayHaveRun && message instanceof DeliveredMessage && message.delivery.failures !== undefined;
     const isRetry = hasFailed ? atMs <= this.#lastMs : mayHaveRun && atMs === this.#lastMs;
     const isRedriven = message.headers.has(HEADER.redrives); // It looks like a duplicate, but must run.
     if (!isRetry && !isRedriven) {
-      if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return; // A duplicate, or from an earlier recurrence.
+      if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return false; // A duplicate, or from an earlier recurrence.
       await this.#sendSuccessor(atMs, message);
     }
-    if (this.#isRunning && (hasFailed || isRedriven)) throw this.#postpone(message, 'another run is still in progress');
-    if (this.#isRunning) return;
-    this.#isRunning = true;
+    if (this.#runningSinceMs === undefined) {
+      if (!isRedriven) this.#newestMs = Math.max(this.#newestMs, atMs);
+      await this.#run(run, message);
+      return true;
+    }
+    if (isMissed || (!hasFailed && !isRedriven)) {
+      if (atMs > this.#runningSinceMs) {
+        this.#consumer?.skippedRuns?.add(atMs);
+        return false;
+      }
+      // The run in progress did not cause this time to be missed. It may be one that is repeated after a crash.
+      this.#newestMs = Math.max(this.#newestMs, atMs);
+      this.#missed.add(message.offset);
+    }
+    throw this.#postpone(message, 'another run is still in progress');
+  }
+
+  async #run(run: ScheduledRun, message: Message): Promise<void> {
+    this.#runningSinceMs = this.deps.clock.nowMs();
     try {
       await this.handler(run, message);
     } finally {
-      this.#isRunning = false;
+      this.#runningSinceMs = undefined;
+      this.#consumer?.skippedRuns?.runEnded();
     }
   }
 }

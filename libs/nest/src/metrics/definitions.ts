@@ -62,6 +62,12 @@ export const METRICS: readonly MetricDefinition[] = [
     'Messages dropped without running because they had expired',
     ({ expired }) => expired,
   ),
+  handlerMetric(
+    'counter',
+    'trunkline_schedule_skipped_total',
+    'Scheduled times skipped because the previous run was still in progress',
+    ({ skipped }) => skipped,
+  ),
   handlerMetric('gauge', 'trunkline_messages_in_flight', 'Messages being handled', ({ inFlight }) => inFlight),
   {
     name: 'trunkline_group_lag_messages',
@@ -114,10 +120,13 @@ function handlerMetric(
   type: MetricDefinition['type'],
   name: string,
   help: string,
-  value: (health: HandlerMetrics['health']) => number,
+  valueOf: (health: HandlerMetrics['health']) => number | undefined,
 ): MetricDefinition {
   const read: MetricDefinition['read'] = ({ handlers }) =>
-    handlers.map((handler) => ({ labels: labelsOfHandler(handler), value: value(handler.health) }));
+    handlers.flatMap((handler) => {
+      const value = valueOf(handler.health);
+      return value === undefined ? [] : [{ labels: labelsOfHandler(handler), value }];
+    });
   return { name, help, type, read };
 }
 
