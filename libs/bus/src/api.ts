@@ -173,7 +173,7 @@ export {
   type QueueJobs,
   type UntrackedQueue,
   JOB_STATES,
-} from './jobs/types.js';
+} from './queues/job-types.js';
 export { type Recurrence, every } from './queues/recurrence.js';
 export type { PreparedMessage } from './send/message-builder.js';
 export type { PreparedMessages } from './send/prepared.js';

@@ -55,16 +55,23 @@ import type {
   StreamOptions,
   TrackedEnqueueOptions,
 } from './core/send-options.js';
-import { TrackedQueues } from './jobs/tracked-queues.js';
-import type { EnqueuedJob, JobBatchHandler, JobHandle, JobHandler, QueueJobs, UntrackedQueue } from './jobs/types.js';
+import { TrackedQueues } from './log-store/jobs/tracked-queues.js';
+import type {
+  EnqueuedJob,
+  JobBatchHandler,
+  JobHandle,
+  JobHandler,
+  QueueJobs,
+  UntrackedQueue,
+} from './queues/job-types.js';
 import { healthOf, withCodecProblem } from './lifecycle/health.js';
 import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
 import { type UseSources, channelsAtStart } from './plan/uses.js';
 import type { Recurrence } from './queues/recurrence.js';
-import { Schedule } from './queues/schedules.js';
-import { createWorker } from './queues/worker.js';
+import { Schedule } from './log-store/schedules/schedules.js';
+import { createWorker } from './log-store/worker.js';
 import { PreparedMessages } from './send/prepared.js';
 import { checkRequestOptions } from './send/send-checks.js';
 import { deferStreamErrors } from './streams/sources.js';

@@ -4,7 +4,7 @@ import type { BusOptions } from './core/bus-options.js';
 import { Channels } from './core/channels.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
 import { CodecPreparer } from './send/codec-preparer.js';
-import { Delays } from './send/delays/delays.js';
+import { Delays } from './log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
 import { SendBatcher } from './send/send-batcher.js';

@@ -1,9 +1,9 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, deadLetterChannels } from './admin/dead-letter-box.js';
-export { JobInspector, type InspectedJob, type FailedAttempt } from './jobs/job-inspector.js';
-export { JobOperator } from './jobs/job-operator.js';
-export { manualTick } from './queues/manual-tick.js';
+export { JobInspector, type InspectedJob, type FailedAttempt } from './log-store/jobs/job-inspector.js';
+export { JobOperator } from './log-store/jobs/job-operator.js';
+export { manualTick } from './log-store/schedules/manual-tick.js';
 export { type DelayedMessage, delayedMessage, isDelayLog } from './admin/delayed-message.js';
 export { DeadLetterMarkers, toDeadLetter } from './admin/dead-letter-records.js';
 export type { InspectedChannel, InspectedGroup } from './core/inspection.js';

@@ -14,7 +14,7 @@ import type { RetrierDependencies } from '../core/start-retrier.js';
 import { waitAtMost } from '../core/waiting.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
-import type { Delays } from '../send/delays/delays.js';
+import type { Delays } from '../log-store/delays/delays.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { SendValidator } from '../send/send-validator.js';
 import type { Journal } from '../telemetry/journal.js';

@@ -4,9 +4,9 @@ import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, RESPONDERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
-import { stateChannels } from '../jobs/state-writer.js';
-import { delayLogSpec, forwarderSubscription } from '../send/delays/delay-log.js';
-import type { Delays } from '../send/delays/delays.js';
+import { stateChannels } from '../log-store/jobs/state-writer.js';
+import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-log.js';
+import type { Delays } from '../log-store/delays/delays.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 

@@ -7,8 +7,9 @@ import { HEADER } from '../core/headers.js';
 import { typeName, wrongType } from '../core/input-types.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { checkJobId, notTracked } from '../core/tracking-options.js';
-import { DELAY_MS_MAX } from './delays/delays.js';
 
+/** A year and a day. */
+export const DELAY_MS_MAX = 366 * 86_400_000;
 const DEDUPE_ID_LENGTH_MAX = 256;
 
 type JobOptions = EnqueueOptions & TrackedEnqueueOptions;

@@ -3,11 +3,10 @@ import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/send-options.js';
-import type { Delays } from './delays/delays.js';
 import type { PreparedMessage } from './message-builder.js';
 import type { SendBatcher } from './send-batcher.js';
 import { checkPrepared } from './send-checks.js';
-import type { Sender } from './sender.js';
+import type { Delays, Sender } from './sender.js';
 
 interface PreparedDependencies extends Pick<BusContext, 'limits'> {
   readonly channels: Channels;

@@ -1,14 +1,19 @@
 import type { Channels } from '../core/channels.js';
 import { isPromise } from '../core/codec.js';
+import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { DeliveredMessage } from '../core/message.js';
 import type { EnqueueOptions, SendOptions } from '../core/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
-import type { Delays } from './delays/delays.js';
 import { checkJobOptions } from './job-options.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
 import type { SendBatcher } from './send-batcher.js';
 import type { SendPipeline } from './send-pipeline.js';
+
+export interface Delays {
+  /** Resolves once the engine has stored the message. */
+  send(message: OutgoingMessage, dueAtMs: number): Promise<void>;
+}
 
 interface SenderDependencies {
   readonly channels: Channels;

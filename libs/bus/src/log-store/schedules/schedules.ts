@@ -1,18 +1,18 @@
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import { SkippedRuns } from '../consume/skipped-runs.js';
-import { json } from '../core/codec.js';
-import { type Queue, queue } from '../core/contract.js';
-import type { Delivery } from '../core/engine.js';
-import { RetryLater } from '../core/error.js';
-import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../core/handler-options.js';
-import { HEADER } from '../core/headers.js';
-import { type Message, DeliveredMessage } from '../core/message.js';
-import { errorMessage } from '../core/thrown-value.js';
-import { DELAY_MS_MAX } from '../send/delays/delays.js';
-import type { Sender } from '../send/sender.js';
-import type { Recurrence } from './recurrence.js';
+import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import { SkippedRuns } from '../../consume/skipped-runs.js';
+import { json } from '../../core/codec.js';
+import { type Queue, queue } from '../../core/contract.js';
+import type { Delivery } from '../../core/engine.js';
+import { RetryLater } from '../../core/error.js';
+import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../../core/handler-options.js';
+import { HEADER } from '../../core/headers.js';
+import { type Message, DeliveredMessage } from '../../core/message.js';
+import { errorMessage } from '../../core/thrown-value.js';
+import { DELAY_MS_MAX } from '../../send/job-options.js';
+import type { Sender } from '../../send/sender.js';
+import type { Recurrence } from '../../queues/recurrence.js';
 import { type WatchedSchedule, ScheduleWatchdog } from './schedule-watchdog.js';
-import { type WorkerDependencies, createWorker } from './worker.js';
+import { type WorkerDependencies, createWorker } from '../worker.js';
 
 /** Above 1, so that ticks can be received and skipped while a run is in progress. */
 const TICK_CONCURRENCY = 8;

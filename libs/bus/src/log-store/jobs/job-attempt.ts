@@ -1,10 +1,10 @@
-import { BatchFailed } from '../consume/batches.js';
-import type { Handler } from '../consume/intercepted-handler.js';
-import { isPromise } from '../core/codec.js';
-import { Reject, TrunklineError } from '../core/error.js';
-import type { DeliveredMessage, RunningJob } from '../core/message.js';
+import { BatchFailed } from '../../consume/batches.js';
+import type { Handler } from '../../consume/intercepted-handler.js';
+import { isPromise } from '../../core/codec.js';
+import { Reject, TrunklineError } from '../../core/error.js';
+import type { DeliveredMessage, RunningJob } from '../../core/message.js';
 import type { StateWriter } from './state-writer.js';
-import type { JobProgress } from './types.js';
+import type { JobProgress } from '../../queues/job-types.js';
 
 const PROGRESS_LENGTH_MAX = 1_024;
 

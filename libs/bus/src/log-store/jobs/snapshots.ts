@@ -1,5 +1,5 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { readHistory } from '../engine-kit/read-history.js';
+import { readHistory } from '../../engine-kit/read-history.js';
 import { type JobEntry, isFinished } from './job-table.js';
 import { KEY_PREFIX } from './operations.js';
 import { Replica } from './replica.js';

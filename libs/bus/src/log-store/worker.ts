@@ -7,8 +7,8 @@ import { type Queue, WORKERS, groupName } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { Batched, WorkOptions } from '../core/handler-options.js';
 import { retryPolicy } from '../core/retry.js';
-import type { Delays } from '../send/delays/delays.js';
-import { delayIfEarly } from './early-jobs.js';
+import type { Delays } from './delays/delays.js';
+import { delayIfEarly } from './delays/early-jobs.js';
 
 export interface WorkerDependencies extends RetryingConsumerDependencies {
   readonly delays: Delays;

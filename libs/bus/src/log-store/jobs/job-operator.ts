@@ -1,13 +1,13 @@
 import type { Clock, Logger, Random } from '@trunkline/kernel';
-import { Channels } from '../core/channels.js';
-import type { Engine } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { resolveLimits } from '../core/limits.js';
+import { Channels } from '../../core/channels.js';
+import type { Engine } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { resolveLimits } from '../../core/limits.js';
 import { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';
 import { sendAgain } from './send-again.js';
 import { StateWriter } from './state-writer.js';
-import { SendBatcher } from '../send/send-batcher.js';
+import { SendBatcher } from '../../send/send-batcher.js';
 import type { JobInspector } from './job-inspector.js';
 
 interface OperatorDependencies {

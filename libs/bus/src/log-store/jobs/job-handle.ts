@@ -1,9 +1,9 @@
-import type { BusContext } from '../core/context.js';
-import { checkedTimeout } from '../core/contract.js';
-import { decodePayload } from '../core/decoding.js';
-import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { checkRequestOptions } from '../send/send-checks.js';
+import type { BusContext } from '../../core/context.js';
+import { checkedTimeout } from '../../core/contract.js';
+import { decodePayload } from '../../core/decoding.js';
+import type { Delivery } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { checkRequestOptions } from '../../send/send-checks.js';
 import { statusOf } from './job-queries.js';
 import type { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';
@@ -11,7 +11,7 @@ import { attachmentKey } from './operations.js';
 import { sendAgain } from './send-again.js';
 import type { JobListener, StateReader } from './state-reader.js';
 import { NO_HEADERS } from './state-writer.js';
-import type { AnyTrackedQueue, JobHandle, JobResultOptions, JobStatus } from './types.js';
+import type { AnyTrackedQueue, JobHandle, JobResultOptions, JobStatus } from '../../queues/job-types.js';
 
 const RESULT_TIMEOUT_MS = 30_000;
 

@@ -4,7 +4,7 @@ import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { HEADER, headerNumber } from '../../core/headers.js';
 import { headerText } from '../../core/message.js';
-import type { SendBatcher } from '../send-batcher.js';
+import type { SendBatcher } from '../../send/send-batcher.js';
 import { delayLogOf, inNextTier, waitingIn } from './delay-log.js';
 import { TIERS } from './delay-tiers.js';
 

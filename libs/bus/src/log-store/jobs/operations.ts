@@ -1,4 +1,4 @@
-import type { JobError, JobProgress } from './types.js';
+import type { JobError, JobProgress } from '../../queues/job-types.js';
 
 /*
  * The stored operations of a queue's state log, as JSON arrays.

@@ -1,7 +1,7 @@
 import type { Operation, StoredResult } from './operations.js';
-import { DEFAULT_KEEP_COUNT, DEFAULT_KEEP_MS } from '../core/tracking-options.js';
+import { DEFAULT_KEEP_COUNT, DEFAULT_KEEP_MS } from '../../core/tracking-options.js';
 import { type Reservation, Reservations } from './reservations.js';
-import type { JobError, JobProgress, JobState } from './types.js';
+import type { JobError, JobProgress, JobState } from '../../queues/job-types.js';
 
 /** Reservations outlive their send only if the sender crashed. Beyond this number, the oldest are dropped. */
 const RESERVATIONS_MAX = 250_000;

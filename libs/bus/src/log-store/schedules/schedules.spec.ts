@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
-import { json } from '../core/codec.js';
-import { queue } from '../core/contract.js';
-import type { Interceptor, SendInterceptor } from '../core/interceptor.js';
-import { fixed } from '../core/retry.js';
-import { type Recurrence, every } from './recurrence.js';
+import { json } from '../../core/codec.js';
+import { queue } from '../../core/contract.js';
+import type { Interceptor, SendInterceptor } from '../../core/interceptor.js';
+import { fixed } from '../../core/retry.js';
+import { type Recurrence, every } from '../../queues/recurrence.js';
 
 const MINUTE_MS = 60_000;
 

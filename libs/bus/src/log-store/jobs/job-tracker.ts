@@ -1,19 +1,19 @@
-import type { DeliveryTracker } from '../consume/delivery-tracker.js';
-import { FinishingCount } from '../consume/finishing-count.js';
-import type { Delivery } from '../core/engine.js';
-import { Reject, RetryLater, TrunklineError } from '../core/error.js';
-import { HEADER, headerNumber } from '../core/headers.js';
-import { positionOf } from '../core/log-position.js';
-import { type DeliveredMessage, headerText } from '../core/message.js';
-import { errorMessage } from '../core/thrown-value.js';
-import type { PayloadEncoder } from '../send/payload-encoder.js';
+import type { DeliveryTracker } from '../../consume/delivery-tracker.js';
+import { FinishingCount } from '../../consume/finishing-count.js';
+import type { Delivery } from '../../core/engine.js';
+import { Reject, RetryLater, TrunklineError } from '../../core/error.js';
+import { HEADER, headerNumber } from '../../core/headers.js';
+import { positionOf } from '../../core/log-position.js';
+import { type DeliveredMessage, headerText } from '../../core/message.js';
+import { errorMessage } from '../../core/thrown-value.js';
+import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { storeMessage } from './attachments.js';
 import { JobAttempt } from './job-attempt.js';
 import { type Operation, type StoredResult, attachmentKey } from './operations.js';
-import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
+import { JOB_ID_LENGTH_MAX } from '../../core/tracking-options.js';
 import type { StateReader } from './state-reader.js';
 import type { StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, JobError } from './types.js';
+import type { AnyTrackedQueue, JobError } from '../../queues/job-types.js';
 
 /** Longer results are attachments, so that no process keeps them in memory. */
 const INLINE_RESULT_BYTES_MAX = 128;

@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import { HEADER } from '../core/headers.js';
-import { headerText } from '../core/message.js';
+import type { Delivery, OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/headers.js';
+import { headerText } from '../../core/message.js';
 import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import type { StateWriter } from './state-writer.js';
 

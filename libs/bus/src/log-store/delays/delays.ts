@@ -6,9 +6,6 @@ import { delayLogOf, delayLogSpec, inNextTier } from './delay-log.js';
 import { type DelayDependencies, DelaySubscription } from './delay-subscription.js';
 import { slackOf } from './delay-tiers.js';
 
-/** A year and a day. */
-export const DELAY_MS_MAX = 366 * 86_400_000;
-
 /**
  * Messages that are due later. On an engine without native delays they wait in a delay log, so they need no memory and
  * outlive their sender. Each queue has its own log, which its workers and senders forward.

@@ -1,5 +1,5 @@
 import { fromUtf8 } from '@trunkline/kernel';
-import type { Delivery } from '../core/engine.js';
+import type { Delivery } from '../../core/engine.js';
 import { JobTable } from './job-table.js';
 import { KEY_PREFIX, type Operation, type OperationBatch, attachmentOwner } from './operations.js';
 

@@ -1,8 +1,8 @@
 import { type Clock, utf8 } from '@trunkline/kernel';
-import { highChannel } from '../core/channels.js';
-import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
+import { highChannel } from '../../core/channels.js';
+import type { Delivery } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { HEADER } from '../../core/headers.js';
 import { restoreMessage } from './attachments.js';
 import { stateOf } from './job-queries.js';
 import type { JobSender } from './job-sender.js';

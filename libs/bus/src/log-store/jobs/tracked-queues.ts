@@ -1,24 +1,24 @@
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { Handler } from '../consume/intercepted-handler.js';
-import type { BusContext } from '../core/context.js';
-import { type Contract, isTracked } from '../core/contract.js';
-import type { SubscriptionStatus } from '../core/engine.js';
-import { unsupportedFeature } from '../core/error.js';
-import type { Batched, WorkOptions } from '../core/handler-options.js';
-import { DeliveredMessage } from '../core/message.js';
-import type { TrackedEnqueueOptions } from '../core/send-options.js';
-import { type WorkerDependencies, createWorker } from '../queues/worker.js';
-import type { PayloadEncoder } from '../send/payload-encoder.js';
-import type { Sender } from '../send/sender.js';
+import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import type { Handler } from '../../consume/intercepted-handler.js';
+import type { BusContext } from '../../core/context.js';
+import { type Contract, isTracked } from '../../core/contract.js';
+import type { SubscriptionStatus } from '../../core/engine.js';
+import { unsupportedFeature } from '../../core/error.js';
+import type { Batched, WorkOptions } from '../../core/handler-options.js';
+import { DeliveredMessage } from '../../core/message.js';
+import type { TrackedEnqueueOptions } from '../../core/send-options.js';
+import { type WorkerDependencies, createWorker } from '../worker.js';
+import type { PayloadEncoder } from '../../send/payload-encoder.js';
+import type { Sender } from '../../send/sender.js';
 import { capturingResult, capturingResults } from './job-attempt.js';
 import { type JobHandleDependencies, TrackedJob } from './job-handle.js';
 import { checkListOptions, countJobs, listJobs } from './job-queries.js';
 import { JobSender } from './job-sender.js';
 import { JobTracker } from './job-tracker.js';
-import { checkJobId, notTracked } from '../core/tracking-options.js';
+import { checkJobId, notTracked } from '../../core/tracking-options.js';
 import { StateReader } from './state-reader.js';
 import { StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, EnqueuedJob, JobHandle, QueueJobs } from './types.js';
+import type { AnyTrackedQueue, EnqueuedJob, JobHandle, QueueJobs } from '../../queues/job-types.js';
 
 interface TrackingDependencies extends WorkerDependencies, Pick<BusContext, 'uniqueId'> {
   readonly sender: Sender;

@@ -1,8 +1,14 @@
-import { TrunklineError } from '../core/error.js';
-import { wrongType } from '../core/input-types.js';
+import { TrunklineError } from '../../core/error.js';
+import { wrongType } from '../../core/input-types.js';
 import type { JobEntry, JobTable } from './job-table.js';
-import { checkInteger } from '../core/tracking-options.js';
-import { JOB_STATES, type JobListOptions, type JobPage, type JobState, type JobStatus } from './types.js';
+import { checkInteger } from '../../core/tracking-options.js';
+import {
+  JOB_STATES,
+  type JobListOptions,
+  type JobPage,
+  type JobState,
+  type JobStatus,
+} from '../../queues/job-types.js';
 
 const PAGE_SIZE_MAX = 1_000;
 

@@ -1,9 +1,9 @@
 import { soon, utf8 } from '@trunkline/kernel';
-import type { Channels } from '../core/channels.js';
-import type { BusContext } from '../core/context.js';
-import type { ChannelSpec, MessageHeaders } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { IdleWaiter } from '../core/waiting.js';
+import type { Channels } from '../../core/channels.js';
+import type { BusContext } from '../../core/context.js';
+import type { ChannelSpec, MessageHeaders } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { IdleWaiter } from '../../core/waiting.js';
 import { KEY_PREFIX, type Operation, type OperationBatch } from './operations.js';
 
 /** Bounds the size of a record, together with the limits on ids, errors, progress and inline results. */

@@ -1,8 +1,8 @@
 import type { Clock } from '@trunkline/kernel';
-import { highChannel } from '../core/channels.js';
-import type { Delivery, Engine, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { readHistory } from '../engine-kit/read-history.js';
+import { highChannel } from '../../core/channels.js';
+import type { Delivery, Engine, OutgoingMessage } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { readHistory } from '../../engine-kit/read-history.js';
 import { restoreMessage } from './attachments.js';
 import { inlineRecord } from './job-handle.js';
 import { checkListOptions, countJobs, listNewestJobs, statusOf } from './job-queries.js';
@@ -11,7 +11,7 @@ import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import { Replica } from './replica.js';
 import { CHUNK_CHARACTERS_MAX, SnapshotReader } from './snapshots.js';
 import { stateChannel } from './state-writer.js';
-import type { JobError, JobListOptions, JobPage, JobState, JobStatus } from './types.js';
+import type { JobError, JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
 
 /** The size of a typical job in a snapshot. A snapshot that exceeds `maxJobs` by this measure is not loaded. */
 const SNAPSHOT_CHARACTERS_PER_JOB = 400;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { Reject } from '../core/error.js';
-import { every } from './recurrence.js';
+import { Reject } from '../../core/error.js';
+import { every } from '../../queues/recurrence.js';
 
 const MINUTE_MS = 60_000;
 

@@ -1,7 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
-import type { OutgoingMessage } from '../core/engine.js';
-import type { ScheduledRun } from '../core/handler-options.js';
-import { HEADER } from '../core/headers.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import type { ScheduledRun } from '../../core/handler-options.js';
+import { HEADER } from '../../core/headers.js';
 
 interface ManualRun extends ScheduledRun {
   /** The id of the message. */

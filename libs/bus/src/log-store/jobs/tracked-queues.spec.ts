@@ -2,11 +2,11 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
-import { json, text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
-import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import { Reject, RetryLater, TrunklineError } from '../core/error.js';
-import { readHistory } from '../engine-kit/read-history.js';
+import { json, text } from '../../core/codec.js';
+import { queue } from '../../core/contract.js';
+import type { Delivery, OutgoingMessage } from '../../core/engine.js';
+import { Reject, RetryLater, TrunklineError } from '../../core/error.js';
+import { readHistory } from '../../engine-kit/read-history.js';
 import { JobTable } from './job-table.js';
 import type { Operation } from './operations.js';
 

@@ -1,10 +1,10 @@
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { BusContext } from '../core/context.js';
-import type { Delivery } from '../core/engine.js';
-import { HEADER, headerNumber } from '../core/headers.js';
-import { positionOf } from '../core/log-position.js';
-import { errorMessage } from '../core/thrown-value.js';
-import type { Delays } from '../send/delays/delays.js';
+import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import type { BusContext } from '../../core/context.js';
+import type { Delivery } from '../../core/engine.js';
+import { HEADER, headerNumber } from '../../core/headers.js';
+import { positionOf } from '../../core/log-position.js';
+import { errorMessage } from '../../core/thrown-value.js';
+import type { Delays } from './delays.js';
 
 /**
  * Moves a job that is not due yet from its queue to the delay log; see `Delays.send`. Returns undefined for any other

@@ -1,8 +1,8 @@
 import { type Timer, fromUtf8 } from '@trunkline/kernel';
-import type { Delivery, Subscription } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { errorMessage } from '../core/thrown-value.js';
-import { readHistory } from '../engine-kit/read-history.js';
+import type { Delivery, Subscription } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { errorMessage } from '../../core/thrown-value.js';
+import { readHistory } from '../../engine-kit/read-history.js';
 import type { JobEntry, JobTable } from './job-table.js';
 import type { Operation } from './operations.js';
 import { Replica } from './replica.js';
