@@ -13,4 +13,6 @@ export interface Runtime {
   readonly pid: number;
   /** Holds the message that is being handled. */
   readonly handling: AsyncContext;
+  /** Wraps a function so that each call runs in a clean async context of its own. */
+  readonly isolated?: <Input, Output>(run: (input: Input) => Output) => (input: Input) => Output;
 }

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import type { Runtime } from '@trunkline/kernel';
+import { withIsolatedContext } from './async-isolation.js';
 
 /** All buses of the process share it, because a handler of one bus may send through another. */
 const storage = new AsyncLocalStorage<unknown>();
@@ -15,4 +16,5 @@ export const nodeRuntime: Runtime = {
     enter: (value) => storage.enterWith(value),
     run: (value, run) => storage.run(value, run),
   },
+  isolated: withIsolatedContext,
 };

@@ -63,7 +63,7 @@ export class LeaseClaimer<L extends Lease> {
         this.#sinceNormal = (this.#sinceNormal + leases.length) % NORMAL_EVERY;
         if (leases.length > 0) this.wake();
         else this.#pollLater();
-        this.deps.claimed(leases, sinceMs);
+        this.deps.claimed(leases, leases[0]?.sinceMs ?? sinceMs);
       },
       () => this.wake(),
     );

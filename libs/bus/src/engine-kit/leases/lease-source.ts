@@ -7,6 +7,8 @@ export interface Lease {
    * counts the leases of the message that expired since then, whether or not it had started.
    */
   readonly delivery: Delivery;
+  /** For a claim that waits long: a monotonic time shortly before it granted its leases. Default: that of its call. */
+  readonly sinceMs?: number;
 }
 
 /** How much a member can take. */
@@ -72,8 +74,9 @@ export interface LeaseSource<L extends Lease = Lease> {
   readonly settleLingerMs?: number;
   /**
    * Leases available messages, those of one key in offset order. It may wait for messages, for a small part of
-   * `leaseMs`. After an empty result, the dispatcher claims again on `wake`, after a settlement, or after `pollMs`.
-   * The engine calls `wake` when a retry becomes due.
+   * `leaseMs`. It may wait longer if its leases have `sinceMs` and the engine ends it on `pause` and `close`. After an
+   * empty result, the dispatcher claims again on `wake`, after a settlement, or after `pollMs`. The engine calls `wake`
+   * when a retry becomes due.
    */
   claim(request: ClaimRequest): Promise<readonly L[]>;
   /**
