@@ -22,7 +22,7 @@ export class JobAttempt implements RunningJob {
   async progress(value: unknown): Promise<void> {
     const progress = checkedProgress(this.writer.queue, value);
     try {
-      await this.writer.write(['progress', this.id, this.run, this.owner, progress]);
+      await this.writer.writeProgress(['progress', this.id, this.run, this.owner, progress]);
     } catch {
       // Progress is not worth failing the job for. A lasting outage is reported when the attempt ends.
     }

@@ -100,6 +100,7 @@ export class StateReader {
   /** Like `commit`, and resolves with the number of jobs that the operation has cancelled. */
   async count(operation: Operation): Promise<number> {
     await this.open();
+    this.writer.checkCapacity();
     const batch = this.writer.batch();
     const index = batch.operations.push(operation) - 1;
     const results = await this.#readBack(batch);

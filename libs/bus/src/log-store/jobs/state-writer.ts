@@ -25,6 +25,8 @@ export interface PendingBatch {
 
 interface QueuedBatch extends PendingBatch {
   readonly settle: (outcome: Promise<void>) => void;
+  /** The index of each attempt's `progress` operation, by owner. */
+  progress?: Map<string, number>;
 }
 
 /** The compacted channel with a queue's job operations, attachments and snapshots. */
@@ -73,15 +75,26 @@ export class StateWriter {
     this.#hasChannels = true;
   }
 
-  /** The batch that the next operation joins. It is written even if it stays empty. Throws `OVERLOADED`. */
+  /**
+   * Throws `OVERLOADED` if too many operations are queued. Call it before an operation that nothing else bounds. Those of
+   * workers and senders are bounded by their concurrency and pending sends, and are never rejected here.
+   */
+  checkCapacity(): void {
+    const { maxPendingSends } = this.deps.limits;
+    const lastCount = this.#queued.at(-1)?.operations.length ?? 0;
+    if ((this.#queued.length - 1) * BATCH_OPERATIONS_MAX + lastCount < maxPendingSends) return;
+    const detail = `${this.channel}: ${maxPendingSends} writes are already pending (limits.maxPendingSends)`;
+    throw new TrunklineError('OVERLOADED', `${detail}; await earlier ones first`);
+  }
+
+  /** The batch that the next operation joins. It is written even if it stays empty. */
   batch(): PendingBatch {
+    return this.#openBatch();
+  }
+
+  #openBatch(): QueuedBatch {
     const last = this.#queued.at(-1);
     if (last !== undefined && last.operations.length < BATCH_OPERATIONS_MAX) return last;
-    const { maxPendingSends } = this.deps.limits;
-    if (this.#queued.length * BATCH_OPERATIONS_MAX >= maxPendingSends) {
-      const detail = `${this.channel}: ${maxPendingSends} writes are already pending (limits.maxPendingSends)`;
-      throw new TrunklineError('OVERLOADED', `${detail}; await earlier ones first`);
-    }
     let settle: QueuedBatch['settle'] = () => {};
     const stored = new Promise<void>((resolve) => (settle = resolve));
     stored.catch(() => {}); // Not every writer waits.
@@ -97,6 +110,17 @@ export class StateWriter {
     const { operations, stored } = this.batch();
     operations.push(operation);
     return stored;
+  }
+
+  /** Like `write`, but replaces the attempt's previous progress if that is still queued. */
+  writeProgress(operation: Extract<Operation, { 0: 'progress' }>): Promise<void> {
+    const owner = operation[3];
+    const batch = this.#queued.find(({ progress }) => progress?.has(owner)) ?? this.#openBatch();
+    batch.progress ??= new Map();
+    const index = batch.progress.get(owner) ?? batch.operations.length;
+    batch.progress.set(owner, index);
+    batch.operations[index] = operation;
+    return batch.stored;
   }
 
   /** Stores a record apart from the operations. */

@@ -91,6 +91,19 @@ function describeOutcomes(kit: Kit): void {
     await until('the redriven job completes', async () => (await stateOf(b)) === 'completed', WAIT_MS);
   });
 
+  it('complete in one run, with their last progress, after a flood of progress that is not awaited', async () => {
+    const reports = trackedQueue(kit);
+    const bus = kit.bus('worker', { limits: { maxPendingSends: 1_000 } });
+    bus.work(reports, (input, { progress }) => {
+      for (let row = 1; row <= 3_000; row++) void progress(row);
+      return input;
+    });
+    await bus.start();
+    const job = bus.job(reports, (await bus.enqueue(reports, 'rows')).id);
+    await job.result({ timeoutMs: WAIT_MS });
+    expect(await job.status()).toMatchObject({ state: 'completed', attempt: 1, progress: 3_000 });
+  });
+
   it('get their results from a batch handler', async () => {
     const reports = trackedQueue(kit);
     const bus = await started(kit, 'worker');
