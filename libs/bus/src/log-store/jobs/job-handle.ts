@@ -4,6 +4,7 @@ import { decodePayload } from '../../core/decoding.js';
 import type { Delivery } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { checkRequestOptions } from '../../send/send-checks.js';
+import type { CallOrder } from '../../queues/call-order.js';
 import { statusOf } from './job-queries.js';
 import type { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';
@@ -19,6 +20,7 @@ export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limit
   readonly queue: AnyTrackedQueue;
   readonly reader: StateReader;
   readonly sender: JobSender;
+  readonly order: CallOrder;
   /** Resolves when the bus can send, and throws if it cannot. */
   readonly connected: () => Promise<void> | undefined;
 }
@@ -60,9 +62,8 @@ export class TrackedJob implements JobHandle<unknown> {
     return await decodePayload(queue.result, record, this.#deps);
   }
 
-  async cancel(): Promise<boolean> {
-    await this.#deps.connected();
-    return (await this.#deps.reader.count(['cancel', this.id])) > 0;
+  cancel(): Promise<boolean> {
+    return this.#inOrder(async () => (await this.#deps.reader.count(['cancel', this.id])) > 0);
   }
 
   runNow(): Promise<boolean> {
@@ -87,7 +88,14 @@ export class TrackedJob implements JobHandle<unknown> {
   #sendAgain(state: 'delayed' | 'failed'): Promise<boolean> {
     const { queue, reader, sender, clock } = this.#deps;
     const job = { queue: queue.name, id: this.id, entry: () => this.#entry() };
-    return sendAgain({ sender, clock, attachment: (key) => reader.attachment(key) }, job, state);
+    return this.#inOrder(() => sendAgain({ sender, clock, attachment: (key) => reader.attachment(key) }, job, state));
+  }
+
+  /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
+  async #inOrder(change: () => Promise<boolean>): Promise<boolean> {
+    const connecting = this.#deps.connected();
+    if (connecting !== undefined) await connecting;
+    return await this.#deps.order.run(this.id, change);
   }
 
   #finished(timeoutMs: number, signal: AbortSignal | undefined): Promise<JobEntry> {

@@ -32,6 +32,8 @@ interface SharedRun {
  */
 export class JobSender {
   #shared: SharedRun | undefined;
+  /** The run of each id that an open transaction has enqueued. */
+  readonly #uncommitted = new WeakMap<DeliveryTransaction, Map<string, string>>();
   #pending = 0;
   #pendingBytes = 0;
   readonly #idle = new IdleWaiter(() => this.#pending === 0);
@@ -54,6 +56,8 @@ export class JobSender {
       const detail = 'a delayed job cannot be part of a transaction; omit cause to send it outside the transaction';
       throw new TrunklineError('UNSUPPORTED', `${writer.queue}: ${detail}`);
     }
+    const earlier = transaction && this.#uncommitted.get(transaction)?.get(id);
+    if (earlier !== undefined && condition === 'skip') return earlier;
     const bytes = message.value?.byteLength ?? 0;
     if (
       this.#pending >= limits.maxPendingSends ||
@@ -99,7 +103,14 @@ export class JobSender {
     transaction: DeliveryTransaction,
   ): Promise<string> {
     await transaction.publish([message]);
-    transaction.onOutcome?.(async (isCommitted) => {
+    if (transaction.onOutcome === undefined) return run;
+    const runs = this.#uncommitted.get(transaction) ?? new Map<string, string>();
+    // Both messages become visible together, and a worker could add the replaced one last.
+    const replaced = runs.get(id);
+    if (replaced !== undefined) await this.writer.write(['release', id, replaced]);
+    this.#uncommitted.set(transaction, runs.set(id, run));
+    transaction.onOutcome(async (isCommitted) => {
+      runs.delete(id);
       if (isCommitted) await this.#writeOrWarn('add', id, run);
     });
     return run;

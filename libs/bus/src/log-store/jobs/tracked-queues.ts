@@ -10,6 +10,7 @@ import type { TrackedEnqueueOptions } from '../../core/send-options.js';
 import { type WorkerDependencies, createWorker } from '../worker.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import type { Sender } from '../../send/sender.js';
+import { CallOrder } from '../../queues/call-order.js';
 import { capturingResult, capturingResults } from './job-attempt.js';
 import { type JobHandleDependencies, TrackedJob } from './job-handle.js';
 import { checkListOptions, countJobs, listJobs } from './job-queries.js';
@@ -29,6 +30,7 @@ interface QueueState {
   readonly writer: StateWriter;
   readonly reader: StateReader;
   readonly sender: JobSender;
+  readonly order: CallOrder;
 }
 
 /** The tracked queues of one bus. It does nothing until one is used. */
@@ -42,11 +44,17 @@ export class TrackedQueues {
   ) {}
 
   async enqueue(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
-    const { sender } = this.#stateOf(queue);
+    const { sender, order } = this.#stateOf(queue);
     const { id = this.deps.uniqueId(), ifExists = 'skip', cause } = options;
     const transaction = cause instanceof DeliveredMessage ? cause.delivery.transaction : undefined;
     const withId: TrackedEnqueueOptions = options.id === undefined ? { ...options, id } : options;
-    await this.deps.sender.send(queue, payload, withId, (prepared) => sender.send(id, ifExists, prepared, transaction));
+    const isIdNew = options.id === undefined;
+    const call = { id, isIdNew, key: options.key, ifExists: transaction === undefined ? ifExists : undefined };
+    await order.prepared(call, (inOrder) =>
+      this.deps.sender.send(queue, payload, withId, (prepared) =>
+        inOrder(() => sender.send(id, ifExists, prepared, transaction), prepared.message.value?.byteLength),
+      ),
+    );
     return { id };
   }
 
@@ -81,7 +89,8 @@ export class TrackedQueues {
         return listJobs(reader.table, options, clock.nowMs());
       },
       async purge() {
-        await connected();
+        const connecting = connected();
+        if (connecting !== undefined) await connecting;
         return await reader.count(['purge']);
       },
     };
@@ -97,7 +106,9 @@ export class TrackedQueues {
 
   /** Resolves when no send or write is pending. */
   async idle(): Promise<void> {
-    for (const { sender, writer } of this.#states.values()) await sender.idle().then(() => writer.idle());
+    for (const { order, sender, writer } of this.#states.values()) {
+      for (const each of [order, sender, writer]) await each.idle();
+    }
   }
 
   async close(): Promise<void> {
@@ -107,8 +118,8 @@ export class TrackedQueues {
   #handleDependencies(queue: Contract, operation: string): JobHandleDependencies {
     if (!isTracked(queue)) throw notTracked(queue.name, operation);
     const { clock, limits, claims } = this.deps;
-    const { reader, sender } = this.#stateOf(queue);
-    return { clock, limits, claims, queue, reader, sender, connected: () => this.beforeSend(queue) };
+    const { reader, sender, order } = this.#stateOf(queue);
+    return { clock, limits, claims, queue, reader, sender, order, connected: () => this.beforeSend(queue) };
   }
 
   #stateOf({ name }: AnyTrackedQueue): QueueState {
@@ -117,7 +128,12 @@ export class TrackedQueues {
     const { deps } = this;
     if (!deps.engine.features.replay) throw unsupportedFeature(deps.engine, name, 'tracked: true', 'replay');
     const writer = new StateWriter(deps, name);
-    state = { writer, reader: new StateReader(deps, writer), sender: new JobSender(deps, writer) };
+    state = {
+      writer,
+      reader: new StateReader(deps, writer),
+      sender: new JobSender(deps, writer),
+      order: new CallOrder(deps, name),
+    };
     this.#states.set(name, state);
     return state;
   }

@@ -146,6 +146,22 @@ function describeIds(kit: Kit): void {
     expect(seen).toEqual(['kept', 'replacement', 'again']);
   });
 
+  it('apply the calls of one process on an id in call order, although none is awaited', async () => {
+    const reports = trackedQueue(kit);
+    const bus = await started(kit, 'worker');
+    const replace = (id: string, input: string, delayMs = 0) =>
+      bus.enqueue(reports, input, { id, ifExists: 'replace', delayMs });
+    const calls = [replace('saved', 'old', HOUR_MS), replace('saved', 'new')];
+    const cancelled = replace('dropped', 'old', HOUR_MS);
+    const [wasCancelled] = await Promise.all([bus.job(reports, 'dropped').cancel(), cancelled, ...calls]);
+    await replace('restored', 'old');
+    await Promise.all([bus.job(reports, 'restored').cancel(), bus.enqueue(reports, 'new', { id: 'restored' })]);
+    const states = await Promise.all(['saved', 'dropped', 'restored'].map((id) => stateOf(bus.job(reports, id))));
+    expect({ wasCancelled, states }).toEqual({ wasCancelled: true, states: ['waiting', 'cancelled', 'waiting'] });
+    bus.work(reports, (input) => input);
+    expect(await Promise.all(['saved', 'restored'].map((id) => bus.job(reports, id).result()))).toEqual(['new', 'new']);
+  });
+
   it('have their signal aborted when another process cancels them', async () => {
     const reports = trackedQueue(kit);
     const [api, worker] = await Promise.all([started(kit, 'api'), started(kit, 'worker')]);

@@ -1,0 +1,193 @@
+import { type Timer, fromUtf8, soon } from '@trunkline/kernel';
+import type { BusContext } from '../core/context.js';
+import { TrunklineError } from '../core/error.js';
+import { IdleWaiter } from '../core/waiting.js';
+import { KeyedLists, type ListNode } from './keyed-lists.js';
+
+/** Longer than an engine retries a send by default, so that a call outlasts the failure of the one before it. */
+const WAIT_MS_MAX = 60_000;
+
+/** A call that changes the job with an id. */
+export interface JobCall {
+  readonly id: string;
+  /** The id was generated, so no other call can name it yet. */
+  readonly isIdNew?: boolean;
+  readonly key?: string | Uint8Array | undefined;
+  /** Set for an enqueue that may be merged with its neighbors. */
+  readonly ifExists?: 'skip' | 'replace' | undefined;
+}
+
+/** Runs `action` once the earlier calls allow it. `bytes` is the memory that it holds until then. */
+export type InOrder = (action: () => Promise<unknown>, bytes?: number) => Promise<unknown>;
+
+interface Step {
+  readonly action: () => Promise<unknown>;
+  readonly bytes: number;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (reason: unknown) => void;
+  timer?: Timer;
+}
+
+interface Slot {
+  readonly call: JobCall;
+  /** It stays in the list of its id until it has finished, and in that of its key until it has started. */
+  idNode: ListNode<Slot> | undefined;
+  keyNode: ListNode<Slot> | undefined;
+  /** Absent while the call is being prepared. */
+  step: Step | undefined;
+  isWaiting: boolean;
+}
+
+/**
+ * Applies one process's calls on the jobs of a queue in call order. A call starts when the earlier calls with its id have
+ * finished, and those with its key have started.
+ *
+ * Consecutive enqueues of an id that are ready together take effect at one instant, so only the one that would remain
+ * is sent. A burst of duplicates or replacements therefore costs one send.
+ */
+export class CallOrder {
+  readonly #ids = new KeyedLists<Slot>();
+  readonly #keys = new KeyedLists<Slot>();
+  #pending = 0;
+  #pendingBytes = 0;
+  readonly #idle = new IdleWaiter(() => this.#pending === 0);
+
+  constructor(
+    private readonly deps: Pick<BusContext, 'clock' | 'limits'>,
+    private readonly queue: string,
+  ) {}
+
+  /** Runs a call that needs no preparation. */
+  run<T>(id: string, action: () => Promise<T>): Promise<T> {
+    return this.#submit(this.#append({ id }), action, 0) as Promise<T>;
+  }
+
+  /** Fixes the position of a call now. `prepare` starts immediately, and passes the call's effect to `inOrder`. */
+  prepared(call: JobCall, prepare: (inOrder: InOrder) => Promise<unknown>): Promise<unknown> {
+    const key = keyText(call.key);
+    const isUnrelated = call.isIdNew === true && (key === undefined || !this.#keys.has(key));
+    return isUnrelated ? prepare(runNow) : this.#prepared(call, prepare);
+  }
+
+  /** Resolves when no prepared call is waiting or running. */
+  idle(): Promise<void> {
+    return this.#idle.wait();
+  }
+
+  async #prepared(call: JobCall, prepare: (inOrder: InOrder) => Promise<unknown>): Promise<unknown> {
+    let unused: Slot | undefined = this.#append(call);
+    try {
+      return await prepare((action, bytes = 0) => {
+        const slot = unused ?? this.#append(call); // An interceptor may send again.
+        unused = undefined;
+        return this.#submit(slot, action, bytes);
+      });
+    } finally {
+      if (unused !== undefined) this.#withdraw(unused);
+      unused = undefined;
+    }
+  }
+
+  #append(call: JobCall): Slot {
+    const slot: Slot = { call, idNode: undefined, keyNode: undefined, step: undefined, isWaiting: true };
+    const key = keyText(call.key);
+    slot.idNode = this.#ids.append(call.id, slot);
+    if (key !== undefined) slot.keyNode = this.#keys.append(key, slot);
+    return slot;
+  }
+
+  #submit(slot: Slot, action: Step['action'], bytes: number): Promise<unknown> {
+    const { maxPendingSends, maxPendingSendBytes } = this.deps.limits;
+    if (this.#pending >= maxPendingSends || (this.#pending > 0 && this.#pendingBytes + bytes > maxPendingSendBytes)) {
+      this.#withdraw(slot);
+      const detail = 'too many sends are pending (limits.maxPendingSends, limits.maxPendingSendBytes)';
+      return Promise.reject(new TrunklineError('OVERLOADED', `${this.queue}: ${detail}; await earlier ones first`));
+    }
+    this.#pending += 1;
+    this.#pendingBytes += bytes;
+    return new Promise((resolve, reject) => {
+      const step: Step = (slot.step = { action, bytes, resolve, reject });
+      const start = (): void => {
+        this.#startReady([slot]);
+        if (slot.isWaiting) step.timer = this.deps.clock.after(WAIT_MS_MAX, () => this.#timedOut(slot, step));
+      };
+      if (slot.call.ifExists === undefined) start();
+      else soon(start); // Lets the enqueues of one tick merge.
+    });
+  }
+
+  #timedOut(slot: Slot, step: Step): void {
+    const detail = `earlier calls with its id or key were still pending after ${WAIT_MS_MAX} ms`;
+    const text = `${this.queue}: job "${slot.call.id}" was not changed, because ${detail}`;
+    step.reject(new TrunklineError('ENGINE_UNAVAILABLE', text));
+    this.#withdraw(slot);
+  }
+
+  #withdraw(slot: Slot): void {
+    this.#startReady([this.#stopWaiting(slot), this.#remove(slot)]);
+  }
+
+  /** Starts those of `candidates` that nothing precedes, and then the calls that were waiting for their keys. */
+  #startReady(candidates: (Slot | undefined)[]): void {
+    for (const first of candidates) {
+      if (first === undefined || first.idNode?.previous !== undefined || !isReady(first)) continue;
+      const group = [first];
+      candidates.push(this.#stopWaiting(first));
+      let next = first.call.ifExists === undefined ? undefined : first.idNode?.next?.value;
+      for (; next?.call.ifExists !== undefined && isReady(next); next = next.idNode?.next?.value) {
+        group.push(next);
+        candidates.push(this.#stopWaiting(next));
+      }
+      void this.#runGroup(group);
+    }
+  }
+
+  async #runGroup(group: readonly Slot[]): Promise<void> {
+    let remaining = group;
+    while (remaining.length > 0) {
+      const winner = remaining.findLast(({ call }) => call.ifExists === 'replace') ?? remaining[0]!;
+      try {
+        const value = await winner.step!.action();
+        for (const { step } of remaining) step!.resolve(value);
+        break;
+      } catch (reason) {
+        // An outage would fail the others too. Any other error is about this call only.
+        const isOutage = reason instanceof TrunklineError && reason.retriable;
+        for (const { step } of isOutage ? remaining : [winner]) step!.reject(reason);
+        remaining = isOutage ? [] : remaining.filter((slot) => slot !== winner);
+      }
+    }
+    this.#startReady(group.map((slot) => this.#remove(slot)));
+  }
+
+  /** Returns the next call with its key. */
+  #stopWaiting(slot: Slot): Slot | undefined {
+    slot.isWaiting = false;
+    slot.step?.timer?.cancel();
+    return slot.keyNode && this.#keys.remove(slot.keyNode);
+  }
+
+  /** Returns the next call with its id. */
+  #remove({ idNode, step }: Slot): Slot | undefined {
+    if (step !== undefined) {
+      this.#pending -= 1;
+      this.#pendingBytes -= step.bytes;
+      this.#idle.changed();
+    }
+    return idNode && this.#ids.remove(idNode);
+  }
+}
+
+function isReady({ isWaiting, step, keyNode }: Slot): boolean {
+  return isWaiting && step !== undefined && keyNode?.previous === undefined;
+}
+
+function runNow(action: () => Promise<unknown>): Promise<unknown> {
+  return action();
+}
+
+/** Binary keys may collide, which only orders more calls than necessary. The send path rejects other types. */
+function keyText(key: JobCall['key']): string | undefined {
+  if (key instanceof Uint8Array) return fromUtf8(key);
+  return typeof key === 'string' ? key : undefined;
+}
